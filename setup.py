@@ -1,4 +1,4 @@
-"""Compiles core and simulator if PRIOMON_COMPILE is set. All else is in setup.cfg.
+"""Compiles the core and the simulator if PRIOMON_COMPILE is set. See setup.cfg for the rest.
 
 Otherwise, and where that is impossible, PrioMon is installed as plain Python, which gives the same
 results. Agents do not need more; simulations take several times as long, until `priomon sim
@@ -14,7 +14,7 @@ from setuptools import setup
 
 
 def compiled() -> dict[str, Any]:
-    """What setuptools needs to know to compile."""
+    """Return the arguments for `setup` that compile the modules."""
     spec = spec_from_file_location("compiling", "priomon_sim/compiling.py")
     assert spec and spec.loader
     # Importing the package would import what may not be installed yet.
@@ -22,12 +22,10 @@ def compiled() -> dict[str, Any]:
     spec.loader.exec_module(compiling)
 
     class Build(compiling.CompileCommand):  # type: ignore[misc, name-defined]
-        """Compiles all modules or none, because a compiled module does not work with the plain form
-        of another.
-        """
+        """Compiles all modules or none, because compiled and plain modules cannot be mixed."""
 
         def run(self) -> None:
-            """Compile, or say why not."""
+            """Compile the modules, or print why that failed."""
             try:
                 super().run()
             except Exception as error:

@@ -19,7 +19,7 @@ import psutil
 
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.sites import Site, write_certificate
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 # Runs in a process of its own, so that the server's CPU time is not counted.
 TIME_PROBES = """
@@ -69,7 +69,7 @@ def main() -> None:
         environment = {"SSL_CERT_FILE": str(bundle)}
         with Site(certificate=certificate) as site:
             command = [sys.executable, "-c", TIME_PROBES, site.url]
-            subprocess.run(command, env=UNCOMMON | environment, check=True, timeout=PATIENCE)
+            subprocess.run(command, env=UNCOMMON | environment, check=True, timeout=WAIT_SECONDS)
             baseline = measure_memory(folder, site.url, 0, environment)
             print(f"memory without checks: {baseline:.1f} MB")
             for count in (1, 20):

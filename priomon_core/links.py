@@ -142,7 +142,7 @@ class Flow:
         if self._burst_grows:  # this is safe because slow lines have a throttle
             burst_bytes = max(burst_bytes, known * BYTES_PER_ORIGIN)
         if updates.size > burst_bytes:
-            if ageing:  # noqa: SIM108 (the expression would not fit on one line)
+            if ageing:
                 classes = update_log.classify_entries(updates, self.replica.values, now, ageing)
             else:
                 classes = zero_row(updates.count)

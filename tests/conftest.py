@@ -64,7 +64,9 @@ def screenshots(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def visitor(screenshots: Path) -> Iterator[Any]:
     """Yield a headless browser."""
-    from tests.visitor import visiting  # needs selenium, which only the tests with a browser do
+    from tests.support.browser import (
+        visiting,  # needs selenium, which only the tests with a browser do
+    )
 
     with visiting(screenshots) as visitor:
         yield visitor

@@ -15,10 +15,10 @@ from pathlib import Path
 
 from PIL import Image
 
+from tests.support.browser import visiting
 from tests.support.page_browser import is_listening
 from tests.support.ports import free_port
-from tests.until import until
-from tests.visitor import visiting
+from tests.support.waiting import until
 
 PICTURE = Path(__file__).parents[1] / "docs/pictures/page.png"
 SIZE = {"width": 1080, "height": 740}

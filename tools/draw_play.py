@@ -20,8 +20,8 @@ from PIL import Image
 from priomon_results.recording import write_player
 from priomon_sim.runner.experiment import record_replay
 from priomon_sim.scenario.document import load
-from tests.until import until
-from tests.visitor import Visitor, visiting
+from tests.support.browser import Visitor, visiting
+from tests.support.waiting import until
 
 PICTURES = Path(__file__).parents[1] / "docs/pictures"
 SCENARIO = Path(__file__).parents[1] / "scenarios" / "partition.yaml"

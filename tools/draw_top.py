@@ -23,7 +23,7 @@ from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import AgentSource, Snapshot
 from tests.support.page_browser import is_listening
 from tests.support.ports import free_port
-from tests.until import until
+from tests.support.waiting import until
 
 PICTURE = Path(__file__).parents[1] / "docs/pictures/top.svg"
 COLUMNS = 100

@@ -37,7 +37,7 @@ def install() -> None:
 
 
 def add_fallback(module: ModuleType) -> None:
-    """Make `module` look up missing names in the table, unless it has a `__getattr__` of its own."""
+    """Make `module` look up missing names in the table, unless it has its own `__getattr__`."""
     vars(module).setdefault("__getattr__", partial(find_moved_name, module))
 
 

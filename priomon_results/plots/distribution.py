@@ -152,7 +152,7 @@ def plot_alarms(groups: Groups) -> Chart:
             curves[label] = [curve for curve in found if curve is not None]
         for run in members:
             if alarms := run.run.summary.get("alarm_seconds"):
-                deadline = max(deadline, alarms["within"])
+                deadline = max(deadline, alarms.get("within", 0.0))  # missing in early runs
     if not curves:
         return make_chart(title, groups, reason="No alarm was tracked in this run.")
     longest = max(float(times[-1]) for times, _ in chain(*curves.values()))

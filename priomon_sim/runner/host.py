@@ -1,4 +1,4 @@
-"""What the simulator needs to know about its host, on Linux, macOS and Windows."""
+"""The host's cores and memory, on Linux, macOS and Windows."""
 
 from __future__ import annotations
 

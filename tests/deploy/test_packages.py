@@ -13,7 +13,7 @@ import pytest
 
 from priomon_core import __version__
 from tests.released.make import last_release
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 pytestmark = pytest.mark.packages
 
@@ -134,7 +134,7 @@ def test_debian_packages_leave_nothing_behind(tmp_path: Path) -> None:
         env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
         capture_output=True,
         text=True,
-        timeout=PATIENCE,
+        timeout=WAIT_SECONDS,
     )
     assert done.returncode == 0, done.stdout + done.stderr
     assert "This machine is fine" in done.stdout

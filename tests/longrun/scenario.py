@@ -298,7 +298,7 @@ class Scenario:
             self.world.receiver_is_up = True
 
     async def rule_change(self):
-        """Move a built-in rule to the other threshold, and add or remove a rule of the user's own."""
+        """Move a built-in rule to the other threshold, and add or remove a custom rule."""
         name = self.random.choice(("memory_full", "disk_full"))
         (other,) = set(THRESHOLDS) - {self.rules[name].above}
         await self.any_server().request("POST", "/v1/alerts/rules", {"rule": name, "above": other})

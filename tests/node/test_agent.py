@@ -27,7 +27,7 @@ from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
 from priomon_node.network.udp import UdpTransport
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
 
@@ -95,7 +95,7 @@ class Cluster:
 
     async def until(self, condition: Callable[[], bool]) -> None:
         """Wait until `condition` is true, checking it after every datagram."""
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             while not condition():
                 self.happened.clear()
                 await self.happened.wait()
@@ -373,7 +373,7 @@ def test_wall_clock_jumps_do_not_affect_ages(monkeypatch: pytest.MonkeyPatch) ->
         await cluster.until(lambda: all(knows_all(agent, "abc") for agent in cluster.agents))
         ages = [node["age_seconds"] for agent in cluster.agents for node in describe_nodes(agent)]
         assert len(ages) == 9
-        assert max(ages) < PATIENCE
+        assert max(ages) < WAIT_SECONDS
 
     jumps = cycle([0.0, 1e9, 4e9])
     monkeypatch.setattr(time, "time", lambda: next(jumps))

@@ -63,7 +63,8 @@ def test_nodes_pick_and_events_query_the_agent(agent: Any, monkeypatch: pytest.M
     assert (event.kind, event.node, event.details) == ("node joined", "a", {})
     with pytest.raises(
         UnknownMetricError,
-        match=r"^there is no metric 'gpu'; this cluster has cpu, memory, network, storage, gpu_free$",
+        match=r"^there is no metric 'gpu'; "
+        r"this cluster has cpu, memory, network, storage, gpu_free$",
     ):
         busy["gpu"]
 

@@ -17,7 +17,7 @@ from priomon_node.network.keys import Key
 from tests.released.make import HERE, facts, unpack
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.ports import free_port
-from tests.until import until
+from tests.support.waiting import until
 
 NAMES = ("db-1", "db-2", "web-1")
 # Per agent: enough for any false death or notification to show up.

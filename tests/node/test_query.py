@@ -27,7 +27,7 @@ from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app
 from priomon_node.web.server import serve
 from priomon_node.web.streams import EventSource
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
 
@@ -73,7 +73,7 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
                 lambda agent=agent: agent, sock=one
             )  # type: ignore[misc]
             transports.append(transport)
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             while any(agent.replica.roster_size < size for agent in agents):
                 await asyncio.sleep(0)
         yield agents
@@ -96,7 +96,7 @@ def run(size: int, scenario: Callable[[list[Agent]], Awaitable[None]]) -> None:
 )
 def test_each_consistency_level_is_met_over_udp(level: str, others: int) -> None:
     async def scenario(agents: list[Agent]) -> None:
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             outcome = await agents[0].query("n2", parse_level(level), 10 * SECOND)
         assert outcome.met and len(outcome.answers) >= others
         levels = dict(outcome.result.levels)
@@ -109,7 +109,7 @@ def test_each_consistency_level_is_met_over_udp(level: str, others: int) -> None
 
 def test_concurrent_queries_do_not_mix() -> None:
     async def scenario(agents: list[Agent]) -> None:
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             ends = await asyncio.gather(
                 *(
                     agents[0].query(f"n{1 + i % 4}", parse_level("from(3)"), 10 * SECOND)
@@ -127,7 +127,7 @@ def test_query_without_a_quorum_is_partial_at_its_deadline() -> None:
     async def scenario(agents: list[Agent]) -> None:
         for agent in agents[2:]:
             agent.connection_lost(None)
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             outcome = await agents[0].query("n1", parse_level("majority"), SECOND)
         assert not outcome.met and [held.key for held in outcome.answers] == [
             agents[1].identity.key
@@ -178,12 +178,12 @@ class Service:
     @contextmanager
     def running(self) -> Iterator[Service]:
         self._thread.start()
-        assert self._bound.wait(PATIENCE)
+        assert self._bound.wait(WAIT_SECONDS)
         try:
             yield self
         finally:
             self._loop.call_soon_threadsafe(self._stop.set)
-            self._thread.join(PATIENCE)
+            self._thread.join(WAIT_SECONDS)
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,7 @@ import pytest
 
 from priomon_node.network.keys import Key, write_key
 from tests.support.agent_process import UNCOMMON, Running
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 Start = Callable[..., Running]
 
@@ -90,12 +90,14 @@ def test_signal_stops_an_agent_with_an_open_event_stream(
     start: Start, number: signal.Signals
 ) -> None:
     agent = start("one")
-    with closing(http.client.HTTPConnection("127.0.0.1", agent.http, timeout=PATIENCE)) as listener:
+    with closing(
+        http.client.HTTPConnection("127.0.0.1", agent.http, timeout=WAIT_SECONDS)
+    ) as listener:
         listener.request("GET", "/v1/events")
         events = listener.getresponse()
         assert events.readline() == b": connected\n"
         agent.process.send_signal(number)
-        assert agent.process.wait(PATIENCE) == 0
+        assert agent.process.wait(WAIT_SECONDS) == 0
         # Read the whole stream, which may have more events on a slow machine.
         assert events.read().endswith(b"\n")
     assert "stopped name=one" in agent.log
@@ -110,7 +112,7 @@ def test_sighup_reloads_unless_the_terminal_was_closed(start: Start) -> None:
     agent.process.send_signal(signal.SIGHUP)
     until(lambda: "reloaded" in agent.log)
     os.close(master)
-    assert agent.process.wait(PATIENCE) == 0
+    assert agent.process.wait(WAIT_SECONDS) == 0
     assert "the terminal was closed" in agent.log
     assert "stopped name=one" in agent.log
 
@@ -129,7 +131,7 @@ def test_leave_stops_the_agent(start: Start, tmp_path: Path) -> None:
     environment = {**UNCOMMON, "PRIOMON_HTTP_COMMAND_TOKEN_FILE": str(tmp_path / "token")}
     asked = subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
     assert (asked.returncode, asked.stderr) == (0, "")
-    assert agent.process.wait(PATIENCE) == 0
+    assert agent.process.wait(WAIT_SECONDS) == 0
     assert "stopped name=one" in agent.log
 
 
@@ -147,7 +149,7 @@ def test_port_in_use_gives_exit_code_1(start: Start, kind: int, flag: str, messa
             taken.listen()
         address = f"127.0.0.1:{taken.getsockname()[1]}"
         agent = start("late", flag, address)
-        assert agent.process.wait(PATIENCE) == 1
+        assert agent.process.wait(WAIT_SECONDS) == 1
     assert f"Error: {message.format(address)}" in agent.log
     assert flag in agent.log.partition("Error: ")[2]
     assert "Traceback" not in agent.log
@@ -168,7 +170,8 @@ def test_unresolved_seed_does_not_stop_the_agent(start: Start, seed: str) -> Non
     [
         (
             ["--bind", "0.0.0.0:0"],
-            "there is no key, so anyone could join and forge data; create a key with `priomon keygen`",
+            "there is no key, so anyone could join and forge data; "
+            "create a key with `priomon keygen`",
         ),
         (["--http", "0.0.0.0:0"], "there is neither a key nor a token; set key_file"),
         (["--fanout", "0"], "flag --fanout: fanout: expected 1 to 99 peers, found '0'"),
@@ -180,7 +183,7 @@ def test_invalid_settings_give_exit_code_2(
     start: Start, arguments: list[str], message: str
 ) -> None:
     agent = start("wrong", *arguments)
-    assert agent.process.wait(PATIENCE) == 2
+    assert agent.process.wait(WAIT_SECONDS) == 2
     assert message in agent.log
     assert "started" not in agent.log
 

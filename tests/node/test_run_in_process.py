@@ -27,7 +27,7 @@ from priomon_node.network.keys import Key
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
 from priomon_node.network.udp import SocketError, UdpTransport
 from priomon_node.settings.agent import AgentSettings
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 
 class Inside:
@@ -61,7 +61,7 @@ class Inside:
 
     async def until_said(self, kind: str) -> dict[str, Any]:
         """Wait for the first log message with this name, and return its fields."""
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             while not (found := [fields for said, fields in self.said if said == kind]):
                 self._changed.clear()
                 await self._changed.wait()
@@ -75,7 +75,7 @@ class Inside:
         )
 
         async def both() -> None:
-            async with asyncio.timeout(PATIENCE):
+            async with asyncio.timeout(WAIT_SECONDS):
                 agent = running.run(self._settings, self._environment, log)
                 await asyncio.gather(agent, scenario())  # fails at once if either raises
 
@@ -113,7 +113,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
 
     def slow_fsync(file: int) -> None:
         saving.set()
-        disk_continues.wait(PATIENCE)
+        disk_continues.wait(WAIT_SECONDS)
 
     async def final_save(program: running.Program) -> None:
         task = asyncio.ensure_future(save(program))
@@ -125,7 +125,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
     async def scenario() -> None:
         await inside.until_said("started")
         monkeypatch.setattr(os, "fsync", slow_fsync)
-        await asyncio.to_thread(saving.wait, PATIENCE)
+        await asyncio.to_thread(saving.wait, WAIT_SECONDS)
         os.kill(os.getpid(), signal.SIGTERM)
 
     monkeypatch.setattr("priomon_node.state.SAVE_INTERVAL_SECONDS", 0.05)
@@ -288,7 +288,7 @@ def test_systemd_is_notified_of_readiness_and_shutdown(
 ) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(str(tmp_path / "notify"))
-        manager.settimeout(PATIENCE)
+        manager.settimeout(WAIT_SECONDS)
         agent = Inside(monkeypatch, {"NOTIFY_SOCKET": str(tmp_path / "notify")}, http=http)
 
         async def stop() -> None:

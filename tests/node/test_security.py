@@ -49,11 +49,11 @@ from priomon_node.settings.values import SettingsError
 from priomon_node.state import replace_file
 from priomon_node.web.access import COOKIE_PREFIX, cookie_value
 from priomon_node.web.api import create_app
-from tests.node.test_liar import tell
 from tests.support import http_access as access
 from tests.support import http_clients as server
 from tests.support.agent_server import Service, run
 from tests.support.fake_agent import FakeAgent, fake_program
+from tests.support.liar_scenario import run_liar_scenario
 
 OLD = Key(bytes(range(32)))
 NEW = Key(bytes(range(1, 33)))
@@ -502,7 +502,7 @@ def test_names_are_escaped_in_csv_and_mail(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_lying_member_does_not_crash_agents() -> None:
     """A lying or broken member cannot crash other agents."""
-    tell(seed=0)  # test_liar.py has more such stories
+    run_liar_scenario(seed=0)  # test_liar.py has more such stories
 
 
 # Experiments

@@ -15,7 +15,7 @@ from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from tests.node.conftest import MACHINE, FakeAgent
 from tests.support.namespaces import on_one_switch
-from tests.until import until
+from tests.support.waiting import until
 
 PI = Identity("pi", 1, Address("10.0.0.2", 7946))
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.namespaces import Machine, on_one_switch
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 NAMES = ("web-1", "web-2", "web-3")
 
@@ -32,7 +32,7 @@ def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None
     assert line.startswith("priomon join 10.0.0.1 ")
     fresh.start(line)
     joining = running.start(line)
-    _, stderr = joining.communicate(timeout=PATIENCE)
+    _, stderr = joining.communicate(timeout=WAIT_SECONDS)
     assert (joining.returncode, "web-3 has joined without a restart" in stderr) == (
         0,
         True,

@@ -9,7 +9,7 @@ from _thread import _count
 import pytest
 
 from priomon_node.concurrency import Worker
-from tests.until import until
+from tests.support.waiting import until
 
 
 def fail() -> None:

@@ -39,7 +39,7 @@ import yaml
 
 from priomon_core import __version__
 from tests.released import offer
-from tests.until import until
+from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[2]
 HERE = Path(__file__).parent

@@ -23,7 +23,7 @@ from priomon_results.store import Store
 from priomon_sim.cli.main import main
 from tests.released import offer
 from tests.released.make import DAY, HERE, ROOT, Release, facts, free_ports, released
-from tests.until import until
+from tests.support.waiting import until
 
 RELEASES = released()
 READING = {
@@ -43,7 +43,9 @@ pytestmark = pytest.mark.parametrize("release", RELEASES, ids=[folder.name for f
 
 def priomon_sim(*words: str | Path) -> str:
     done = CliRunner().invoke(main, [str(word) for word in words])
-    assert done.exit_code == 0 or (words[0] == "compare" and "outside:" in done.output), (
+    assert done.exit_code == 0 or (
+        words[0] == "compare" and "outside the tolerance:" in done.output
+    ), (
         words,
         done.output,
         done.exception,

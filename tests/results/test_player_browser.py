@@ -11,8 +11,8 @@ from selenium.webdriver.support.wait import WebDriverWait
 from priomon_results.recording import unpack, write_player
 from priomon_sim.runner.experiment import record_replay
 from priomon_sim.scenario.document import load
-from tests.until import PATIENCE
-from tests.visitor import PHONE, Visitor
+from tests.support.browser import PHONE, Visitor
+from tests.support.waiting import WAIT_SECONDS
 
 pytestmark = pytest.mark.browser
 
@@ -48,7 +48,7 @@ def open_page(page: Visitor, motion: str = "no-preference", colours: str = "ligh
     ]
     page.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
     page.open("play.html")
-    WebDriverWait(page.driver, PATIENCE).until(
+    WebDriverWait(page.driver, WAIT_SECONDS).until(
         lambda driver: driver.execute_script("return !!window.player")
     )
 
@@ -56,7 +56,7 @@ def open_page(page: Visitor, motion: str = "no-preference", colours: str = "ligh
 def test_player_autoplays_and_responds_to_the_keyboard(page: Visitor) -> None:
     open_page(page)
     time = "return player.time"
-    WebDriverWait(page.driver, PATIENCE).until(lambda driver: driver.execute_script(time) > 0.5)
+    WebDriverWait(page.driver, WAIT_SECONDS).until(lambda driver: driver.execute_script(time) > 0.5)
     page.strike(" ")
     assert page.driver.execute_script("return player.isPlaying") is False
     before = page.driver.execute_script(time)

@@ -23,7 +23,7 @@ from priomon_results.store import Store, StoreError
 from priomon_sim import api, protocol
 from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
 from tests.support.sim_cli import fail_runs
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 SMALL = {"nodes": 8, "duration": "6 s"}
 EXAMPLE = dedent("".join(re.findall(r"^(?: {4}.*)?\n", protocol.__doc__ or "", re.MULTILINE)))
@@ -136,7 +136,7 @@ def test_parallel_sweep_without_a_main_guard_gets_advice(tmp_path: Path) -> None
 sim.sweep(grid={"gossip.fanout": [1]}, seeds=1, jobs=2, quiet=True, nodes=8, duration="6 s")
 """)
     process = subprocess.run(
-        [sys.executable, script], capture_output=True, text=True, timeout=PATIENCE
+        [sys.executable, script], capture_output=True, text=True, timeout=WAIT_SECONDS
     )
     assert process.returncode == 1
     assert """it must do so under `if __name__ == "__main__":`""" in process.stderr.splitlines()[-1]
@@ -145,7 +145,7 @@ sim.sweep(grid={"gossip.fanout": [1]}, seeds=1, jobs=2, quiet=True, nodes=8, dur
 def test_custom_protocol_works_without_a_source_file() -> None:
     """A class in a program from standard input has no file, like one in a notebook."""
     process = subprocess.run(
-        [sys.executable], input=PROTOCOL, capture_output=True, text=True, timeout=PATIENCE
+        [sys.executable], input=PROTOCOL, capture_output=True, text=True, timeout=WAIT_SECONDS
     )
     assert process.returncode == 0, process.stderr
     figures, sentences = process.stdout.splitlines()

@@ -15,7 +15,7 @@ from typing import Any
 
 import psutil
 
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 STARTED = re.compile(r"started name=(\S+) generation=(\d+) address=(\S+):(\d+) ")
 # Makes stdin the controlling terminal, then runs Python with the remaining arguments.
@@ -94,7 +94,7 @@ class Running:
 
     def get(self, path: str) -> dict[str, Any]:
         """Return the JSON response to a GET request."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.http, timeout=PATIENCE)
+        connection = http.client.HTTPConnection("127.0.0.1", self.http, timeout=WAIT_SECONDS)
         with closing(connection):
             connection.request("GET", path)
             response: dict[str, Any] = json.load(connection.getresponse())
@@ -117,4 +117,4 @@ class Running:
     def end(self) -> int:
         """Stop the agent with SIGTERM, and return its exit code."""
         self.process.terminate()
-        return self.process.wait(PATIENCE)
+        return self.process.wait(WAIT_SECONDS)

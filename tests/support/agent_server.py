@@ -17,7 +17,7 @@ from priomon_node.web.api import create_app
 from priomon_node.web.server import Certificate, serve
 from priomon_node.web.streams import EventSource, Subscription
 from tests.support.fake_agent import fake_program
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 
 def run(*arguments: str, given: str | None = None) -> Result:
@@ -80,9 +80,9 @@ class Service:
     @contextmanager
     def running(self) -> Iterator[Service]:
         self._thread.start()
-        assert self._bound.wait(PATIENCE)
+        assert self._bound.wait(WAIT_SECONDS)
         try:
             yield self
         finally:
             self._loop.call_soon_threadsafe(self._stop.set)
-            self._thread.join(PATIENCE)
+            self._thread.join(WAIT_SECONDS)

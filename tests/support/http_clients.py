@@ -17,7 +17,7 @@ from priomon_node.web import server as http_server
 from priomon_node.web.pages import error_response
 from priomon_node.web.server import App, Certificate, serve
 from priomon_node.web.streams import EventSource, event_stream
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 CLOCK_SLOWDOWN = 1000.0
 HELLO = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -100,7 +100,7 @@ def with_server(
     async def run() -> None:
         stop = asyncio.Event()
         place: asyncio.Future[Address] = loop.create_future()
-        async with asyncio.timeout(PATIENCE / CLOCK_SLOWDOWN) as loop.limit:
+        async with asyncio.timeout(WAIT_SECONDS / CLOCK_SLOWDOWN) as loop.limit:
             serving = asyncio.ensure_future(
                 serve(application(), "127.0.0.1", 0, stop, place.set_result, certificate)
             )

@@ -15,11 +15,11 @@ from typing import Any
 
 import pytest
 
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 
 def run_as_root(*words: str) -> None:
-    subprocess.run(words, check=True, capture_output=True, text=True, timeout=PATIENCE)
+    subprocess.run(words, check=True, capture_output=True, text=True, timeout=WAIT_SECONDS)
 
 
 class Machine:
@@ -65,14 +65,14 @@ class Machine:
     def run(self, line: str) -> str:
         """Run a shell command, assert that it succeeds, and return its output."""
         program = self.start(line)
-        out, errors = program.communicate(timeout=PATIENCE)
+        out, errors = program.communicate(timeout=WAIT_SECONDS)
         assert program.returncode == 0, errors
         return out
 
     def nodes(self) -> dict[str, Any]:
         """Return the nodes that the agent knows by name, or none while it is starting."""
         program = self.start("priomon nodes --json")
-        out, _ = program.communicate(timeout=PATIENCE)
+        out, _ = program.communicate(timeout=WAIT_SECONDS)
         return (
             {node["name"]: node for node in json.loads(out)["nodes"]}
             if program.returncode == 0

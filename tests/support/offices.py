@@ -16,7 +16,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from tests.support.namespaces import Machine, behind_routers
-from tests.until import until
+from tests.support.waiting import until
 
 OFFICES = [[f"{office}-{i}" for i in range(1, 6)] for office in ("east", "west")]
 NAMES = ["server", *OFFICES[0], *OFFICES[1]]

@@ -1,4 +1,4 @@
-"""Nodes that start like agents, with only the addresses of two seeds, on slow lines in virtual time.
+"""Nodes on slow lines in virtual time. Like agents, they start with only two seed addresses.
 
 The simulator gives every node its peers from the start, so it cannot show how a cold start
 overloads the seeds. Here every message is encoded, and crosses two token bucket filters like those
@@ -53,7 +53,7 @@ class SlowNetwork:
         self.nodes = {}
         self._random = Random(seed)
         self._codec = Codec("test")
-        self._agenda = []
+        self._events = []
         self._order = count()
         addresses = [Address(f"10.0.0.{i + 1}", 7946) for i in range(size)]
         self._seeds = addresses[:2]
@@ -64,8 +64,8 @@ class SlowNetwork:
 
     def run_until(self, seconds):
         """Advance the virtual time."""
-        while self._agenda[0][0] <= seconds * SECOND:
-            self.now, _, action, arguments = heapq.heappop(self._agenda)
+        while self._events[0][0] <= seconds * SECOND:
+            self.now, _, action, arguments = heapq.heappop(self._events)
             action(*arguments)
 
     def count_events(self, kind):
@@ -73,7 +73,7 @@ class SlowNetwork:
         return sum(isinstance(event, kind) for event in self.events)
 
     def _schedule(self, at, action, *arguments):
-        heapq.heappush(self._agenda, (at, next(self._order), action, arguments))
+        heapq.heappush(self._events, (at, next(self._order), action, arguments))
 
     def _start(self, name, address):
         generation = self._random.randrange(1 << 40)

@@ -23,7 +23,7 @@ from priomon_core.table import Row, copy_versions
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver, StrategyFactory
 from priomon_sim.network.links import LinkModel, Links, Loss
-from tests.delays import constant
+from tests.support.delays import constant
 
 REFERENCE = Path(__file__).parents[2] / "results" / "reference"
 # Long enough for any answer to arrive before the next round, even after TCP retransmissions.

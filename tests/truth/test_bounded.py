@@ -15,7 +15,7 @@ from priomon_core.repair import Scuttlebutt
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from tests.delays import uniform
+from tests.support.delays import uniform
 
 NODES = 5
 SAMPLES = 60

@@ -33,7 +33,7 @@ from priomon_core.tree import Tree
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from tests.delays import constant
+from tests.support.delays import constant
 
 PERIOD = SECOND
 MILLISECOND = SECOND // 1000

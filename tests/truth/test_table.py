@@ -21,7 +21,7 @@ import priomon_sim as sim
 from priomon_results.stats.quantiles import median, quantile
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.topology import Graph, hop_counts
-from tests.delays import constant, lognormal, normal, uniform
+from tests.support.delays import constant, lognormal, normal, uniform
 
 ROOT = Path(__file__).parents[2]
 SECOND = 1_000_000_000

@@ -21,7 +21,7 @@ from priomon_results.store import Store, StoreError
 from priomon_sim.invariants.check import CheckResult, Violation
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
@@ -204,7 +204,7 @@ def test_unusable_output_directory_is_reported(scenario: Path, tmp_path: Path) -
 def test_ctrl_c_stops_all_agents_and_keeps_the_run(scenario: Path, tmp_path: Path) -> None:
     with running_cluster(scenario, tmp_path, "-m", "priomon_lab") as (command_process, agents):
         command_process.send_signal(signal.SIGINT)
-        assert command_process.wait(PATIENCE) == 130
+        assert command_process.wait(WAIT_SECONDS) == 130
         assert not any(agent.is_running() for agent in agents)
         assert command_process.stderr is not None
         message = command_process.stderr.read()

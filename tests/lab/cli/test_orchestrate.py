@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from priomon_lab.cli.main import main
 from priomon_results.store import Store
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 Orchestrating = Callable[..., AbstractContextManager[Any]]
 
@@ -52,7 +52,7 @@ def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
         assert listener.getresponse().status == 200
         process.until("all nodes know each other")
         process.send_signal(signal_number)
-        assert process.wait(PATIENCE) == 0
+        assert process.wait(WAIT_SECONDS) == 0
     with Store(folder / "results/two/two.db", readonly=True) as store:
         assert [(run.mode, run.status) for run in store.runs()] == [("live", "interrupted")]
 
@@ -71,7 +71,7 @@ def test_token_file_protects_the_api(orchestrating: Orchestrating, folder: Path)
         client.request("GET", "/api/state", headers={"Authorization": "Bearer s3cret"})
         assert json.loads(client.getresponse().read())["phase"] == "idle"
         process.send_signal(signal.SIGTERM)
-        assert process.wait(PATIENCE) == 0
+        assert process.wait(WAIT_SECONDS) == 0
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from priomon_lab.cli.main import main
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 RECORD = [sys.executable, "-m", "priomon_lab", "record"]
 
@@ -97,7 +97,7 @@ def test_signal_stops_the_recording_and_keeps_its_rows(
         # The signal handlers are installed before this line is printed.
         assert process.stderr.readline().startswith("recording")
         process.send_signal(signal_number)
-        _, stderr = process.communicate(timeout=PATIENCE)
+        _, stderr = process.communicate(timeout=WAIT_SECONDS)
     assert process.returncode == 0
     row_count = len(gzip.decompress(path.read_bytes()).splitlines()) - 1
     assert stderr.startswith(f"{row_count} rows over")

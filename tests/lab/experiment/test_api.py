@@ -28,7 +28,7 @@ from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from priomon_sim.faults.actions import PauseNode, ResumeNode
 from priomon_sim.network.links import LinkModel
-from tests.delays import constant
+from tests.support.delays import constant
 
 TOKEN = "s3cret"
 OWN, OTHER = Address("127.0.0.1", 7946), Address("127.0.0.1", 7956)

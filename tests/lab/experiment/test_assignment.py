@@ -39,7 +39,7 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.network.latency import Distribution
 from priomon_sim.network.links import LinkModel, Loss
-from tests.delays import constant, empirical, lognormal, normal, uniform
+from tests.support.delays import constant, empirical, lognormal, normal, uniform
 
 Json = dict[str, Any]
 

@@ -39,7 +39,7 @@ from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.runner.build import schedule_faults
 from priomon_sim.scenario.faults import Faults
 from priomon_sim.scenario.timeline import Timeline
-from tests.delays import constant, uniform
+from tests.support.delays import constant, uniform
 
 METRICS = (CPU, MEMORY)
 PERIOD = SECOND // 10

@@ -110,7 +110,7 @@ def test_error_names_unreachable_agents(agent: Serve, monkeypatch: pytest.Monkey
         )
     message = str(failure.value)
     assert message.startswith("1 of 3 agents responded within 0 s; ")
-    assert f"no agent answers at http://{unreachable} (Connection refused)" in message
+    assert f"no agent is responding at http://{unreachable} (Connection refused)" in message
     assert "cannot resolve nowhere:7947 (Name or service not known)" in message
 
 

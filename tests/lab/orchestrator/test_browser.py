@@ -15,7 +15,7 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from tests.visitor import NOT_FOUND, PHONE, Visitor
+from tests.support.browser import NOT_FOUND, PHONE, Visitor
 
 pytestmark = pytest.mark.browser
 

@@ -15,7 +15,7 @@ import pytest
 
 from priomon_lab.orchestrator import fleet as fleet_module
 from priomon_lab.orchestrator.fleet import AgentProcess, Fleet, StartError
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 
 def fake_interpreter(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str) -> None:
@@ -32,7 +32,7 @@ def test_fleet_starts_all_agents_and_stops_them(
     original = AgentProcess.wait_or_kill
 
     def wait_for_all_but_one(process: AgentProcess, timeout: float) -> None:
-        original(process, 0.1 if process is fleet.processes[1] else PATIENCE)
+        original(process, 0.1 if process is fleet.processes[1] else WAIT_SECONDS)
 
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setattr(AgentProcess, "wait_or_kill", wait_for_all_but_one)

@@ -26,7 +26,7 @@ from priomon_results.store import Store
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 TRACE = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
 SCENARIO = f"""
@@ -97,7 +97,7 @@ def test_simulation_replays_the_live_samples(tmp_path: Path) -> None:
             yield fleet.members
             for process in fleet.processes:
                 # An agent with --once exits by itself.
-                assert process.popen.wait(PATIENCE) == 0
+                assert process.popen.wait(WAIT_SECONDS) == 0
 
     ((observed, predicted),), _ = validate(
         [config], agents, tmp_path, no_progress, Event(), ["cluster"]
@@ -305,7 +305,7 @@ def test_stopped_run_keeps_its_results_and_releases_the_agents(tmp_path: Path) -
         assert run.status == "interrupted"
         assert len(store.rows(run.id, "sample")["t"]) >= 2
         for process in fleet.processes:
-            assert process.popen.wait(PATIENCE) == 0
+            assert process.popen.wait(WAIT_SECONDS) == 0
 
 
 @pytest.mark.parametrize(
@@ -354,6 +354,6 @@ def test_run_requires_one_reachable_agent_per_node(tmp_path: Path) -> None:
     ):
         LiveRun(config, plan_cluster(config), [gone], writer, ignore_progress)
     with pytest.raises(
-        UnreachableError, match=r"no agent answers at http://127.0.0.1:[12] .*refused"
+        UnreachableError, match=r"no agent is responding at http://127.0.0.1:[12] .*refused"
     ):
         LiveRun(config, plan_cluster(config), [gone, other], writer, ignore_progress).run(Event())

@@ -21,7 +21,7 @@ from priomon_results.store import Store
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import ScenarioError
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
@@ -154,7 +154,7 @@ def test_stopped_run_is_stored_as_interrupted(scenario: Path, tmp_path: Path) ->
 
         runs._echo = echo
         runs.start(scenario, [("duration", "100 s")])
-        assert converged.wait(PATIENCE)
+        assert converged.wait(WAIT_SECONDS)
         runs.stop()
         progress = wait_for_end(runs).progress
     assert progress.phase == "interrupted"

@@ -23,7 +23,7 @@ from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 TOKEN = "s3cret"
 BROWSER = {"accept": "text/html,application/xhtml+xml"}
@@ -470,7 +470,7 @@ def run_server(
     async def run() -> None:
         stop = asyncio.Event()
         bound: asyncio.Future[Address] = asyncio.get_running_loop().create_future()
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             serving = asyncio.ensure_future(serve(app, "127.0.0.1", 0, stop, bound.set_result))
             await client(await bound, stop, serving)
             stop.set()

@@ -19,8 +19,8 @@ from priomon_node.alerts.message import compose_message, make_test_part
 from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
 from priomon_node.settings.channels import Channel
 from tests.support.certificates import Authority
+from tests.support.waiting import until
 from tests.support.webhook_server import serving
-from tests.until import until
 
 DOWN = {
     "rule": "down",

@@ -15,7 +15,7 @@ from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
 from tests.support.agent_server import run
 from tests.support.fake_agent import FakeAgent
-from tests.until import until
+from tests.support.waiting import until
 
 
 @pytest.mark.verify  # a resolution takes a minute

@@ -9,8 +9,8 @@ import pytest
 from priomon_core import __version__
 from priomon_node.network.keys import Key
 from tests.support.agent_process import UNCOMMON, Running
+from tests.support.waiting import until
 from tests.support.webhook_server import WebhookServer, serving
-from tests.until import until
 
 SURVIVORS = ("db-1", "db-2", "web-1")
 DEAD = "web-2"
@@ -143,7 +143,7 @@ class Cluster:
 @pytest.fixture
 def cluster(tmp_path, last_source, monkeypatch):
     # Polling faster would keep the agents busy for minutes.
-    monkeypatch.setattr("tests.until.PAUSE", 0.3)
+    monkeypatch.setattr("tests.support.waiting.PAUSE", 0.3)
     webhook = WebhookServer()
     cluster = Cluster(tmp_path, last_source, webhook)
     with serving(webhook):

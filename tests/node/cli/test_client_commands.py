@@ -38,7 +38,7 @@ from priomon_node.web.api import Api
 from priomon_node.web.server import Certificate
 from tests.support.agent_server import Service, run
 from tests.support.certificates import Authority
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 New = Callable[..., Any]
 
@@ -381,7 +381,7 @@ def foreign_server(answer: bytes) -> Iterator[str]:
         thread = threading.Thread(target=answer_once)
         thread.start()
         yield f"http://127.0.0.1:{listener.getsockname()[1]}"
-        thread.join(PATIENCE)
+        thread.join(WAIT_SECONDS)
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ from priomon_node.network.nat import answers_ping
 from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import bind
 from tests.support.ports import free_port
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 HEALTHY = {
     "name": "me",
@@ -288,7 +288,7 @@ def test_peers_get_a_ticket_and_no_token(
 
 
 def test_answers_ping_detects_open_and_closed_ports(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("priomon_node.network.nat.PING_TIMEOUT_SECONDS", PATIENCE)
+    monkeypatch.setattr("priomon_node.network.nat.PING_TIMEOUT_SECONDS", WAIT_SECONDS)
     agent: Any = SimpleNamespace(encode_ping=lambda: b"ping")
 
     async def ask() -> tuple[bool, bool]:

@@ -18,7 +18,7 @@ from priomon_node.cli import join as join_module
 from priomon_node.cli import main
 from priomon_node.network.handshake import encode_code, encrypt_response, verify_request
 from priomon_node.network.keys import Key, Keyring, write_key
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 SECRET = bytes(10)
 CODE = encode_code(SECRET)
@@ -38,7 +38,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(join_module, "start_agent", lambda file, given, service: None)
     monkeypatch.setattr(join_module, "RETRY_SECONDS", 0.01)
     # Keep retrying, however late the response comes.
-    monkeypatch.setattr(join_module, "MAX_ATTEMPTS", round(PATIENCE / 0.01))
+    monkeypatch.setattr(join_module, "MAX_ATTEMPTS", round(WAIT_SECONDS / 0.01))
     monkeypatch.setenv("CONFIGURATION_DIRECTORY", str(tmp_path / "config"))
     monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path / "state"))
     return tmp_path

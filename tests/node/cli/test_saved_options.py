@@ -11,7 +11,7 @@ from priomon_node.cli.run import load_up_settings
 from priomon_node.settings.values import SettingWarning
 from tests.support.agent_process import UNCOMMON
 from tests.support.ports import free_port
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 NO_FLAGS = {"key_file": None, "state_dir": None, "name": None, "tags": (), "data": None}
 
@@ -75,7 +75,11 @@ def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, t
 
     def cli(*words):
         return subprocess.run(
-            [*program, *words], env=environment, capture_output=True, text=True, timeout=PATIENCE
+            [*program, *words],
+            env=environment,
+            capture_output=True,
+            text=True,
+            timeout=WAIT_SECONDS,
         )
 
     def start(*options):
@@ -92,7 +96,7 @@ def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, t
     try:
         start("--name", "cabin", "--tags", "role=lte", "--data", "10MB/month")
         agents[0].terminate()
-        agents[0].wait(PATIENCE)
+        agents[0].wait(WAIT_SECONDS)
         start("--tags", "role=lte")
         assert name_and_tags() == ("cabin", {"role": "lte"})
         assert json.loads(cli("status", "--json").stdout)["data"]["budget_bytes"] == 10_000_000

@@ -33,7 +33,7 @@ from priomon_node.history.transfer import decode_span, encode_span
 from priomon_node.network.peers import PeerClient
 from priomon_node.network.tokens import Tokens
 from tests.support.app_client import AppClient
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 NOW = 300 * 5_000_000 + 10
 PEER = Identity("peer", 1, Address("10.0.0.2", 7946))
@@ -171,7 +171,7 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
         filling = asyncio.ensure_future(
             Backfill(program.agent, ours, peer_client, program.log).run()
         )
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             while behind and len(urls) < 3:
                 await asyncio.sleep(0)
             behind = 0

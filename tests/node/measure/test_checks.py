@@ -19,7 +19,7 @@ from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue, SettingsError
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.sites import closed_port, hosts, serve, write_certificate  # noqa: F401
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 # ruff: noqa: F811
 
@@ -209,7 +209,7 @@ def test_agent_without_urls_does_not_load_the_http_client():
     script = (
         "import sys, priomon_node.run, priomon_node.web.api; sys.exit('aiohttp' in sys.modules)"
     )
-    subprocess.run([sys.executable, "-c", script], check=True, timeout=PATIENCE)
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=WAIT_SECONDS)
 
 
 @pytest.mark.verify
@@ -231,7 +231,12 @@ def test_reason_reaches_status_doctor_and_the_alert_on_another_machine(serve, tm
             command = [sys.executable, "-m", "priomon_node", subcommand]
             command += ["--url", f"http://127.0.0.1:{a.http}"]
             output = subprocess.run(
-                command, capture_output=True, text=True, timeout=PATIENCE, env=UNCOMMON, check=False
+                command,
+                capture_output=True,
+                text=True,
+                timeout=WAIT_SECONDS,
+                env=UNCOMMON,
+                check=False,
             ).stdout
             assert reason in output
             assert "secret" not in output

@@ -16,7 +16,7 @@ from priomon_node.measure import samples as frame
 from priomon_node.measure.samples import Machine
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
-from tests.until import until
+from tests.support.waiting import until
 
 
 class Kernel(Collector):

@@ -20,7 +20,7 @@ from priomon_core.metrics import Metric
 from priomon_node.measure import custom
 from priomon_node.measure.custom import MAX_OUTPUT_BYTES, MetricSource
 from priomon_node.settings.metrics import CustomMetric
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 METRIC = Metric("jobs", "jobs", 1.0)
 
@@ -29,11 +29,11 @@ def source_of(kind, target, **options) -> MetricSource:
     return MetricSource(CustomMetric(METRIC, kind, target, **options))
 
 
-def command(*words: str, timeout: float = PATIENCE, factor: float = 1.0) -> MetricSource:
+def command(*words: str, timeout: float = WAIT_SECONDS, factor: float = 1.0) -> MetricSource:
     return source_of("command", words, timeout=timeout, factor=factor)
 
 
-def shell(script: str, timeout: float = PATIENCE) -> MetricSource:
+def shell(script: str, timeout: float = WAIT_SECONDS) -> MetricSource:
     return command("/bin/sh", "-c", script, timeout=timeout)
 
 
@@ -84,10 +84,12 @@ def test_command_is_killed_with_its_children(
     pipe = tmp_path / "alive"
     os.mkfifo(pipe)
     reading = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
-    source = shell(f"exec 9>'{pipe}'; (echo >&9; sleep 1000) & sleep 1000", timeout=2 * PATIENCE)
+    source = shell(
+        f"exec 9>'{pipe}'; (echo >&9; sleep 1000) & sleep 1000", timeout=2 * WAIT_SECONDS
+    )
 
     async def heard() -> bytes:
-        assert (await asyncio.to_thread(select, [reading], [], [], PATIENCE))[0]
+        assert (await asyncio.to_thread(select, [reading], [], [], WAIT_SECONDS))[0]
         return os.read(reading, 10)
 
     async def give_up() -> None:
@@ -132,7 +134,7 @@ def test_file_content_is_the_value(tmp_path: Path) -> None:
 def test_escaped_child_does_not_keep_the_pipes_open(tmp_path: Path) -> None:
     file = tmp_path / "child"
     source = shell(
-        f"setsid sh -c 'echo $$ > {file}; exec sleep 1000' & sleep 1000", timeout=2 * PATIENCE
+        f"setsid sh -c 'echo $$ > {file}; exec sleep 1000' & sleep 1000", timeout=2 * WAIT_SECONDS
     )
 
     async def scenario() -> None:
@@ -169,7 +171,7 @@ def test_file_without_a_number_reports_why(tmp_path: Path) -> None:
         ("none", "No such file"),
         (".", "directory"),
     ):
-        assert why in problem(source_of("file", (str(tmp_path / name),), timeout=PATIENCE))
+        assert why in problem(source_of("file", (str(tmp_path / name),), timeout=WAIT_SECONDS))
 
 
 def test_hanging_read_occupies_only_one_thread(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -191,7 +193,7 @@ def test_hanging_read_occupies_only_one_thread(monkeypatch: pytest.MonkeyPatch) 
 
     try:
         asyncio.run(twice())
-        assert begun.wait(PATIENCE)
+        assert begun.wait(WAIT_SECONDS)
         assert calls == ["slow"]
     finally:
         free.set()
@@ -225,7 +227,7 @@ def served(body: bytes, status: int = 200) -> Iterator[str]:
 )
 def test_json_field_is_the_value(body: bytes, field: str, found: float) -> None:
     with served(body) as url:
-        assert value(source_of("http", (url,), field=field, timeout=PATIENCE)) == found
+        assert value(source_of("http", (url,), field=field, timeout=WAIT_SECONDS)) == found
 
 
 @pytest.mark.parametrize(
@@ -242,7 +244,7 @@ def test_json_field_is_the_value(body: bytes, field: str, found: float) -> None:
 )
 def test_response_without_the_field_reports_why(body: bytes, status: int, why: str) -> None:
     with served(body, status) as url:
-        assert why in problem(source_of("http", (url,), field="a.b", timeout=PATIENCE))
+        assert why in problem(source_of("http", (url,), field="a.b", timeout=WAIT_SECONDS))
 
 
 def test_refused_connection_is_reported() -> None:
@@ -250,7 +252,7 @@ def test_refused_connection_is_reported() -> None:
         taken.bind(("127.0.0.1", 0))  # reserves the port without listening
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
         assert (
-            problem(source_of("http", (url,), field="a", timeout=PATIENCE))
+            problem(source_of("http", (url,), field="a", timeout=WAIT_SECONDS))
             == f"127.0.0.1:{taken.getsockname()[1]} refused the connection"
         )
 
@@ -273,4 +275,4 @@ async def story():
 
 asyncio.run(story())
 """
-    subprocess.run([sys.executable, "-c", script], check=True, timeout=PATIENCE)
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=WAIT_SECONDS)

@@ -22,7 +22,7 @@ from priomon_node.measure.samples import Machine, detect_metrics
 from priomon_node.measure.storage import Disks, FileSystem, Storage
 from priomon_node.measure.system import Cpu, Load, Memory
 from tests.support.fake_sysfs import WriteFiles
-from tests.until import until
+from tests.support.waiting import until
 
 BUILT_IN_NAMES = {metric.name for metric in BUILT_IN}
 GB = 10**9

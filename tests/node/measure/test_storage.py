@@ -19,7 +19,7 @@ from priomon_node.measure import AccessDenied, samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, group_mount_points, parse_mounts
 from priomon_node.settings.agent import AgentSettings
 from tests.support.fake_sysfs import WriteFiles
-from tests.until import until
+from tests.support.waiting import until
 
 KINDS = (
     "nodev\tsysfs\nnodev\ttmpfs\nnodev\toverlay\nnodev\tnfs4\nnodev\tfuse\n\text4\n\txfs\n"

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.namespaces import Machine, on_one_switch
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 CUTS = int(os.environ.get("CUTS", "4"))  # twenty take a quarter of an hour
 NAMES = ("web-1", "web-2", "web-3", "web-4")
@@ -57,7 +57,7 @@ def test_machines_are_known_again_at_their_new_addresses(tmp_path: Path) -> None
 
         for agent in agents:
             agent.terminate()
-            _, logged = agent.communicate(timeout=PATIENCE)
+            _, logged = agent.communicate(timeout=WAIT_SECONDS)
             assert "node died" not in logged
             assert "alert fires" not in logged
 

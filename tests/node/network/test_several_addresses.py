@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 from tests.support.namespaces import behind_routers, on_one_switch
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 pytestmark = pytest.mark.verify
 
@@ -27,7 +27,7 @@ def wait_until_all_are_alive(machines):
 
 def log_of(agent):
     agent.terminate()
-    return agent.communicate(timeout=PATIENCE)[1]
+    return agent.communicate(timeout=WAIT_SECONDS)[1]
 
 
 def test_server_in_a_vpn_uses_the_source_addresses_of_its_peers(tmp_path):
@@ -46,7 +46,7 @@ def test_server_in_a_vpn_uses_the_source_addresses_of_its_peers(tmp_path):
         wait_until_all_are_alive(machines)
         expected = {"10.0.0.1:7946": "100.64.0.1:7946", "10.0.0.2:7946": "100.64.0.2:7946"}
         until(lambda: json.loads(vps.run("priomon status --json"))["paths"] == expected)
-        assert "Reachable from" in vps.start("priomon doctor").communicate(timeout=PATIENCE)[0]
+        assert "Reachable from" in vps.start("priomon doctor").communicate(timeout=WAIT_SECONDS)[0]
         assert "node died" not in log_of(agent)
 
 

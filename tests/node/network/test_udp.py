@@ -17,7 +17,7 @@ from priomon_node.bounded_dict import BoundedDict
 from priomon_node.network import udp
 from priomon_node.network.udp import SocketError, UdpTransport, bind
 from tests.support.ports import free_port
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 
 class Heard(asyncio.DatagramProtocol):
@@ -56,7 +56,7 @@ def talk(
         asyncio.get_running_loop().set_exception_handler(lambda loop, context: None)
         protocol = Heard()
         transport = UdpTransport(bound, protocol)
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             await scenario(transport, protocol, bound.getsockname())
         transport.close()
 

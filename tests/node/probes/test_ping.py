@@ -8,7 +8,7 @@ import pytest
 
 from priomon_node.probes.ping import NOT_PERMITTED
 from tests.support.namespaces import namespaces
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 SCRIPT = """
 import asyncio, encodings.idna, json, os, sys
@@ -42,7 +42,7 @@ def test_ping_with_each_kind_of_socket_and_failure(tmp_path):
     with namespaces(tmp_path) as network:
         command = ["ip", "netns", "exec", network.add_namespace(), sys.executable, "-c", SCRIPT]
         done = subprocess.run(
-            [*command, "30"], capture_output=True, text=True, timeout=PATIENCE, check=False
+            [*command, "30"], capture_output=True, text=True, timeout=WAIT_SECONDS, check=False
         )
     assert done.returncode == 0, done.stderr
     found = json.loads(done.stdout)

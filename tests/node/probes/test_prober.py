@@ -15,14 +15,14 @@ from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause, ProbeError
 from priomon_node.probes.target import HttpOptions, parse_target
 from tests.support.sites import write_certificate
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 LOGIN = "Basic bW9uOnNAbcOp"  # mon:s@mé
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux's loopback network")
 
 
 def prober_for(text, use_proxy=False, **options):
-    return Prober(parse_target(text), PATIENCE, HttpOptions(**options), use_proxy)
+    return Prober(parse_target(text), WAIT_SECONDS, HttpOptions(**options), use_proxy)
 
 
 def probe(text, guard=None, **options):
@@ -41,7 +41,7 @@ def outcome_at_deadline(text, is_waiting, **options):
         probing = asyncio.create_task(prober_for(text, **options).probe())
         await asyncio.to_thread(until, is_waiting)
         now = loop.time
-        loop.time = lambda: now() + PATIENCE
+        loop.time = lambda: now() + WAIT_SECONDS
         return await probing
 
     return asyncio.run(scenario())[:2]
@@ -243,8 +243,8 @@ def test_broken_ipv6_falls_back_to_ipv4(serve, hosts, form, drops_packets):
             pytest.skip("needs IPv6 on loopback")
         if drops_packets:  # Linux ignores connection requests while the backlog is full
             broken.listen(0)
-            stack.enter_context(socket.create_connection(("::1", port), PATIENCE))
-            assert select.select([broken], [], [], PATIENCE)[0]
+            stack.enter_context(socket.create_connection(("::1", port), WAIT_SECONDS))
+            assert select.select([broken], [], [], WAIT_SECONDS)[0]
         result = probe(form.format(f"blog.test:{port}"))
     assert result.cause is None
     assert result.seconds < 100  # the kernel gives up after two minutes
@@ -252,7 +252,7 @@ def test_broken_ipv6_falls_back_to_ipv4(serve, hosts, form, drops_packets):
 
 def test_silent_server_fails_at_the_deadline(serve):
     site = serve(lambda request: request.hang())
-    reason = f"{site.address} did not answer within {PATIENCE:g} s"
+    reason = f"{site.address} did not answer within {WAIT_SECONDS:g} s"
     assert outcome_at_deadline(site.url, lambda: site.requests) == (Cause.TIMEOUT, reason)
 
 
@@ -274,7 +274,7 @@ def test_deadline_covers_the_lookup(monkeypatch):
         release.set()
     assert found == (
         Cause.RESOLVER,
-        f"the lookup of slow.test did not finish within {PATIENCE:g} s",
+        f"the lookup of slow.test did not finish within {WAIT_SECONDS:g} s",
     )
 
 
@@ -384,10 +384,10 @@ def test_https_through_a_proxy_reports_the_certificate(serve, tmp_path, monkeypa
     site = serve(certificate=tmp_path / "shop.pem")
 
     def tunnel(request):
-        with socket.create_connection(site.server_address, PATIENCE) as server:
+        with socket.create_connection(site.server_address, WAIT_SECONDS) as server:
             request.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n")
             other_end = {server: request.connection, request.connection: server}
-            while ready := select.select(list(other_end), [], [], PATIENCE)[0]:
+            while ready := select.select(list(other_end), [], [], WAIT_SECONDS)[0]:
                 if not (data := ready[0].recv(65_536)):
                     return
                 other_end[ready[0]].sendall(data)
@@ -399,12 +399,14 @@ def test_https_through_a_proxy_reports_the_certificate(serve, tmp_path, monkeypa
 
 def test_https_to_a_plain_port_names_the_handshake():
     with socket.create_server(("127.0.0.1", 0)) as server:
-        server.settimeout(PATIENCE)
+        server.settimeout(WAIT_SECONDS)
 
         def answer_in_plain_text():
             with server.accept()[0] as connection:
                 connection.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
-                while select.select([connection], [], [], PATIENCE)[0] and connection.recv(4096):
+                while select.select([connection], [], [], WAIT_SECONDS)[0] and connection.recv(
+                    4096
+                ):
                     pass
 
         thread = threading.Thread(target=answer_in_plain_text)

@@ -51,7 +51,8 @@ def test_rules_are_changed_switched_off_and_added(tmp_path: Path) -> None:
         ("down: {fro: 1m}", "alerts.down.fro: there is no such key; did you mean for?"),
         (
             "down: {above: 1}",
-            "alerts.down: above: this rule has no threshold; expected for, nodes, severity or advice",
+            "alerts.down: above: this rule has no threshold; "
+            "expected for, nodes, severity or advice",
         ),
         ("down: maybe", "alerts.down: expected critical, warning or off, found 'maybe'"),
         ("dwon: off", "alerts.dwon: there is no such rule; did you mean down?"),

@@ -27,7 +27,7 @@ from priomon_node.client import Client, UnreachableError
 from priomon_node.top.sources import AgentOrThisMachine, AgentSource
 from priomon_node.top.this_machine import ThisMachine
 from tests.support.agent_server import Service, run
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 IN_TERMINAL = (
     "import fcntl, os, sys, termios; os.setsid(); fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
@@ -126,7 +126,7 @@ def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
         thread.start()
         yield server.server_port
         server.shutdown()
-        thread.join(PATIENCE)
+        thread.join(WAIT_SECONDS)
 
 
 def test_screen_survives_suspend_resize_and_agent_restart(
@@ -170,7 +170,7 @@ def test_terminal_is_restored_after_signal_or_crash(
         screen.shows("ValueError: a bug")
     else:
         screen.process.send_signal(number)
-    assert screen.process.wait(PATIENCE) == (1 if number is None else 128 + number)
+    assert screen.process.wait(WAIT_SECONDS) == (1 if number is None else 128 + number)
     assert termios.tcgetattr(screen.end) == screen.modes
 
 

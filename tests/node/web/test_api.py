@@ -28,7 +28,7 @@ from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource
 from tests.support.asgi_requests import ask, scope
 from tests.support.fake_agent import MACHINE, fake_program
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 HOME = Address("10.0.0.1", 7946)
 COMMAND = {"authorization": "Bearer t"}
@@ -280,7 +280,7 @@ def with_server(
     async def run() -> None:
         stop = asyncio.Event()
         place: asyncio.Future[Address] = asyncio.get_running_loop().create_future()
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             serving = asyncio.ensure_future(serve(app, "127.0.0.1", 0, stop, place.set_result))
             await scenario(await place, stop, serving)
             stop.set()
@@ -467,7 +467,7 @@ def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) 
         streaming = asyncio.ensure_future(
             app(scope("/v1/events", "GET", {"host": "localhost"}), receive, send)
         )
-        async with asyncio.timeout(PATIENCE):
+        async with asyncio.timeout(WAIT_SECONDS):
             await stalled.wait()
             for _ in range(4):
                 events.publish("tick")

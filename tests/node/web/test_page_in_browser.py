@@ -15,10 +15,10 @@ from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
+from tests.support.browser import PHONE, Visitor
 from tests.support.page_browser import Start, is_listening
 from tests.support.ports import free_port
-from tests.until import until
-from tests.visitor import PHONE, Visitor
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
 
@@ -229,9 +229,14 @@ def test_login_explains_that_cookies_are_needed(
 
 
 NO_STREAM = """
-window.EventSource = class { constructor() { setTimeout(() => this.onerror()); } addEventListener() {} close() {} };
+window.EventSource = class {
+  constructor() { setTimeout(() => this.onerror()); }
+  addEventListener() {}
+  close() {}
+};
 const pass = fetch;
-window.fetch = (url, options) => (window.fault && url.endsWith("?once") ? window.fault(options) : pass(url, options));
+window.fetch = (url, options) =>
+  (window.fault && url.endsWith("?once") ? window.fault(options) : pass(url, options));
 """
 FAULTS = {
     "hangs": (

@@ -13,11 +13,11 @@ import pytest
 from priomon_node.client import Client, ClientError
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
+from tests.support.browser import Visitor
 from tests.support.certificates import Authority
 from tests.support.page_browser import Start
 from tests.support.ports import free_port
-from tests.until import until
-from tests.visitor import Visitor
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
 

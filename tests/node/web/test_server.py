@@ -26,7 +26,7 @@ from tests.support.http_clients import (
     read_until_closed,
     with_server,
 )
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 
 @pytest.mark.parametrize("data", [b"", HELLO[:20]], ids=["nothing", "half a head"])
@@ -215,4 +215,6 @@ def test_listener_accepts_ipv4_and_ipv6() -> None:
         pytest.skip("no IPv6 here")
     with http_server.listen("::", 0) as listener:
         for host in ("127.0.0.1", "::1"):
-            socket.create_connection((host, listener.getsockname()[1]), timeout=PATIENCE).close()
+            socket.create_connection(
+                (host, listener.getsockname()[1]), timeout=WAIT_SECONDS
+            ).close()

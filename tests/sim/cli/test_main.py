@@ -26,7 +26,7 @@ from priomon_sim.cli.main import HELP_SECTIONS, main
 from priomon_sim.runner import experiment
 from priomon_sim.scenario.document import load, schema
 from tests.support.sim_cli import invoke
-from tests.until import PATIENCE
+from tests.support.waiting import WAIT_SECONDS
 
 ROOT = Path(__file__).parents[3]
 PRIOMON = [sys.executable, "-m", "priomon_sim"]
@@ -601,7 +601,7 @@ def test_ctrl_c_keeps_the_partial_results(small: Path) -> None:
         for _ in range(3):
             assert running.stdout.readline() == "probe\n"
         running.send_signal(signal.SIGINT)
-        _, result = running.communicate(timeout=PATIENCE)
+        _, result = running.communicate(timeout=WAIT_SECONDS)
     assert running.returncode == 130
     assert "interrupted at" in result
     assert len(result.splitlines()) == 1

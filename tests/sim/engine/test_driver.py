@@ -22,7 +22,7 @@ from priomon_sim.engine.traffic import Traffic
 from priomon_sim.network.identities import node_identities
 from priomon_sim.network.links import MAX_NODES, LinkModel, Links, Loss
 from priomon_sim.strategies.demon import Demon
-from tests.delays import constant, uniform
+from tests.support.delays import constant, uniform
 
 MILLISECOND = 1_000_000
 SERIES = np.array([[10.0, 20.0], [30.0, 20.0], [50.0, 80.0]])

@@ -14,7 +14,7 @@ from priomon_core.repair import Scuttlebutt
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from tests.delays import constant
+from tests.support.delays import constant
 from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 

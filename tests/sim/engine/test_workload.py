@@ -181,7 +181,7 @@ def test_burst_levels_are_lognormal() -> None:
         (
             "random-walk",
             {"deviation": 1.0, "low": 5.0, "high": 5.0},
-            "expected more than low, which is 5",
+            r"expected more than 5 \(low\)",
         ),
         ("random-walk", {"deviation": 1.0, "high": math.inf}, "finite number"),
         (
@@ -192,12 +192,12 @@ def test_burst_levels_are_lognormal() -> None:
         (
             "ornstein-uhlenbeck",
             {"mean": 5000.0, "deviation": 1.0},
-            "found 5000, expected a mean from low to high, 0 to 100",
+            r"found 5000, expected a mean between low \(0\) and high \(100\)",
         ),
         (
             "diurnal",
             {"mean": -1.0, "amplitude": 1.0},
-            "found -1, expected a mean from low to high, 0 to 100",
+            r"found -1, expected a mean between low \(0\) and high \(100\)",
         ),
         ("bursts", {"base": 0.0, "peak": 1.0}, "greater than 0"),
     ],

@@ -16,7 +16,7 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.network.links import LinkModel
 from priomon_sim.runner.events import fault_rows
-from tests.delays import constant
+from tests.support.delays import constant
 
 SECOND = 1_000_000_000
 NAMES = ["a", "b", "c", "d", "e"]

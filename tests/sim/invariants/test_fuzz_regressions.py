@@ -25,7 +25,7 @@ from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Pause
 from priomon_sim.scenario.timeline import Timeline
-from tests.delays import constant
+from tests.support.delays import constant
 
 
 def test_restarted_node_rejects_its_old_generation_before_it_publishes(

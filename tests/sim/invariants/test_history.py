@@ -20,7 +20,7 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.invariants.history import FaultState
 from priomon_sim.network.links import LinkModel
-from tests.delays import constant
+from tests.support.delays import constant
 
 GENERATIONS = Generations.of([1, 2, 1])
 FIRST = [slots[0] for slots in GENERATIONS.slots]

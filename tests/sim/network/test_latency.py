@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from priomon_core.errors import SettingError
 from priomon_sim.network.latency import Distribution, check_distribution
 from priomon_sim.network.rng import delay_quantile, normal_quantile
-from tests.delays import constant, empirical, lognormal, normal, uniform
+from tests.support.delays import constant, empirical, lognormal, normal, uniform
 
 
 @given(st.floats(1e-16, 1 - 1e-16))

@@ -17,7 +17,7 @@ from priomon_sim.network.latency import Distribution
 from priomon_sim.network.links import STREAM, UNREACHABLE, BurstSchedule, LinkModel, Links, Loss
 from priomon_sim.network.topology import Graph, hop_counts
 from priomon_sim.scenario.network import GilbertElliott
-from tests.delays import constant, empirical, lognormal, normal, uniform
+from tests.support.delays import constant, empirical, lognormal, normal, uniform
 
 InPlainPython = Callable[..., Any]
 MILLISECOND = 1_000_000

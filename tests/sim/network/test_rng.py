@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from priomon_sim.network import rng
 from priomon_sim.network.latency import Distribution
-from tests.delays import constant, empirical, lognormal, normal, uniform
+from tests.support.delays import constant, empirical, lognormal, normal, uniform
 
 WORDS = st.integers(0, 2**64 - 1)
 LATENCIES: list[Distribution] = [

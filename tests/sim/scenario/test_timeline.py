@@ -25,7 +25,7 @@ from priomon_sim.faults.actions import (
 from priomon_sim.network.links import LinkModel
 from priomon_sim.scenario.faults import Faults
 from priomon_sim.scenario.timeline import Timeline, TimelineError
-from tests.delays import constant
+from tests.support.delays import constant
 
 SECOND = 1_000_000_000
 DURATION = 100

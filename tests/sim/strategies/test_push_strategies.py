@@ -21,7 +21,7 @@ from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 from priomon_sim.strategies.rumor import Rumor
-from tests.delays import uniform
+from tests.support.delays import uniform
 from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Literal, TypeVar
 
 # The timeout for anything that a test waits for, in seconds.
-PATIENCE = 300.0
+WAIT_SECONDS = 300.0
 POLL_SECONDS = 0.01
 
 Found = TypeVar("Found")
@@ -15,8 +15,8 @@ Found = TypeVar("Found")
 
 def until(probe: Callable[[], Found | Literal[False] | None]) -> Found:
     """Call `probe` until it returns a true value, and return that value."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + WAIT_SECONDS
     while not (found := probe()):
-        assert time.monotonic() < deadline, f"{probe} was still false after {PATIENCE:g} s"
+        assert time.monotonic() < deadline, f"{probe} was still false after {WAIT_SECONDS:g} s"
         time.sleep(POLL_SECONDS)
     return found

@@ -18,7 +18,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.wait import WebDriverWait
 
-from tests.until import PATIENCE, until
+from tests.support.waiting import WAIT_SECONDS, until
 
 OPTIONS = [  # the second group turns off Chromium's own network requests
     *("headless=new", "disable-gpu", "no-first-run", "window-size=1280,900"),
@@ -79,7 +79,7 @@ class Visitor:
         """Wait until the text of an element begins with `words`."""
         # The page may replace the element at any time.
         wait = WebDriverWait(
-            self.driver, PATIENCE, ignored_exceptions=[StaleElementReferenceException]
+            self.driver, WAIT_SECONDS, ignored_exceptions=[StaleElementReferenceException]
         )
         wait.until(
             lambda driver: self.read(selector).startswith(words), f"{selector} never said {words!r}"
@@ -107,7 +107,7 @@ class Visitor:
         """Wait until all images have loaded, and return the number of figures."""
         pictures = self.driver.find_elements(By.CSS_SELECTOR, "figure img")
         for picture in pictures:
-            WebDriverWait(self.driver, PATIENCE).until(
+            WebDriverWait(self.driver, WAIT_SECONDS).until(
                 lambda _, picture=picture: int(picture.get_property("naturalWidth")) > 0
             )
         return len(pictures) + len(
