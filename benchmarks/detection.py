@@ -31,7 +31,7 @@ from priomon_core.config import SECOND
 from priomon_core.detection import FailureDetection
 from priomon_core.identity import Address
 from priomon_core.messages import Claim, Message
-from priomon_core.strategy import Outbox, Peer
+from priomon_core.strategy import Outbox
 from priomon_core.swim import Awareness
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
@@ -48,7 +48,7 @@ from priomon_sim.scenario.document import load
 
 ROOT = Path(__file__).parents[1]
 sys.path.insert(0, str(ROOT))
-from tests.support.core_cluster import CODEC, DELAY, Cluster, Member  # noqa: E402
+from tests.support.core_cluster import CODEC, DELAY, CoreCluster, CoreMember  # noqa: E402
 
 PICTURE = ROOT / "docs/pictures/detectors.png"
 SWEEP = ROOT / "results/detectors/detectors-sweep.db"
@@ -130,25 +130,25 @@ class BlockingDriver(Driver):
 
     def pause(self, index: int) -> None:
         """See `Driver.pause`."""
-        self._frozen.setdefault(index, Backlog())
+        self._paused.setdefault(index, Backlog())
 
     def resume(self, index: int) -> None:
         """Send the queued messages, then deliver those that arrived meanwhile."""
-        frozen = self._frozen.pop(index)
+        backlog = self._paused.pop(index)
         self._send(index, self._unsent.pop(index, []), self.now)
-        for message, source in frozen.messages:
+        for message, source in backlog.messages:
             self._receive(index, message, source, self.now)
 
     def _send(self, index: int, outbox: Outbox, now: int) -> None:
-        if index in self._frozen:
+        if index in self._paused:
             self._unsent.setdefault(index, []).extend(outbox)
             outbox.clear()
         else:
             super()._send(index, outbox, now)
 
     def _receive(self, index: int, message: Message, source: int, now: int) -> None:
-        if index in self._frozen:
-            self._frozen[index].receive(message, source, now)
+        if index in self._paused:
+            self._paused[index].receive(message, source, now)
         else:
             super()._receive(index, message, source, now)
 
@@ -176,7 +176,7 @@ class WithoutLifeguard(FailureDetection):
         """See `Means.accuse`."""
         self.membership.suspect(key, now, rule)
 
-    def _accusation(self, peer: Peer) -> tuple[Claim, ...]:
+    def _accusation_against(self, key: int | None) -> tuple[Claim, ...]:
         return ()
 
 
@@ -277,10 +277,10 @@ DEPARTURE_INTERVAL = 0.1  # mean s between two departures
 DOWNTIME = 1.0  # mean s until a node is back
 
 
-class ChurnCluster(Cluster):
+class ChurnCluster(CoreCluster):
     """The in-memory cluster of the core's tests, without its record of past messages."""
 
-    def _flush(self, member: Member) -> None:
+    def _flush(self, member: CoreMember) -> None:
         at = (
             {other.identity.address: other for other in self.members.values() if other.up}
             if member.node.outbox
@@ -295,10 +295,10 @@ class ChurnCluster(Cluster):
         member.node.outbox.clear()
         member.detection.events.clear()
 
-    def _take(self, member: Member, source: Address, data: bytes) -> None:
+    def _take(self, member: CoreMember, source: Address, data: bytes) -> None:
         if member.up:
             member.node.receive(CODEC.decode(data, member.replica), source, self.now)
-            self._meet(member)
+            self._update_peers(member)
             self._flush(member)
 
 
@@ -351,14 +351,14 @@ def _depart(cluster: ChurnCluster, random: Random) -> tuple[str, int]:
     return name, cluster.members[name].identity.generation
 
 
-def _table_sizes(members: Sequence[Member]) -> dict[str, int]:
+def _table_sizes(members: Sequence[CoreMember]) -> dict[str, int]:
     """Return the largest size of each table among `members`."""
     sizes = []
     for member in members:
         membership, latest = member.detection.membership, member.replica.latest
         size = {
             "origins": len(latest.keys),
-            "names": len(latest._generations),
+            "names": len(latest._by_name),
             "peer states": len(membership.peer_states),
         }
         size |= {

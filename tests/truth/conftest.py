@@ -70,8 +70,8 @@ class Answer(Delta):
 class Textbook(Strategy):
     """A gossip strategy whose contacts see the state at the start of the round."""
 
-    asks = False
-    tells = False
+    pulls = False
+    pushes = False
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
@@ -79,10 +79,10 @@ class Textbook(Strategy):
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Contact each peer."""
-        self.look()
+        self.freeze_state()
         contact = (
-            self.news(Delta)
-            if self.tells
+            self.full_delta(Delta)
+            if self.pushes
             else Digest(self.replica.key, 0, len(self.state), None, None, HEADER_BYTES)
         )
         self.outbox += [(peer, contact) for peer in peers]
@@ -91,15 +91,15 @@ class Textbook(Strategy):
         """Apply a delta, and answer a pull."""
         if isinstance(message, Delta):
             self.replica.learn(message, now)
-        if self.asks and not message.stream:
-            self.outbox.append((source, self.news(Answer)))
+        if self.pulls and not message.stream:
+            self.outbox.append((source, self.full_delta(Answer)))
 
-    def look(self) -> None:
+    def freeze_state(self) -> None:
         """Freeze the current versions as the state that contacts see."""
         self.state = Row(len(self.replica.versions))
         copy_versions(self.replica.versions, self.state)
 
-    def news(self, kind: type[Delta]) -> Delta:
+    def full_delta(self, kind: type[Delta]) -> Delta:
         """Return a delta with the whole frozen state."""
         count = len(self.state)
         return kind(
@@ -108,15 +108,15 @@ class Textbook(Strategy):
 
 
 class Push(Textbook):
-    tells = True
+    pushes = True
 
 
 class Pull(Textbook):
-    asks = True
+    pulls = True
 
 
 class PushPull(Textbook):
-    asks = tells = True
+    pulls = pushes = True
 
 
 class InTurn(PushPull):
@@ -131,7 +131,7 @@ class InTurn(PushPull):
 
     def receive(self, message: Digest | Delta, source: Peer, now: int) -> None:
         """Handle a contact with the current state."""
-        self.look()
+        self.freeze_state()
         super().receive(message, source, now)
         if message.stream and self.waiting:
             self.round(self.waiting, now)
@@ -153,8 +153,8 @@ class RandomPhaseDriver(Driver):
 
     phases = Random()  # seeded anew for each cluster
 
-    def _node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
-        return super()._node(
+    def _create_node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
+        return super()._create_node(
             index, slot, int(self.phases.random() * PERIOD) if phase is None else phase
         )
 

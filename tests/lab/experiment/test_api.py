@@ -146,7 +146,7 @@ class Node:
             tokens,
             EventSource(),
             lambda: None,
-            more=[ExperimentApi(self.program, once).route],
+            extra_routes=[ExperimentApi(self.program, once).route],
         )
 
     @property

@@ -411,7 +411,7 @@ def test_foreign_host_header_is_rejected(site: Site) -> None:
 def test_reading_requires_the_token(protected_site: Site, path: str) -> None:
     status, headers, text = protected_site.request(path)
     assert (status, headers["www-authenticate"]) == (401, "Bearer")
-    assert json.loads(text)["error"].startswith("a valid token is needed")
+    assert json.loads(text)["error"].startswith("a valid token is required")
     assert protected_site.request(path, authorization="Bearer wrong")[0] == 401
     # The cookie's value is derived from the token.
     assert protected_site.request(path, cookie=f"{COOKIE_PREFIX}={TOKEN}")[0] == 401
@@ -511,10 +511,10 @@ def test_stalled_client_blocks_neither_the_run_nor_shutdown(site: Site) -> None:
         # With a tiny buffer, the client soon stops reading from the socket.
         _, writer = await asyncio.open_connection(*address, limit=1)
         writer.write(b"GET /api/events HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        while not site.events._listeners:
+        while not site.events._subscriptions:
             await asyncio.sleep(0)
         site.runs.start(site.scenarios / "three.yaml")
-        while site.events._listeners:  # until the reader is dropped
+        while site.events._subscriptions:  # until the reader is dropped
             site.events.publish("state", log="x" * 100_000)
             await asyncio.sleep(0)
         site.runs.stop()
