@@ -108,7 +108,7 @@ def test_simulation_replays_the_live_samples(tmp_path: Path) -> None:
             ("sim", "complete"),
         ]
         real, simulated = (store.load(run.id) for run in store.runs())
-        assert "replay what live nodes measured" in simulated.run.notes[0]
+        assert "replay the values that real agents measured" in simulated.run.notes[0]
         # Both runs sample at the same times. Only the last sample may fall on either side of the
         # end.
         difference = np.abs(
