@@ -78,7 +78,9 @@ CASES = {
 
 
 @pytest.mark.parametrize(("facts", "notifications", "expected"), CASES.values(), ids=CASES)
-def test_judge_findings(facts, notifications, expected):
+def test_judge_reports_the_expected_findings_for_given_events_and_notifications(
+    facts, notifications, expected
+):
     end = max([1000, *(notification.time for notification in notifications)])
     verdict = judge([*SET_UP, *facts], notifications, end)
     assert [finding.kind for finding in verdict.findings] == expected

@@ -366,7 +366,7 @@ def test_undecryptable_datagrams_are_counted_by_cause() -> None:
     run(scenario, sealed(ring(1)))
 
 
-def test_wall_clock_jumps_do_not_affect_ages(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wall_clock_jumps_do_not_affect_the_age_of_data(monkeypatch: pytest.MonkeyPatch) -> None:
     async def scenario(cluster: Cluster) -> None:
         for name in "abc":
             await cluster.start(name)
@@ -420,7 +420,7 @@ def make_lone_agent(
     return agent
 
 
-def test_pause_of_30_s_causes_one_sample_and_one_round(
+def test_agent_catches_up_with_only_one_sample_and_one_gossip_round_after_a_30_s_pause(
     virtual_loop: Any,
 ) -> None:
     agent = make_lone_agent(virtual_loop.nanoseconds, detection=DetectionSettings(detector="none"))
@@ -453,7 +453,7 @@ class RecordingTransport(asyncio.DatagramTransport):
         self.sent.append(data)
 
 
-def test_paused_process_uses_a_new_sender_id(
+def test_agent_uses_a_new_sender_id_after_its_process_was_paused(
     virtual_loop: Any,
 ) -> None:
     clock = virtual_loop.nanoseconds
@@ -538,7 +538,7 @@ def test_failing_sensor_or_strategy_is_retried_once_per_period(
     assert 30 <= len(tried) <= 32
 
 
-def test_previous_own_address_can_become_a_peer(virtual_loop: Any) -> None:
+def test_former_address_of_the_agent_can_be_used_by_a_peer(virtual_loop: Any) -> None:
     agent, moved = make_lone_agent(virtual_loop.nanoseconds), Address("127.0.0.2", 7946)
 
     async def scenario() -> None:
@@ -552,7 +552,7 @@ def test_previous_own_address_can_become_a_peer(virtual_loop: Any) -> None:
     assert agent.peers.list == [HOME]
 
 
-def test_invalid_peer_address_loses_only_its_datagrams() -> None:
+def test_invalid_peer_address_affects_only_datagrams_to_that_peer() -> None:
     async def scenario(cluster: Cluster) -> None:
         agent, _ = await cluster.start("a"), await cluster.start("b")
         await cluster.until(lambda: knows_all(agent, "ab"))

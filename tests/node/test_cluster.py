@@ -45,7 +45,9 @@ def picked(agent: Any, *conditions: str, by: str = "cpu", name: str = "*") -> se
     }
 
 
-def test_nodes_pick_and_events_query_the_agent(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nodes_pick_and_events_methods_query_the_agent(
+    agent: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with Service(agent, None).running() as service:
         busy, *_, me = priomon.nodes(url=service.url)
         monkeypatch.setenv("PRIOMON_URL", service.url)

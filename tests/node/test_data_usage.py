@@ -63,12 +63,12 @@ class Scenario:
         return self
 
 
-def test_count_matches_the_bytes_at_the_interface() -> None:
+def test_data_usage_includes_ethernet_ip_and_udp_headers() -> None:
     assert size_on_wire(bytes(100), "10.0.0.1") == 14 + 20 + 8 + 100
     assert size_on_wire(bytes(100), "fd00::1") == 14 + 40 + 8 + 100
 
 
-def test_count_survives_a_restart_and_resets_each_month(tmp_path: Path) -> None:
+def test_data_usage_survives_a_restart_and_resets_each_month(tmp_path: Path) -> None:
     assert Scenario(tmp_path, JUNE + DAY).live(DAY, 3 * MB).spending.spent_bytes == 3 * MB
     second = Scenario(tmp_path, JUNE + 3 * DAY).live(DAY, MB)
     assert second.spending.status() == {
@@ -84,14 +84,14 @@ def test_count_survives_a_restart_and_resets_each_month(tmp_path: Path) -> None:
     assert second.spending.spent_bytes == 5
 
 
-def test_clock_going_back_does_not_reset_the_count(tmp_path: Path) -> None:
+def test_clock_going_back_does_not_reset_data_usage(tmp_path: Path) -> None:
     Scenario(tmp_path, JUNE + DAY).live(DAY, 3 * MB)
     assert Scenario(tmp_path, 0.0).live().spending.spent_bytes == 3 * MB
 
 
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("wrong", [[200], [30], [-200], [-20_000, -200], [200, -200]])
-def test_month_resumes_after_a_wrong_clock_is_corrected(
+def test_monthly_data_usage_is_restored_after_a_wrong_clock_is_corrected(
     tmp_path: Path, wrong: list[int], restarts: bool
 ) -> None:
     scenario = Scenario(tmp_path, JUNE).live(10 * DAY, 3 * MB)
@@ -123,7 +123,7 @@ def test_first_start_with_a_fast_clock_does_not_throttle(tmp_path: Path, ahead: 
 @pytest.mark.parametrize(
     "text", ['{"month": 3}', '{"month": "soon", "since": 0, "spent_bytes": 5}']
 )
-def test_damaged_file_only_resets_the_count(tmp_path: Path, text: str) -> None:
+def test_damaged_file_only_resets_the_data_usage_counter(tmp_path: Path, text: str) -> None:
     (tmp_path / "data.json").write_text(text)
     assert Scenario(tmp_path, JUNE).live(DAY, MB).spending.spent_bytes == MB
 

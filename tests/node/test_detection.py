@@ -86,7 +86,7 @@ def test_resumed_machine_reports_no_network_problem(cluster: VirtualCluster) -> 
     assert [problem.what for problem in find_problems(agent)] == ["nobody answers"]
 
 
-def test_crash_is_detected_and_shown_by_all(cluster: VirtualCluster) -> None:
+def test_crash_is_detected_and_shown_by_all_agents(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
     cluster.until(lambda: cluster.all_see("n3", "suspect"), 10 * PERIOD_SECONDS + SUSPICION)
     cluster.until(lambda: cluster.all_see("n3", "dead"), SUSPICION + 5 * PERIOD_SECONDS)
@@ -119,7 +119,9 @@ def test_crash_is_detected_and_shown_by_all(cluster: VirtualCluster) -> None:
 
 
 @pytest.mark.parametrize("dead", ["n0", "n2"])
-def test_two_survivors_of_three_agree_on_the_death(virtual_loop: Any, dead: str) -> None:
+def test_two_survivors_of_three_nodes_both_declare_the_third_dead(
+    virtual_loop: Any, dead: str
+) -> None:
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start("n0", "n1", "n2")
     cluster.wait(15)
@@ -127,7 +129,7 @@ def test_two_survivors_of_three_agree_on_the_death(virtual_loop: Any, dead: str)
     cluster.until(lambda: cluster.all_see(dead, "dead"), 10)
 
 
-def test_why_over_http_matches_the_core(cluster: VirtualCluster) -> None:
+def test_state_explanation_from_the_http_api_matches_the_core(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
     cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     agent = cluster.agents["n1"]
@@ -186,7 +188,7 @@ def test_restarted_agent_is_accepted_at_once_from_a_new_port(
     assert cluster.find_reports("node suspected") == []
 
 
-def test_closed_port_is_forgotten_after_the_agent_restarts(
+def test_closed_port_status_of_a_peer_is_cleared_after_the_peer_restarts(
     cluster: VirtualCluster,
 ) -> None:
     place = str(cluster.address_of("n3"))
@@ -203,7 +205,7 @@ def test_closed_port_is_forgotten_after_the_agent_restarts(
     assert die(cluster.crash) == {False}
 
 
-def test_machine_counts_as_up_while_it_reports_a_closed_port(
+def test_closed_port_status_of_a_dead_agent_lasts_while_its_machine_responds(
     cluster: VirtualCluster,
 ) -> None:
     place = str(cluster.address_of("n3"))
@@ -217,7 +219,7 @@ def test_machine_counts_as_up_while_it_reports_a_closed_port(
     )
 
 
-def test_renumbered_machines_reunite_through_one_broadcast(
+def test_machines_with_new_addresses_rediscover_each_other_through_one_broadcast(
     cluster: VirtualCluster,
 ) -> None:
     """After a router is replaced, no machine is at the address that its peers know."""
@@ -356,7 +358,9 @@ def test_duplicate_names_are_both_shown_and_reported(cluster: VirtualCluster) ->
     assert not cluster.find_reports("node died")
 
 
-def test_wrong_address_is_corrected_by_a_peer_that_hears_the_node(cluster: VirtualCluster) -> None:
+def test_wrong_address_is_corrected_by_a_peer_that_receives_datagrams_from_the_node(
+    cluster: VirtualCluster,
+) -> None:
     deceived, victim = cluster.agents["n1"], cluster.agents["n0"]
     slot = deceived.replica.known(victim.identity.key)
     deceived.replica.latest.set_identity(
@@ -367,7 +371,9 @@ def test_wrong_address_is_corrected_by_a_peer_that_hears_the_node(cluster: Virtu
     )
 
 
-def test_restart_is_noticed_after_a_run_with_a_fast_clock(cluster: VirtualCluster) -> None:
+def test_restarted_node_raises_its_generation_above_that_of_a_run_with_a_fast_clock(
+    cluster: VirtualCluster,
+) -> None:
     cluster.crash("n3")
     cluster.start("n3", generation=1000)
     cluster.until(cluster.all_alive, 20 * PERIOD_SECONDS)
@@ -427,7 +433,9 @@ def test_temporary_name_from_a_conflict_is_not_reported_missing(
         ]
 
 
-def test_accusers_keep_their_names_when_they_restart(cluster: VirtualCluster) -> None:
+def test_explanation_still_names_the_suspecting_nodes_after_they_restart(
+    cluster: VirtualCluster,
+) -> None:
     def named() -> list[str]:
         found: Any = machines.explain_state(cluster.agents["n0"], "n3")
         return [each["name"] for each in found["accusers"]] + [
@@ -451,7 +459,7 @@ def test_accusers_keep_their_names_when_they_restart(cluster: VirtualCluster) ->
 
 
 @pytest.mark.parametrize(("former", "called"), [({0xC0FFEE: "n9"}, "n9"), ({}, "another machine")])
-def test_events_name_accusers_instead_of_showing_keys(
+def test_events_identify_suspecting_nodes_by_name_instead_of_by_key(
     cluster: VirtualCluster, former: dict[int, str], called: str
 ) -> None:
     agent = cluster.agents["n0"]
@@ -481,7 +489,7 @@ def test_send_problem_clears_when_the_network_returns(cluster: VirtualCluster) -
     cluster.until(lambda: not find_problems(agent), 5 * PERIOD_SECONDS)
 
 
-def test_read_problem_clears_when_the_sender_is_fixed(
+def test_unreadable_datagram_problem_clears_when_the_sender_is_fixed(
     cluster: VirtualCluster,
 ) -> None:
     cluster.agents["n2"].set_cluster("other")
@@ -490,7 +498,9 @@ def test_read_problem_clears_when_the_sender_is_fixed(
     cluster.until(lambda: not find_problems(cluster.agents["n0"]), 10)
 
 
-def test_urgent_update_is_sent_before_a_round_moves_its_slot(virtual_loop: Any) -> None:
+def test_urgent_update_causes_no_error_when_a_gossip_round_compacts_replica_slots(
+    virtual_loop: Any,
+) -> None:
     cluster, errors = VirtualCluster(virtual_loop), []
     cluster.start("n0", "n1")
     agent, metrics = (

@@ -23,7 +23,7 @@ def test_disagreement_in_a_fleet_is_detected(virtual_loop: VirtualLoop) -> None:
 
 
 @pytest.mark.parametrize("generation", range(1, 5))
-def test_alarms_reach_metered_agents_soon_after_a_joint_start(
+def test_alarms_reach_metered_agents_soon_after_all_agents_start_together(
     virtual_loop: VirtualLoop, generation: int
 ) -> None:
     cluster = VirtualCluster(virtual_loop, gossip=GossipSettings())

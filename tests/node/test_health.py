@@ -22,7 +22,7 @@ from priomon_node.network.errors import BOUNCED, SEND_FAILED, UNREADABLE, Datagr
         (SECOND // 50, 4.9, None),  # a busy machine may hold up fast rounds
     ],
 )
-def test_agent_is_stuck_after_several_periods_without_a_round(
+def test_agent_is_reported_stuck_after_several_periods_without_a_gossip_round(
     period: int, silent: float, reason: str | None
 ) -> None:
     agent = SimpleNamespace(period=period, last_round=7, now_ns=lambda: 7 + round(silent * SECOND))
@@ -113,7 +113,7 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
         (SilentAgent(10, *times(9, BOUNCED, "ECONNREFUSED")), []),  # others die
     ],
 )
-def test_errors_and_silence_give_the_expected_problems(
+def test_find_problems_reports_datagram_errors_and_unresponsive_peers(
     agent: SilentAgent, expected: list[Problem]
 ) -> None:
     assert find_problems(agent) == expected

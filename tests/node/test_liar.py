@@ -32,13 +32,13 @@ PARTS = 20  # the many seeds are split into this many tests, to use all cores
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_agents_survive_lies_and_recover(seed: int) -> None:
+def test_agents_survive_false_data_from_a_peer_and_recover(seed: int) -> None:
     run_liar_scenario(seed)
 
 
 @pytest.mark.verify
 @pytest.mark.parametrize("part", range(PARTS))
-def test_agents_survive_lies_and_recover_for_many_seeds(part: int) -> None:
+def test_agents_survive_false_data_from_a_peer_and_recover_for_many_random_seeds(part: int) -> None:
     for seed in range(part, int(os.environ.get("SEEDS", "1000")), PARTS):
         try:
             run_liar_scenario(seed)
@@ -88,7 +88,7 @@ SIZE_LIMITS = {
 }
 
 
-def test_memory_stays_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_memory_stays_bounded_when_a_peer_sends_false_data(monkeypatch: pytest.MonkeyPatch) -> None:
     """The limits are lowered here, so that the lies reach them quickly."""
     most = 10
     import_module("priomon_core.tree")  # strategies are loaded on first use

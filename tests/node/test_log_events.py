@@ -57,7 +57,7 @@ def test_event_has_a_name_and_readable_fields(
     assert (event_type_name(event), event_fields(event)) == (kind, expected)
 
 
-def test_every_reported_event_has_a_style() -> None:
+def test_every_event_reported_in_the_source_has_a_log_style() -> None:
     sources = [path.read_text("utf-8") for path in Path(priomon_node.__file__).parent.rglob("*.py")]
     reported = {
         event for source in sources for event in re.findall(r'report\(\s*"([^"]+)"', source)

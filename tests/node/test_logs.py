@@ -39,7 +39,7 @@ class Logged:
         return [json.loads(line) for line in self.stream.getvalue().splitlines()]
 
 
-def test_json_has_the_fields_next_to_the_message() -> None:
+def test_json_log_record_has_the_fields_next_to_the_message() -> None:
     logged = Logged()
     logged.log.warning("peer lost", name="edge7", port=7946, why=OSError("gone"))
     (entry,) = logged.entries
@@ -97,7 +97,7 @@ def test_messages_below_the_level_are_dropped() -> None:
     assert [entry["message"] for entry in logged.entries] == ["message 2", "message 3"]
 
 
-def test_flood_is_counted_and_does_not_suppress_other_messages() -> None:
+def test_flood_of_one_message_is_counted_and_does_not_suppress_other_messages() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 7):
         logged.log.info("datagram dropped", source=number)
@@ -117,7 +117,7 @@ def test_flood_is_counted_and_does_not_suppress_other_messages() -> None:
     assert received == [(99, 7), (101, 1)]
 
 
-def test_idle_bucket_refills_only_to_the_burst_size() -> None:
+def test_idle_rate_limit_bucket_refills_only_to_the_burst_size() -> None:
     logged = Logged()
     for now in (0.0, 1000 * RATE_LIMIT_REFILL_SECONDS):
         logged.now = now
@@ -126,7 +126,7 @@ def test_idle_bucket_refills_only_to_the_burst_size() -> None:
     assert len(logged.entries) == 2 * RATE_LIMIT_BURST
 
 
-def test_buckets_are_per_message_and_per_logger() -> None:
+def test_rate_limit_buckets_are_per_message_and_per_logger() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 1):
         logging.getLogger("a").warning("failed %d times", number)
@@ -144,7 +144,7 @@ def test_library_messages_with_varying_text_are_rate_limited() -> None:
     assert len(logged.entries) == RATE_LIMIT_BURST + 1
 
 
-def test_number_of_buckets_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_number_of_rate_limit_buckets_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("priomon_node.logs.RATE_LIMIT_BURST", 1)
     limit = RateLimit(lambda: 0.0)
 
@@ -172,7 +172,7 @@ def test_traceback_is_escaped_and_indented(form: str) -> None:
     assert form == "brief" or not re.search(r"^2026.*all is well", stream.getvalue(), re.MULTILINE)
 
 
-def test_library_tracebacks_share_one_bucket() -> None:
+def test_library_tracebacks_share_one_rate_limit_bucket() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 1):
         logging.getLogger("asyncio").error(f"Exception in callback <Handle at 0x{number:x}>")

@@ -66,7 +66,7 @@ def test_cut_off_agent_does_not_report_others_as_down(log: tuple[Log, io.StringI
     assert lines(stream) == ["a is up", "me is cut off.", "me is connected again"]
 
 
-def test_newcomer_logs_network_and_disk_problems(log: tuple[Log, io.StringIO]) -> None:
+def test_brief_log_shows_network_and_disk_problems(log: tuple[Log, io.StringIO]) -> None:
     logger, stream = log
     logger.report("nobody answers", peer="10.0.0.1:7946", likely="a firewall\x1b[2J")
     logger.warning("state directory fails", folder="/x", reason="No space left on device")

@@ -138,7 +138,7 @@ def test_error_interval_contains_the_true_value(metric: Metric, held: float, err
     assert metric.signed or ends[0] >= 0
 
 
-def test_log_scale_interval_below_the_floor_starts_at_zero() -> None:
+def test_log_scale_error_interval_starts_at_zero_for_values_below_the_floor() -> None:
     assert machines.error_interval(NETWORK, 9) == (0.0, pytest.approx(NETWORK.value(19)))
     assert machines.error_interval(NETWORK, 10) == (
         pytest.approx(10_000.0),
@@ -146,19 +146,19 @@ def test_log_scale_interval_below_the_floor_starts_at_zero() -> None:
     )
 
 
-def test_percentage_interval_ends_at_100_unless_value_is_higher() -> None:
+def test_error_interval_of_a_percentage_ends_at_100_unless_the_value_is_higher() -> None:
     assert machines.error_interval(CPU, CPU.level(97)) == (92, 100)
     assert machines.error_interval(CPU, CPU.level(101)) == (96, 106)
 
 
-def test_scheduled_metric_has_no_error_interval() -> None:
+def test_metric_with_the_schedule_filter_has_no_error_interval() -> None:
     assert machines.error_interval(Metric("m", "", 1.0, filter="schedule"), 3) is None
 
 
 @pytest.mark.parametrize(
     "metric", [CPU, NETWORK, Metric("wide", "", 1e300), Metric("log", "", 1e300, scale="log")]
 )
-def test_largest_level_is_finite_in_json(still_agent: New, metric: Metric) -> None:
+def test_largest_quantized_value_is_finite_in_json(still_agent: New, metric: Metric) -> None:
     agent = still_agent((metric,))
     agent.add_node(Identity("a", 1, HOME), 1, ((0, metric.largest_level),))
     (a,) = machines.describe_nodes(agent, "a")
@@ -168,7 +168,9 @@ def test_largest_level_is_finite_in_json(still_agent: New, metric: Metric) -> No
     assert json.loads(json.dumps(a, allow_nan=False)) == a
 
 
-def test_describe_agent_and_readiness(still_agent: New) -> None:
+def test_describe_agent_reports_status_and_agent_is_ready_after_its_first_sample(
+    still_agent: New,
+) -> None:
     agent = still_agent()
     agent.now = 12 * SECOND
     agent.key_usage = {"1c6823d3": 9 * SECOND, "4caff550": None}

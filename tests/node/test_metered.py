@@ -15,7 +15,7 @@ NEEDED = ("unshare", "ip", "nft")
     not all(map(shutil.which, NEEDED)),
     reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
 )
-def test_agents_on_metered_lines_keep_to_their_budget() -> None:
+def test_agents_on_metered_links_stay_within_their_data_budget() -> None:
     script = Path(__file__).with_name("support/metered.py")
     done = subprocess.run(
         [sys.executable, script, "--minutes", "3", "--agents", "8", "--data", "1GB/month"],

@@ -197,7 +197,7 @@ def alerts_are_notified(agent: Running) -> bool:
 
 
 @pytest.mark.verify
-def test_history_of_a_0_1_peer_arrives_after_its_upgrade(machines: Machines) -> None:
+def test_history_of_a_version_0_1_peer_arrives_after_its_upgrade(machines: Machines) -> None:
     earlier, port = release_environment("c2fceb0", machines.folder), free_port()
 
     def start(name: str, host: str, release: dict[str, str], *more: str) -> Running:

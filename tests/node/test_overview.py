@@ -73,7 +73,7 @@ def test_machines_with_problems_come_first(agent: Any) -> None:
     assert json.loads(json.dumps(found)) == found
 
 
-def test_headline_summarizes_health(agent: Any, still_agent: New) -> None:
+def test_overview_heading_summarizes_cluster_health(agent: Any, still_agent: New) -> None:
     assert build_overview(agent, [])["headline"] == "All 3 machines are fine"
     assert build_overview(still_agent(), [])["headline"] == "This machine is fine"
     assert (
@@ -106,7 +106,7 @@ def test_optional_metric_is_listed_if_most_machines_have_it(still_agent: New) ->
     assert listed() == [*built_in, "queue"]
 
 
-def test_a_dead_machine_is_not_fine_before_its_alert_fires(agent: Any) -> None:
+def test_dead_machine_is_shown_as_unhealthy_even_before_its_alert_fires(agent: Any) -> None:
     mark_dead(agent, "web")
     found = build_overview(agent, [])
     assert found["headline"] == "2 of 3 machines are fine"
@@ -126,7 +126,7 @@ def mark_dead(agent: Any, name: str) -> None:
     agent.watch.condemn(agent.replica.latest.current(name).key, SECOND, "it was silent")
 
 
-def test_absent_member_is_not_fine(agent: Any) -> None:
+def test_absent_member_is_shown_as_unhealthy(agent: Any) -> None:
     changes = OverviewTracker()
     agent.registry.update(0, 1_800_000_000)
     revision, _ = changes.changes_since(0, agent, [])
@@ -169,7 +169,7 @@ def test_returning_member_is_listed_once(agent: Any) -> None:
     ] == [10]
 
 
-def test_absent_member_has_an_explanation(agent: Any) -> None:
+def test_explain_state_describes_a_member_that_left_and_is_expected_back(agent: Any) -> None:
     mark_dead(agent, "web")
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400, away=True
@@ -195,7 +195,9 @@ def test_removed_machine_is_not_listed(agent: Any) -> None:
     ] == "Both machines are fine"
 
 
-def test_headline_reports_reachability_if_most_are_silent(agent: Any) -> None:
+def test_overview_heading_reports_reachability_if_most_machines_are_unresponsive(
+    agent: Any,
+) -> None:
     agent.add_node(Identity("nas", 1, host(7)), 1, ())
     mark_dead(agent, "web")
     assert agent.watch is not None
@@ -205,7 +207,7 @@ def test_headline_reports_reachability_if_most_are_silent(agent: Any) -> None:
     assert build_overview(agent, [])["headline"] == "me reaches none of 3 other machines"
 
 
-def test_suspect_counts_as_fine_only_briefly(agent: Any) -> None:
+def test_suspected_machine_counts_as_healthy_only_briefly(agent: Any) -> None:
     mark_dead(agent, "web")
     agent.watch.accuse(agent.replica.latest.current("db").key, SECOND, "it was silent")
     agent.add_node(Identity("nas", 1, host(7)), 1, ())
@@ -214,7 +216,7 @@ def test_suspect_counts_as_fine_only_briefly(agent: Any) -> None:
         assert build_overview(agent, [])["headline"] == headline
 
 
-def test_cut_off_agent_does_not_rate_unreachable_machines(agent: Any) -> None:
+def test_isolated_agent_does_not_judge_the_health_of_unreachable_machines(agent: Any) -> None:
     mark_dead(agent, "web")
     found = build_overview(agent, [notice("me", "bad") | {"rule": CUT_OFF}])
     assert found["headline"] == "me reaches 1 of 2 other machines"

@@ -72,7 +72,7 @@ def test_members_survive_a_power_cut(virtual_loop: Any, monkeypatch: pytest.Monk
     )
 
 
-def test_renamed_machine_is_not_two_members() -> None:
+def test_renamed_machine_is_not_listed_as_two_members() -> None:
     agent: Any = FakeAgent()
     agent.registry.update(0, NOON)
     renamed: Any = FakeAgent()
@@ -83,13 +83,13 @@ def test_renamed_machine_is_not_two_members() -> None:
     assert [note.key for note in renamed.notes.find("removed", 0)] == ["removed old"]
 
 
-def test_no_member_is_missing_without_a_file() -> None:
+def test_member_registry_is_empty_without_a_saved_file() -> None:
     agent: Any = FakeAgent()
     restore_members(agent, None)
     assert agent.registry.members == {}
 
 
-def test_restored_notes_lose_the_downtime_from_their_lifetime(
+def test_downtime_is_subtracted_from_the_ttl_of_restored_entries(
     virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     agent, disk = FakeAgent(), Disk(virtual_loop, monkeypatch, state.STORES["custom"])
@@ -104,13 +104,13 @@ def test_restored_notes_lose_the_downtime_from_their_lifetime(
 
 
 @pytest.mark.parametrize("saved", [None, (1.0, [Note("\ud800", "", 1, 1, 9)])])
-def test_invalid_note_is_skipped(saved: Any) -> None:
+def test_invalid_saved_entry_is_skipped(saved: Any) -> None:
     agent: Any = FakeAgent()
     restore_notes(agent, saved)
     assert not agent.notes
 
 
-def test_note_saved_in_the_future_keeps_its_lifetime() -> None:
+def test_entry_saved_with_a_future_timestamp_keeps_its_ttl() -> None:
     agent: Any = FakeAgent()
     restore_notes(agent, (1e12, [Note("key", "text", 1, 1, 60)]))
     assert [note.life for note in agent.notes.find("", 0)] == [60]

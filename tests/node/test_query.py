@@ -137,7 +137,7 @@ def test_query_without_a_quorum_is_partial_at_its_deadline() -> None:
     run(5, scenario)
 
 
-def test_invalid_query_is_refused_and_stopping_fails_open_queries() -> None:
+def test_invalid_query_is_refused_and_pending_queries_fail_when_the_agent_stops() -> None:
     async def scenario(agents: list[Agent]) -> None:
         with pytest.raises(QueryError, match="no node 'nobody' is known here"):
             await agents[0].query("nobody", parse_level("local"), SECOND)

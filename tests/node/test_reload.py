@@ -52,7 +52,9 @@ def reloading() -> Reloading:
     return Reloading()
 
 
-def test_reload_applies_live_settings_and_lists_the_rest(reloading: Reloading) -> None:
+def test_reload_applies_reloadable_settings_and_lists_those_that_need_a_restart(
+    reloading: Reloading,
+) -> None:
     seeds, queue = (
         (Address("10.0.0.1", 7946),),
         CustomMetric(Metric("queue", "jobs", 1.0), "file", ("queue",)),
@@ -97,7 +99,7 @@ def test_invalid_settings_are_ignored_but_other_files_are_reloaded(
     assert reloading.warnings() == []
 
 
-def test_failing_step_does_not_block_the_others(reloading: Reloading) -> None:
+def test_failing_reload_step_does_not_block_the_other_steps(reloading: Reloading) -> None:
     def fail(settings: AgentSettings) -> None:
         raise KeyringError("cluster.key:1: expected a key")
 

@@ -153,7 +153,7 @@ def test_agent_exits_when_it_loses_its_socket(monkeypatch: pytest.MonkeyPatch) -
         agent.run(lose)
 
 
-def test_failing_part_is_reported_and_the_agent_keeps_running(
+def test_failing_component_is_reported_and_the_agent_keeps_running(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The failure appears in the log, the status and /metrics."""

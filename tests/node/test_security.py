@@ -114,7 +114,7 @@ def test_replayed_datagram_is_rejected() -> None:
     assert cause(receiver, datagram) == "replayed"
 
 
-def test_keyless_agent_needs_insecure_to_leave_loopback() -> None:
+def test_agent_without_a_key_needs_the_insecure_flag_to_bind_beyond_loopback() -> None:
     """Without a key an agent stays on loopback."""
     assert load({}, {})[0].bind.host == "127.0.0.1"
     with pytest.raises(
@@ -177,7 +177,7 @@ print(Path("/proc/self/cmdline").read_text().split("\\0")[3:-1])
     )
 
 
-def test_channels_go_to_a_private_file_instead_of_the_unit(tmp_path: Path) -> None:
+def test_channels_are_written_to_a_private_file_instead_of_the_systemd_unit(tmp_path: Path) -> None:
     """The systemd unit contains no passwords."""
     assert [*service_arguments(None, {"notify": (CHANNEL,), "name": "x"})] == ["--name=x"]
     file = tmp_path / "environment"
@@ -217,7 +217,7 @@ def test_commands_do_not_inherit_secret_variables(monkeypatch: pytest.MonkeyPatc
 # Invitations
 
 
-def test_handshake_does_not_reveal_the_code() -> None:
+def test_handshake_does_not_reveal_the_invitation_code() -> None:
     """The code is never sent over the network."""
     secret = bytes(range(10))
     request = Request(secret)
@@ -249,7 +249,7 @@ def test_invitation_expires_or_is_revoked() -> None:
 # HTTP
 
 
-def test_remote_client_without_token_gets_only_health() -> None:
+def test_remote_client_without_a_token_can_reach_only_the_health_endpoints() -> None:
     """Other machines need a token."""
     with pytest.raises(SettingsError, match="there is neither a key nor a token"):
         load({"http": "0.0.0.0:7947"}, {})
@@ -267,7 +267,7 @@ def test_remote_client_without_token_gets_only_health() -> None:
     assert access.ask(app, **stranger, **access.READER)[0] == 200
 
 
-def test_token_files_apply_to_local_clients() -> None:
+def test_local_clients_need_a_token_when_token_files_are_configured() -> None:
     """With token files, local clients need a token too."""
     assert access.ask(access.with_token_files())[0] == 401
     assert access.ask(access.middleware())[0] == 200
@@ -382,7 +382,7 @@ def test_random_datagrams_do_not_change_the_replica() -> None:
     assert refused > 1900
 
 
-def test_number_of_origins_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_number_of_nodes_in_the_replica_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     """Peers cannot exhaust an agent's memory."""
     assert replica_module.MAX_ORIGINS == 20_000
     monkeypatch.setattr(replica_module, "MAX_ORIGINS", 20)
@@ -418,7 +418,7 @@ def service(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) ->
         yield service
 
 
-def test_only_plain_names_are_completed_or_picked(service: Service) -> None:
+def test_shell_completion_and_pick_command_output_only_shell_safe_names(service: Service) -> None:
     """Only plain names are passed to a shell."""
     for name in (
         "web-1",
@@ -516,7 +516,7 @@ def test_normal_agent_has_no_experiment_routes(still_agent: Callable[..., Any]) 
     assert not [route for route in app.routes if "experiment" in route.path]
 
 
-def test_lab_agent_needs_an_admin_token() -> None:
+def test_agent_in_lab_mode_needs_an_admin_token() -> None:
     """An agent for experiments needs a command token."""
     refused = CliRunner().invoke(lab, ["agent", "--name", "x"])
     assert refused.exit_code == 2

@@ -48,7 +48,7 @@ def test_all_nodes_know_how_long_a_metric_has_been_missing(cluster: VirtualClust
     cluster.until(lambda: all(cpu["value"] == 12 for cpu in readings(cluster, "n1", "cpu")), NEWS)
 
 
-def test_metric_failing_from_the_start_is_missing_but_an_unexpected_one_is_not(
+def test_metric_failing_since_startup_is_shown_as_missing_only_if_it_is_expected(
     cluster: VirtualCluster,
 ) -> None:
     cluster.values["n4"] = (math.inf, 40.0, math.nan, 70.0)

@@ -28,7 +28,7 @@ def agent():
     return agent
 
 
-def test_api_and_metrics_show_the_line_of_another_machine(agent):
+def test_api_and_prometheus_metrics_show_the_slow_link_of_another_machine(agent):
     assert slow_lines(agent) == [
         {
             "node": "pi",
@@ -51,7 +51,7 @@ def test_api_and_metrics_show_the_line_of_another_machine(agent):
     }
 
 
-def test_notice_lasts_as_long_as_the_bottleneck(agent):
+def test_slow_link_notice_is_shown_only_while_the_link_is_a_bottleneck(agent):
     lines = SlowLineNotices(lambda: agent)
     lines.update()
     agent.now += 30 * SECOND
@@ -69,7 +69,7 @@ def test_notice_lasts_as_long_as_the_bottleneck(agent):
 
 @pytest.mark.verify
 @pytest.mark.skipif(not shutil.which("tc"), reason="needs tc")
-def test_real_agent_on_a_slow_line_is_reported_to_its_peers(tmp_path):
+def test_real_agent_on_a_slow_link_is_reported_to_its_peers(tmp_path):
     names = ["a", "b", "c", "slow"]
     metrics = {
         f"n{i}": {"unit": "x", "bound": 0.001, "priority": "low", "file": "/proc/uptime"}

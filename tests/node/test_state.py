@@ -81,7 +81,9 @@ def test_generation_increases_although_the_clock_goes_back(memory: Remembering) 
     assert not memory.warnings
 
 
-def test_next_start_is_newer_than_any_renewed_identity(memory: Remembering) -> None:
+def test_generation_after_a_restart_exceeds_any_generation_saved_while_running(
+    memory: Remembering,
+) -> None:
     async def scenario() -> None:
         state = memory.state()
         await state.next_generation(START)
@@ -91,7 +93,7 @@ def test_next_start_is_newer_than_any_renewed_identity(memory: Remembering) -> N
     assert memory.begin(START + 9) == START + 5002
 
 
-def test_generation_is_the_time_without_a_state_directory() -> None:
+def test_generation_is_the_current_time_if_there_is_no_state_directory() -> None:
     memory = Remembering(None)
     memory.remember(A)
     assert (memory.begin(START), memory.peers(), memory.warnings) == (START, [], [])
@@ -251,7 +253,7 @@ def test_concurrent_writes_are_serialised(memory: Remembering) -> None:
     assert memory.warnings == []
 
 
-def test_joined_cluster_is_read_from_files_of_any_release(
+def test_cluster_file_is_read_with_or_without_a_version_and_warns_if_invalid(
     tmp_path: Path,
 ) -> None:
     place = AgentPaths(tmp_path, tmp_path)

@@ -60,7 +60,7 @@ def test_failing_task_restarts_with_exponential_backoff(virtual_loop: Any) -> No
     assert said[0]["error"].__traceback__ is not None
 
 
-def test_part_counts_as_healthy_after_the_recovery_time(virtual_loop: Any) -> None:
+def test_component_counts_as_healthy_after_the_recovery_time(virtual_loop: Any) -> None:
     async def scenario() -> None:
         supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))
         supervisor.record_failure("rounds", ExceptionGroup("several", [OSError("full")]))

@@ -32,7 +32,7 @@ def received(manager: socket.socket) -> list[bytes]:
             return datagrams
 
 
-def test_states_arrive_in_one_datagram(manager: socket.socket) -> None:
+def test_notify_sends_several_state_assignments_in_one_datagram(manager: socket.socket) -> None:
     ServiceManager({"NOTIFY_SOCKET": manager.getsockname()}).notify(
         "RELOADING=1", "MONOTONIC_USEC=5"
     )

@@ -61,7 +61,7 @@ def test_webhook_gets_the_message_as_json_with_basic_authentication(hook):
     ],
     ids=["0.1.0", "0.2.0"],
 )
-def test_send_process_accepts_requests_from_running_older_agents(hook, arguments, channel):
+def test_sender_subprocess_accepts_the_request_format_of_older_agents(hook, arguments, channel):
     request = channel | {"target": f"http://{hook.address}/", "message": MESSAGE}
     pipe = subprocess.PIPE
     with subprocess.Popen(
@@ -126,7 +126,7 @@ def test_alertmanager_gets_a_test_message_as_a_firing_alert(hook):
 @pytest.mark.parametrize(
     ("header", "seconds"), [("3600", 3600), ("Fri, 31 Dec 2100 23:59:59 GMT", 1e9), ("soon", 0)]
 )
-def test_retry_after_header_becomes_the_pause_of_the_error(hook, header, seconds):
+def test_retry_after_header_sets_the_retry_delay_of_the_channel_error(hook, header, seconds):
     hook.retry_after = header
     with pytest.raises(ChannelError, match=r"127\.0\.0\.1 answered 429 Too Many") as caught:
         send(f"http://{hook.address}/429")
@@ -154,7 +154,7 @@ def test_apprise_sends_to_a_known_service_and_rejects_an_unknown_one(hook):
         (301, "301 Moved Permanently thanks; the URL has moved to https://example.org/***"),
     ],
 )
-def test_webhook_error_has_the_servers_response(hook, status, reason):
+def test_webhook_error_includes_the_server_response(hook, status, reason):
     with pytest.raises(OSError, match="answered") as caught:
         webhook(f"http://{hook.address}/{status}", MESSAGE)
     assert str(caught.value) == f"127.0.0.1 answered {reason}"
@@ -192,7 +192,7 @@ def test_command_gets_json_and_variables_but_not_the_cluster_key(tmp_path, monke
     assert json.loads((tmp_path / "message.json").read_text()) == MESSAGE
 
 
-def test_custom_function_gets_its_target_and_may_print(tmp_path, monkeypatch):
+def test_custom_channel_function_receives_its_target_and_may_print_to_stdout(tmp_path, monkeypatch):
     (tmp_path / "pager.py").write_text(
         "def page(target, message):\n"
         "    print('noise')\n"
@@ -249,7 +249,7 @@ class SmtpServer(socketserver.ThreadingTCPServer):
         ("", "web-1", "bob@example.org"),
     ],
 )
-def test_mail_sender_has_a_full_domain(monkeypatch, user, host, sender):
+def test_mail_sender_address_has_a_fully_qualified_domain(monkeypatch, user, host, sender):
     monkeypatch.setattr("socket.getfqdn", lambda name="": host)
     server = SmtpServer()
     with serving(server) as port:

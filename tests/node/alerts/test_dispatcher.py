@@ -36,7 +36,7 @@ def titles_without_duration(channel):
     return [title.partition(" after")[0] for title in channel.titles]
 
 
-def test_crash_and_return_send_one_notification_each(cluster, phone):
+def test_machine_crash_and_recovery_each_send_one_notification(cluster, phone):
     cluster.crash("n2")
     assert cluster.until(lambda: phone.messages, 15) < 15
     cluster.wait(60)
@@ -48,7 +48,7 @@ def test_crash_and_return_send_one_notification_each(cluster, phone):
     assert back.startswith("Resolved: n2 is back after")
 
 
-def test_dead_agent_escalates_when_its_machine_dies_too(cluster, phone):
+def test_agent_down_alert_escalates_to_critical_when_the_machine_also_goes_down(cluster, phone):
     cluster.kill("n2")
     cluster.wait(300)
     assert phone.titles == [f"n2 {NO_AGENT}"]
@@ -96,7 +96,7 @@ def test_failed_channel_retries_without_repeating_the_others(start_cluster, phon
     assert phone.titles == other.titles == ["n2 is down"]
 
 
-def test_recovered_channel_skips_an_alert_that_has_ended(start_cluster, phone):
+def test_recovered_channel_does_not_send_an_alert_that_has_since_resolved(start_cluster, phone):
     other = FakeChannel("other")
     other.failing_senders = {"n0", "n1", "n2"}
     cluster = start_cluster(4, phone, other)
@@ -109,7 +109,7 @@ def test_recovered_channel_skips_an_alert_that_has_ended(start_cluster, phone):
     assert titles_without_duration(other) == ["Resolved: n3 is back"]
 
 
-def test_cut_off_alert_goes_only_to_channels_that_the_isolated_machine_reaches(
+def test_isolation_alert_goes_only_to_channels_that_the_isolated_machine_can_reach(
     start_cluster, phone
 ):
     siren = FakeChannel("siren")  # works without a network
@@ -198,7 +198,7 @@ def test_local_and_cluster_channels_each_get_one_notification(start_cluster, pho
     assert (siren.senders, siren.titles) == (["n1"], ["n3 is down"])
 
 
-def test_storage_alert_names_the_disk_of_a_machine_that_publishes_none(virtual_loop, phone):
+def test_storage_alert_names_the_full_disk_even_without_per_disk_metrics(virtual_loop, phone):
     cluster = AlertingCluster(virtual_loop, phone)
     cluster.values["n1"] = (12.0, 40.0, 2e5, 96.0)
     cluster.start("n0", "n1", "n2")

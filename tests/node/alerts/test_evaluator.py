@@ -118,7 +118,7 @@ def observer(still_agent: New) -> Observer:
         ([(94.5, 30)], "inactive"),
     ],
 )
-def test_alert_fires_after_its_wait_and_has_hysteresis(
+def test_alert_fires_after_its_pending_period_and_resolves_with_hysteresis(
     observer: Observer, values: Sequence[tuple[float, float]], state: str
 ) -> None:
     for storage, minutes in values:
@@ -127,7 +127,7 @@ def test_alert_fires_after_its_wait_and_has_hysteresis(
     assert observer.state("disk_full db-1") == state
 
 
-def test_pending_alert_restarts_its_wait_after_a_long_pause(observer: Observer) -> None:
+def test_pending_period_restarts_after_a_long_pause(observer: Observer) -> None:
     observer.publish("db-1", storage=96)
     observer.wait(4.5)
     observer.agent.last_round = None
@@ -137,7 +137,7 @@ def test_pending_alert_restarts_its_wait_after_a_long_pause(observer: Observer) 
     assert observer.state("disk_full db-1") == "pending"
 
 
-def test_pending_disk_and_alarm_alerts_are_shown_but_not_sent(still_agent: New) -> None:
+def test_pending_disk_and_threshold_alerts_are_displayed_but_not_sent(still_agent: New) -> None:
     observer = Observer(
         still_agent(METRICS), (*RULES, Rule("busy", "critical", 600, "cpu", above=90))
     )
@@ -159,7 +159,9 @@ def test_pending_disk_and_alarm_alerts_are_shown_but_not_sent(still_agent: New) 
     assert True not in observer.alerts.incident_states().values()
 
 
-def test_dead_machine_fires_at_once_with_its_last_usage(observer: Observer) -> None:
+def test_down_alert_fires_immediately_and_includes_last_known_resource_usage(
+    observer: Observer,
+) -> None:
     observer.publish("web-3", cpu=97.0, memory=91.0, network=1e6)
     observer.wait(1)
     observer.crash("web-3")
@@ -180,7 +182,7 @@ def test_dead_machine_fires_at_once_with_its_last_usage(observer: Observer) -> N
     assert observer.reports == [("alert fires", "down web-3"), ("alert is over", "down web-3")]
 
 
-def test_stopped_machine_fires_after_ten_minutes(observer: Observer) -> None:
+def test_alert_for_a_stopped_machine_fires_after_ten_minutes(observer: Observer) -> None:
     observer.publish("web-3", cpu=1.0)
     observer.announce(State.LEFT, "web-3")
     observer.wait(9)
@@ -221,7 +223,9 @@ def test_dead_agent_on_a_responding_machine_is_only_a_warning(observer: Observer
     assert observer.reports == 2 * [("alert fires", "down web-3")]  # for the history
 
 
-def test_member_missing_since_startup_fires_until_it_is_removed(observer: Observer) -> None:
+def test_alert_for_a_member_missing_since_startup_fires_until_the_member_is_removed(
+    observer: Observer,
+) -> None:
     observer.publish("a", "b", cpu=1.0)
     observer.agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), NOON, NOON - 3600
@@ -269,7 +273,9 @@ def test_agent_without_a_majority_reports_only_that_it_is_cut_off(observer: Obse
     assert observer.notice_texts() == ["c is down. Last known usage: cpu 1%."]
 
 
-def test_missing_optional_metric_fires_only_if_it_is_custom(still_agent: New) -> None:
+def test_missing_metric_alert_skips_standard_swap_but_covers_gpu_and_custom_swap(
+    still_agent: New,
+) -> None:
     observer = Observer(still_agent())
     missing = ABSENT + 5
     machines = {
@@ -288,7 +294,9 @@ def test_missing_optional_metric_fires_only_if_it_is_custom(still_agent: New) ->
     ]
 
 
-def test_alarm_threshold_and_missing_metric_both_fire(observer: Observer) -> None:
+def test_threshold_alert_and_missing_metric_alert_can_fire_for_the_same_machine(
+    observer: Observer,
+) -> None:
     observer.publish("web-1", queue=104.0, cpu=None)
     observer.wait(2)
     assert observer.state("not_measured web-1") == "pending"
@@ -301,7 +309,9 @@ def test_alarm_threshold_and_missing_metric_both_fire(observer: Observer) -> Non
 
 
 @given(st.text("a_界𒐫", min_size=1, max_size=190), st.text("a界𒐫", min_size=1, max_size=63))
-def test_incident_key_of_any_alarm_fits_the_limit_of_older_agents(metric: str, node: str) -> None:
+def test_incident_key_of_any_threshold_alert_fits_the_size_limit_of_older_agents(
+    metric: str, node: str
+) -> None:
     try:
         declared = Metric(metric, "jobs", 1.0, alarm=5.0)
         identity = Identity(node, 1, Address("10.0.0.1", 1), format_description((declared,)))
@@ -314,7 +324,9 @@ def test_incident_key_of_any_alarm_fits_the_limit_of_older_agents(metric: str, n
     assert note_error(record) == ""
 
 
-def test_same_name_fires_for_the_renamed_machine(observer: Observer) -> None:
+def test_duplicate_name_alert_fires_for_the_automatically_renamed_machine(
+    observer: Observer,
+) -> None:
     observer.publish("web", "web@10.0.0.7:7946", "me@home", cpu=1.0)
     observer.wait(2)
     assert observer.notice_texts() == [
@@ -379,7 +391,7 @@ def test_rules_match_tags_and_metrics_that_only_other_machines_have(still_agent:
     }
 
 
-def test_patterns_are_compared_only_when_names_change(
+def test_rule_patterns_are_matched_only_against_new_machine_names(
     still_agent: New, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     compared: list[str] = []
@@ -423,7 +435,7 @@ def is_filling_alert_active(percent: float, hours: float | None, before: bool) -
     return incident in conditions.findings(machine)
 
 
-def test_forecast_alert_holds_until_the_predicted_time_doubles() -> None:
+def test_forecast_alert_stays_active_until_time_to_full_is_twice_the_threshold() -> None:
     assert [is_filling_alert_active(93, hours, before=False) for hours in (11.9, 12.1)] == [
         True,
         False,
@@ -435,7 +447,7 @@ def test_forecast_alert_holds_until_the_predicted_time_doubles() -> None:
     ]
 
 
-def test_forecast_alert_keeps_holding_once_the_disk_is_full() -> None:
+def test_forecast_alert_stays_active_once_the_disk_is_full() -> None:
     assert [is_filling_alert_active(percent, None, before=True) for percent in (100, 99.5, 98)] == [
         True,
         True,
@@ -444,7 +456,7 @@ def test_forecast_alert_keeps_holding_once_the_disk_is_full() -> None:
     assert not is_filling_alert_active(100, None, before=False)
 
 
-def test_notice_names_the_disk_that_a_query_returned(
+def test_storage_notice_names_the_full_disk_found_by_querying_the_machine(
     still_agent: New, virtual_loop: VirtualLoop
 ) -> None:
     async def ask(node: str) -> str:
@@ -458,7 +470,7 @@ def test_notice_names_the_disk_that_a_query_returned(
     assert observer.notice_texts() == ["storage on db-1 is 99% full. /srv of db-1 is 99% full."]
 
 
-def test_growing_disk_fires_with_its_predicted_time(
+def test_forecast_alert_for_a_filling_disk_includes_the_predicted_time_to_full(
     still_agent: New, virtual_loop: VirtualLoop
 ) -> None:
     reads: list[str] = []
@@ -488,7 +500,9 @@ def test_growing_disk_fires_with_its_predicted_time(
     )
 
 
-def test_not_measured_covers_metrics_without_a_rule(still_agent: Any) -> None:
+def test_not_measured_alert_also_fires_for_metrics_that_have_no_alert_rule(
+    still_agent: Any,
+) -> None:
     observer = Observer(still_agent(METRICS))
     for cpu, state in ((10, None), (None, "firing"), (20, "resolved")):
         observer.publish("a", cpu=cpu)
@@ -507,7 +521,7 @@ def test_not_measured_covers_metrics_without_a_rule(still_agent: Any) -> None:
         (25, replace(SWAP, alarm=50.0), False, True),  # the user chose this threshold
     ],
 )
-def test_full_swap_is_an_alarm_only_while_memory_is_short(
+def test_full_swap_triggers_an_alert_only_while_memory_is_low(
     memory_percent: float, swap: Metric, is_holding: bool, is_alert: bool
 ) -> None:
     readings = {
@@ -520,7 +534,7 @@ def test_full_swap_is_an_alarm_only_while_memory_is_short(
     assert bool(conditions.findings(machine)) == is_alert
 
 
-def test_machine_that_cannot_measure_is_not_fine_while_the_alert_is_pending(
+def test_machine_shows_a_warning_while_its_not_measured_alert_is_pending(
     observer: Observer,
 ) -> None:
     observer.publish("a", cpu=None)

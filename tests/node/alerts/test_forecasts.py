@@ -119,7 +119,7 @@ TONIGHT = dump(-0.7)
         "daily logs",
     ],
 )
-def test_repeat_of_an_earlier_temporary_rise_does_not_warn(value: Disk) -> None:
+def test_forecast_does_not_warn_when_usage_repeats_an_earlier_temporary_rise(value: Disk) -> None:
     assert not warns(value)
 
 
@@ -144,5 +144,5 @@ def test_repeat_of_an_earlier_temporary_rise_does_not_warn(value: Disk) -> None:
         "steady growth",
     ],
 )
-def test_rise_without_a_matching_earlier_one_warns(value: Disk) -> None:
+def test_forecast_warns_when_a_rise_in_usage_matches_no_earlier_rise(value: Disk) -> None:
     assert warns(value)

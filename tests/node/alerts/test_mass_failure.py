@@ -10,12 +10,12 @@ from tests.support.notifying_cluster import settled
 BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mass_failure.py"
 
 
-def test_245_of_500_machines_are_reported_in_one_message_each_way():
+def test_failure_and_recovery_of_245_of_500_machines_each_send_one_message():
     down, back, _ = runpy.run_path(str(BENCHMARK))["measure"](500)
     assert (down, back) == ([245], [245])
 
 
-def test_machines_that_boot_at_different_speeds_share_one_resolution():
+def test_machines_that_boot_at_different_speeds_share_one_resolved_notification():
     people, names = settled(9), ["n1", "n2", "n3", "n4"]
     people.cluster.crash(*names)
     people.run(40)

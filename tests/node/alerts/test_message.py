@@ -20,7 +20,7 @@ from priomon_node.settings.rules import Rule
         ("agent_dead", "2 machines respond, but PrioMon is not running on them"),
     ],
 )
-def test_title_for_several_machines_depends_on_their_reason(reason, title):
+def test_message_title_for_several_down_machines_depends_on_the_failure_reason(reason, title):
     part = {"rule": "down", "severity": "warning", "state": "firing", "text": "", "reason": reason}
     parts = [part | {"node": name} for name in "ab"]
     assert compose_message(parts, "lab", "web-1", "")["title"] == title
@@ -37,7 +37,7 @@ def test_title_keeps_a_mount_point_that_contains_a_period():
     ("removed", "text"),
     [({"n1"}, "Resolved: n2 is back."), ({"n2"}, "Resolved: n2 was removed from the cluster.")],
 )
-def test_resolution_distinguishes_a_removed_machine_from_one_that_is_back(removed, text):
+def test_resolved_message_distinguishes_a_removed_machine_from_a_recovered_one(removed, text):
     assert describe_incident("down n2", False, {}, 0, removed=removed)["text"] == text
 
 

@@ -19,7 +19,7 @@ from tests.support.waiting import until
 
 
 @pytest.mark.verify  # a resolution takes a minute
-def test_killed_agent_and_its_return_send_one_notification_each(start, hook) -> None:
+def test_killing_and_restarting_an_agent_each_send_one_notification(start, hook) -> None:
     options = ("--period", "0.5", "--notify", f"http://{hook.address}/")
     first = start("first", *options)
     seeds = ("--seeds", first.address)
@@ -37,7 +37,7 @@ def test_killed_agent_and_its_return_send_one_notification_each(start, hook) -> 
     assert len(titles) == 2
 
 
-def test_confirmed_configuration_survives_sigkill(start, hook, tmp_path):
+def test_acknowledged_rules_channels_and_silences_survive_sigkill(start, hook, tmp_path):
     token_file = tmp_path / "token"
     write_key(token_file, Key.generate())
     options = ("--state-dir", str(tmp_path / "state"), "--http-command-token-file", str(token_file))

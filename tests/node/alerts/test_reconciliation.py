@@ -153,7 +153,7 @@ def test_restart_does_not_extend_the_resolve_delay_of_a_flapping_alert(site):
     assert site.titles[5:] == [FREED]
 
 
-def test_no_resolution_is_sent_from_data_that_predates_a_suspend(site):
+def test_alert_is_not_resolved_using_data_from_before_a_system_suspend(site):
     site.set_disks(films=99)
     site.wait(20)
     site.set_disks(films=50)
@@ -211,7 +211,7 @@ def test_removing_a_machine_resolves_all_its_incidents(site):
     }
 
 
-def test_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(site):
+def test_alert_stays_firing_while_its_metric_has_no_value_yet_after_a_restart(site):
     site.set_memory(99)
     site.wait(20)
     site.crash("n1")
@@ -222,7 +222,7 @@ def test_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(sit
     assert site.titles == [FULL]
 
 
-def test_each_file_system_is_its_own_incident(site):
+def test_each_file_system_gets_a_separate_incident(site):
     for disks in (
         {"films": 96, "photos": 50},
         {"films": 96, "photos": 99},
@@ -249,7 +249,7 @@ def test_one_file_system_can_be_excluded_or_silenced(site):
     assert site.titles == ["/photos on n1 is 96% full"]
 
 
-def test_with_an_older_agent_the_first_full_disk_uses_the_incident_of_the_machine(site):
+def test_first_full_disk_uses_the_per_machine_incident_key_if_an_older_agent_is_present(site):
     site.start("n3", release=THIS_RELEASE._replace(version="0.2.0"))
     site.wait(15)
     site.set_disks(films=96, photos=50)
@@ -281,7 +281,7 @@ def test_sleeping_laptop_is_neither_reported_nor_counted(site):
     )
 
 
-def test_explicit_severity_also_applies_when_only_the_agent_died(site):
+def test_configured_severity_of_the_down_rule_also_applies_when_only_the_agent_died(site):
     site.use_rules({"down": [{"nodes": "n2", "severity": "critical"}]})
     site.kill("n2")
     site.wait(30)
@@ -290,7 +290,7 @@ def test_explicit_severity_also_applies_when_only_the_agent_died(site):
     ]
 
 
-def test_custom_rule_may_be_called_away(site):
+def test_custom_rule_named_away_fires_like_any_other_rule(site):
     site.use_rules({"away": {"metric": "memory", "above": "90"}})
     site.set_memory(99)
     site.wait(20)
@@ -322,7 +322,7 @@ def test_notification_that_was_never_delivered_is_logged_as_lost(site):
     assert "message lost" in site.log.getvalue()
 
 
-def test_success_resets_the_backoff(site):
+def test_successful_delivery_resets_the_retry_backoff(site):
     (phone,) = site.channels
     dispatcher = site.alerting["n0"].dispatcher
     sender = dispatcher._senders[phone]
@@ -340,7 +340,7 @@ def test_success_resets_the_backoff(site):
 
 
 @pytest.mark.parametrize("mount", ["/srv", "/my disk: 100%20", "/tab\there", "/ é" * 100])
-def test_incident_can_be_read_back_from_its_key(mount):
+def test_incident_can_be_parsed_from_its_key(mount):
     incident = Incident("disk_full", Subject.part("old name", FILESYSTEM, mount))
     assert Incident.parse(incident.key) == incident
     assert incident.key.isprintable() and len(incident.key.encode()) < 120

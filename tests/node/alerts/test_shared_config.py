@@ -44,7 +44,7 @@ def test_malformed_entries_do_not_affect_valid_rules(cluster):
     ] == [["hot"]] * 3
 
 
-def test_channel_is_replicated_encrypted_and_can_be_removed_anywhere(
+def test_channel_is_replicated_in_encrypted_form_and_can_be_removed_on_any_agent(
     cluster,
 ):
     cluster.shared["n1"].add_channel(LONG)
@@ -96,7 +96,7 @@ def test_channels_do_not_expire(cluster):
     assert len(agent.node.stores.config.find_long(KEY_PREFIX, agent.now_ns() + ten_years)) == 1
 
 
-def test_setting_the_same_things_on_all_machines_at_once_gives_one_entry_each(
+def test_identical_concurrent_config_changes_on_all_machines_create_no_duplicates(
     cluster,
 ):
     for shared in cluster.shared.values():
@@ -107,7 +107,7 @@ def test_setting_the_same_things_on_all_machines_at_once_gives_one_entry_each(
     assert len(agent.node.stores.config.find_long(KEY_PREFIX, agent.now_ns())) == 2
 
 
-def test_copies_from_older_agents_count_once_and_are_removed_together(cluster):
+def test_duplicate_config_entries_from_older_agents_are_merged_and_removed_together(cluster):
     for number, shared in enumerate(cluster.shared.values()):
         shared._write(f"{KEY_PREFIX}a{number}", {"channel": "ntfy:secret-topic"})
         shared._write(f"{KEY_PREFIX}b{number}", {"rule": "memory_full", "severity": "off"})
@@ -120,7 +120,7 @@ def test_copies_from_older_agents_count_once_and_are_removed_together(cluster):
     assert agent.node.stores.config.find_long(KEY_PREFIX, agent.now_ns()) == {}
 
 
-def test_two_webhooks_on_one_host_have_different_labels_that_remove_them(cluster):
+def test_two_webhooks_on_one_host_get_distinct_labels_and_can_be_removed_by_label(cluster):
     shared = cluster.shared["n0"]
     shared.add_channel("https://hooks.example.org/a")
     shared.add_channel("https://hooks.example.org/b")
@@ -141,7 +141,7 @@ def test_changing_one_field_of_a_rule_keeps_the_others(cluster):
     }
 
 
-def test_rule_rejects_a_mistyped_machine_but_accepts_a_future_one(cluster):
+def test_set_rule_rejects_a_mistyped_machine_name_but_accepts_one_not_yet_joined(cluster):
     shared = cluster.shared["n0"]
     with pytest.raises(SettingError, match="no machine matches 1n; did you mean n1"):
         shared.set_rule({"rule": "down", "severity": "off", "nodes": "1n"})

@@ -103,7 +103,7 @@ def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
         assert len(agent.node.stores.members.find("removed ", agent.now_ns())) == 1030
 
 
-def test_guests_and_rebooted_machines_leave_nothing_behind():
+def test_membership_entries_of_guest_machines_and_rebooted_machines_are_cleaned_up():
     it = MemberCluster(3)
     it.run(10)
     roll, store = it.registries["n0"], it.cluster.members["n1"].node.stores.members
@@ -123,7 +123,7 @@ def test_guests_and_rebooted_machines_leave_nothing_behind():
 
 
 @pytest.mark.parametrize(("generation", "is_member"), [(7, False), (8, True)])
-def test_late_missing_entry_revives_only_a_newer_generation_than_the_removed_one(
+def test_late_missing_member_entry_restores_a_removed_member_only_if_its_generation_is_newer(
     generation, is_member
 ):
     agent = FakeAgent()
@@ -150,7 +150,9 @@ def test_missing_members_are_announced_in_one_message():
     assert [len(message.entries) for _, message in node.outbox] == [15] * 3
 
 
-def test_file_systems_cross_nat_survive_a_crash_and_are_deleted_with_their_machine(virtual_loop):
+def test_file_system_status_replicates_through_nat_and_is_kept_until_the_machine_is_removed(
+    virtual_loop,
+):
     cluster = VirtualCluster(virtual_loop)
     cluster.routers.append(NatRouter("10.0.0.200", "192.168.1."))
     cluster.start("n0", "n1")
@@ -179,7 +181,7 @@ def test_file_systems_cross_nat_survive_a_crash_and_are_deleted_with_their_machi
     assert observer.node.stores.status.machines() == {"n1"}
 
 
-def test_metered_agent_sends_a_busy_disk_only_within_its_budget(virtual_loop):
+def test_metered_agent_keeps_frequent_disk_usage_updates_within_its_data_budget(virtual_loop):
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start("n0", "n1")
     cluster.start("n2", budget=2_000_000)
@@ -194,20 +196,20 @@ def test_metered_agent_sends_a_busy_disk_only_within_its_budget(virtual_loop):
     assert counter.bytes < 2_000_000 * 0.08 / 10
 
 
-def test_confirmed_silence_is_on_disk(tmp_path):
+def test_silence_is_saved_to_disk_before_it_is_acknowledged(tmp_path):
     assert post_silence(FakeAgent(), tmp_path)[0] == 200
     assert [entry.key for entry in restarted(tmp_path).stores.config.find("", 0)] == [
         "silence db-*"
     ]
 
 
-def test_silence_that_cannot_be_saved_is_not_confirmed(tmp_path):
+def test_silence_that_cannot_be_saved_is_not_acknowledged(tmp_path):
     (tmp_path / "file").touch()
     status, body = post_silence(FakeAgent(), tmp_path / "file" / "state")
     assert status == 507 and "could not save" in body["error"]
 
 
-def test_full_store_warns_first_and_then_refuses_through_the_api(tmp_path):
+def test_store_warns_when_nearly_full_and_rejects_api_writes_when_full(tmp_path):
     agent = FakeAgent()
     warnings, config = SharedState(agent, StateDirectory(None, LOG)).warnings, agent.stores.config
     config.put({f"rule {i}": "x" for i in range(3000)}, 0, None)
@@ -218,7 +220,7 @@ def test_full_store_warns_first_and_then_refuses_through_the_api(tmp_path):
     assert post_silence(agent, tmp_path) == (409, {"error": config.full_message})
 
 
-def test_full_notes_file_is_imported_once(tmp_path):
+def test_legacy_notes_file_at_its_size_limit_is_imported_only_once(tmp_path):
     notes = [
         ["alerting a 0", "1 {}", 1, 1, 900],
         ["silence db-*", "upgrade", 2, 1, 900],

@@ -64,7 +64,9 @@ def card_text(body):
     ],
     ids=["Discord", "Google Chat", "Gotify", "Teams", "Slack", "Mattermost", "Telegram"],
 )
-def test_service_gets_its_format_within_its_limit(hook, path, shown, limit):
+def test_webhook_payload_uses_the_format_and_size_limit_of_the_target_service(
+    hook, path, shown, limit
+):
     webhook(f"http://{hook.address}{path}", message_about(40))
     ((_, _, body),) = hook.requests
 
@@ -73,7 +75,7 @@ def test_service_gets_its_format_within_its_limit(hook, path, shown, limit):
     assert len(text.encode()) <= limit
 
 
-def test_channel_chooses_the_format_and_other_urls_get_the_whole_message(hook):
+def test_webhook_url_selects_the_payload_format_and_unknown_urls_get_the_full_message(hook):
     for path in ("/api/webhook/abc", "/api/webhooks/1/abc"):
         send(f"http://{hook.address}{path}", message_about(40))
     assert hook.requests[0][2] == message_about(40)
@@ -113,7 +115,7 @@ def echoing(monkeypatch):
     monkeypatch.setattr(WebhookHandler, "do_POST", echo)
 
 
-def test_responses_do_not_reveal_a_topic_or_a_path(hook, echoing):
+def test_delivery_results_do_not_reveal_the_ntfy_topic_or_the_webhook_path(hook, echoing):
     assert ntfy(f"http://{hook.address}/SECRET", message_about(1)) == "200 OK"
     for path in ("/hooks/SECRET", "/hook?token=SECRET", "/hooks/SECRET/ä"):
         with pytest.raises(ChannelError) as caught:
@@ -149,7 +151,7 @@ def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
         ("no URL", "no URL"),
     ],
 )
-def test_urls_are_cut_after_the_host(text, expected):
+def test_urls_are_redacted_after_the_host(text, expected):
     assert redact(text) == expected
 
 

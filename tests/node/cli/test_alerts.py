@@ -49,7 +49,7 @@ def alerts(still_agent: Callable[..., Any], tmp_path: Path) -> Iterator[Callable
         )
 
 
-def test_list_shows_alerts_silences_and_channels(alerts: Callable[..., Result]) -> None:
+def test_list_command_shows_alerts_silences_and_channels(alerts: Callable[..., Result]) -> None:
     assert alerts().stdout.splitlines() == [
         "no alerts are firing",
         "pending for 0 s: storage on db-1 is 96% full.",
@@ -80,7 +80,7 @@ def test_silence_rejects_a_mistyped_machine(alerts: Callable[..., Result]) -> No
     assert alerts("silence", "db-1").exit_code == alerts("silence", "web*").exit_code == 0
 
 
-def test_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None:
+def test_silence_can_target_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None:
     def is_silenced() -> bool:
         return json.loads(alerts("--json").stdout)["alerts"][0]["silenced"]
 
@@ -95,7 +95,7 @@ def test_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None
     assert is_silenced()
 
 
-def test_notify_adds_and_removes_cluster_channels(alerts: Callable[..., Result]) -> None:
+def test_notify_command_adds_and_removes_cluster_channels(alerts: Callable[..., Result]) -> None:
     done = alerts(
         "notify", "-", given="ntfy:http://127.0.0.1/secret-topic\nhttps://hooks.example.org/T0/B0\n"
     )
@@ -112,7 +112,7 @@ def test_notify_adds_and_removes_cluster_channels(alerts: Callable[..., Result])
     assert "command runs code, so it can only be set in a machine's settings" in refused.output
 
 
-def test_rule_adds_and_removes_cluster_rules(alerts: Callable[..., Result]) -> None:
+def test_rule_command_adds_and_removes_cluster_rules(alerts: Callable[..., Result]) -> None:
     done = alerts(
         "rule",
         "memory_full",
@@ -161,12 +161,12 @@ def test_test_subcommand_reports_each_channels_result(alerts: Callable[..., Resu
     )
 
 
-def test_command_waits_longer_than_the_agent_waits_for_a_channel() -> None:
+def test_cli_timeout_is_longer_than_the_channel_timeout_of_the_agent() -> None:
     """Otherwise a channel that hangs is reported as an agent that does not answer."""
     assert TEST_TIMEOUT_SECONDS > SEND_TIMEOUT_SECONDS
 
 
-def test_rules_lists_conditions_in_words(alerts: Callable[..., Result]) -> None:
+def test_rules_command_describes_conditions_in_words(alerts: Callable[..., Result]) -> None:
     lines = alerts("rules").stdout.splitlines()
     assert lines[0].split() == ["down", "critical", "a", "machine", "is", "unreachable"]
     assert "storage will be 100% or above within 12 h at its current rate, for 10 min" in lines[3]

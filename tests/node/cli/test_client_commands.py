@@ -58,7 +58,7 @@ def service(agent: Any) -> Iterator[Service]:
         yield service
 
 
-def test_nodes_prints_table_and_json(service: Service) -> None:
+def test_nodes_command_prints_table_and_json(service: Service) -> None:
     shown = run("nodes", "--url", service.url).stdout
     assert shown.splitlines() == [
         "Both machines are fine",
@@ -80,7 +80,7 @@ def test_nodes_prints_table_and_json(service: Service) -> None:
     )
 
 
-def test_nodes_shows_releases_if_they_differ(agent: Any) -> None:
+def test_nodes_command_shows_release_versions_if_they_differ(agent: Any) -> None:
     agent.add_node(Identity("old", 1, Address("10.0.0.8", 7946), "t\trole\tdb"), 3, ((0, 100),))
     with Service(agent, None).running() as service:
         lines = run("nodes", "--url", service.url).stdout.splitlines()[2:]
@@ -88,7 +88,7 @@ def test_nodes_shows_releases_if_they_differ(agent: Any) -> None:
     assert rows == [["release", "tags"], [__version__], [__version__], ["older", "role=db"]]
 
 
-def test_nodes_accepts_older_agent_without_tags_and_release(
+def test_nodes_command_accepts_an_older_agent_without_tags_and_release_version(
     agent: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rows = [
@@ -101,7 +101,7 @@ def test_nodes_accepts_older_agent_without_tags_and_release(
 
 
 @pytest.mark.parametrize("arguments", [["a/b c"], []])
-def test_show_prints_table_and_json(service: Service, arguments: list[str]) -> None:
+def test_show_command_prints_table_and_json(service: Service, arguments: list[str]) -> None:
     lines = run("state", *arguments, "--url", service.url).stdout.splitlines()
     assert [line.split() for line in lines] == [
         ["node", "metric", "value", "between", "age"],
@@ -112,14 +112,14 @@ def test_show_prints_table_and_json(service: Service, arguments: list[str]) -> N
     assert output[0]["metrics"]["cpu"]["high"] == 55
 
 
-def test_show_reports_how_long_a_metric_is_missing(agent: Any) -> None:
+def test_show_command_reports_how_long_a_metric_has_been_missing(agent: Any) -> None:
     agent.replica.publish(((0, ABSENT + 60),), 0)
     with Service(agent, None).running() as service:
         (_, line) = run("state", "me", "--url", service.url).stdout.splitlines()
     assert line.split() == ["me", "cpu", "-", "not", "measured", "for", "62", "s", "2.0", "s"]
 
 
-def test_nodes_and_why_report_a_dead_machine(agent: Any) -> None:
+def test_nodes_and_why_commands_report_a_dead_machine(agent: Any) -> None:
     gossip, detection = GossipSettings(), DetectionSettings()
     agent.watch = FailureDetection(
         agent.replica,
@@ -201,7 +201,7 @@ def test_unknown_node_error_suggests_a_similar_name(service: Service) -> None:
     assert result.stderr == "Error: unknown node 'a/b'; did you mean 'a/b c'?\n"
 
 
-def test_watch_prints_events_and_reports_end_of_stream(service: Service) -> None:
+def test_watch_command_prints_events_and_reports_end_of_stream(service: Service) -> None:
     result = run("watch", "--url", service.url)
     assert re.fullmatch(r"  \d\d:\d\d  ● a is up\n", result.stdout)
     assert result.exit_code == 1
@@ -231,7 +231,7 @@ def test_status_prints_table_and_json(service: Service) -> None:
     assert output["counters"]["datagrams_sent"] == 3
 
 
-def test_leave_asks_the_agent_to_leave(agent: Any, tmp_path: Path) -> None:
+def test_leave_command_asks_the_agent_to_leave_the_cluster(agent: Any, tmp_path: Path) -> None:
     path = tmp_path / "token"
     path.touch(0o600)
     path.write_text("s3cret\n")
@@ -318,7 +318,7 @@ def test_client_verifies_the_agents_certificate(agent: Any, tmp_path: Path) -> N
         )
 
 
-def test_greeting_trusts_own_certificate_regardless_of_host_name(
+def test_startup_banner_trusts_the_agents_own_certificate_regardless_of_host_name(
     agent: Any, tmp_path: Path
 ) -> None:
     (tmp_path / "other").mkdir()
@@ -440,7 +440,7 @@ def test_client_subcommands_do_not_import_the_server() -> None:
     )
 
 
-def test_completion_lists_plain_machine_names(
+def test_shell_completion_lists_only_shell_safe_machine_names(
     service: Service, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PRIOMON_URL", service.url)
@@ -452,7 +452,7 @@ def test_completion_lists_plain_machine_names(
     assert complete_machine_name(parameter, parameter, "") == []
 
 
-def test_down_succeeds_without_a_running_agent(
+def test_down_command_succeeds_without_a_running_agent(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr("priomon_node.cli.systemd.UNIT_FILE", tmp_path / "priomon.service")
@@ -461,7 +461,7 @@ def test_down_succeeds_without_a_running_agent(
     assert (result.exit_code, result.stdout.partition(";")[0]) == (0, "no agent is running here")
 
 
-def test_forget_removes_a_member(agent: Any, tmp_path: Path) -> None:
+def test_forget_command_removes_a_member(agent: Any, tmp_path: Path) -> None:
     write_key(tmp_path / "key", key := Key.generate())
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400

@@ -157,7 +157,7 @@ def test_machine_behind_nat_needs_no_open_port(run_doctor: Any) -> None:
     ("overloaded", "fine", "text"),
     [(False, None, "values are 12 s behind"), (True, False, "even critical updates")],
 )
-def test_slow_line_is_a_failure_only_if_it_is_overloaded(
+def test_slow_network_link_fails_the_check_only_if_it_is_overloaded(
     run_doctor: Any, overloaded: bool, fine: bool | None, text: str
 ) -> None:
     line = {
@@ -179,7 +179,7 @@ def test_slow_line_is_a_failure_only_if_it_is_overloaded(
     assert text in finding[1]
 
 
-def test_alternative_path_to_a_peer_is_reported(run_doctor: Any) -> None:
+def test_doctor_reports_a_peer_that_is_reached_at_an_alternative_address(run_doctor: Any) -> None:
     findings = run_doctor({"/v1/status": HEALTHY | {"paths": {"10.0.0.2:7946": "100.64.0.2:7946"}}})
     assert (
         True,
@@ -199,7 +199,7 @@ def test_changed_key_file_is_reported(run_doctor: Any, tmp_path: Path) -> None:
     ("user", "advice"),
     [(1000, "run this again as root"), (0, "set PRIOMON_KEY_FILE to the cluster's key file")],
 )
-def test_missing_key_gives_advice(
+def test_doctor_gives_advice_when_the_cluster_key_is_missing(
     run_doctor: Any, monkeypatch: pytest.MonkeyPatch, user: int, advice: str
 ) -> None:
     monkeypatch.setattr(doctor.os, "geteuid", lambda: user)
@@ -220,7 +220,7 @@ def test_dead_machine_is_reported(run_doctor: Any) -> None:
     ("state", "seconds", "fine"),
     [("left", 60.0, None), ("left", 3600.0, False), ("suspect", 60.0, None)],
 )
-def test_missing_machine_suppresses_all_alive_finding(
+def test_doctor_does_not_report_all_machines_alive_if_one_is_missing(
     run_doctor: Any, state: str, seconds: float, fine: bool | None
 ) -> None:
     nodes = [*NODES[:2], NODES[2] | {"state": state, "state_seconds": seconds, "release": None}]
@@ -232,7 +232,7 @@ def test_missing_machine_suppresses_all_alive_finding(
     assert not any("machines are alive" in text for text in results)
 
 
-def test_other_releases_are_reported(run_doctor: Any) -> None:
+def test_doctor_reports_peers_that_run_other_releases(run_doctor: Any) -> None:
     nodes = [NODES[0], NODES[1] | {"release": None}, NODES[2] | {"release": "2"}]
     expected = [
         text.partition(" →")[0]
@@ -265,7 +265,7 @@ def test_unresponsive_peers_give_an_inconclusive_finding(run_doctor: Any) -> Non
         ("http://127.0.0.1:7947", "8.8.8.8:7946", None),  # never over the internet in clear text
     ],
 )
-def test_peers_get_a_ticket_and_no_token(
+def test_doctor_sends_peers_a_temporary_ticket_instead_of_the_token(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, url: str, address: str, asked: str | None
 ) -> None:
     for name in ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE"):
@@ -287,7 +287,9 @@ def test_peers_get_a_ticket_and_no_token(
     ] == ([(asked, 0)] if asked else [])
 
 
-def test_answers_ping_detects_open_and_closed_ports(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_answers_ping_helper_distinguishes_open_from_closed_ports(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("priomon_node.network.nat.PING_TIMEOUT_SECONDS", WAIT_SECONDS)
     agent: Any = SimpleNamespace(encode_ping=lambda: b"ping")
 

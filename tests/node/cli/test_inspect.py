@@ -39,7 +39,7 @@ def test_json_has_kind_name_state_and_reason(host):
     assert json.loads(run(host, "--json").stdout) == {"items": [item]}
 
 
-def test_healthy_items_are_only_counted_by_default(host):
+def test_healthy_items_are_counted_but_not_listed_by_default(host):
     host.write("proc/mdstat", MDSTAT)
     write_btrfs(host)
     problem, summary = run(host).stdout.splitlines()
@@ -48,7 +48,7 @@ def test_healthy_items_are_only_counted_by_default(host):
     assert "data has 1 device and no errors." in run(host, "--all").stdout
 
 
-def test_machine_without_sources_says_so_and_writes_no_file(host):
+def test_inspect_reports_nothing_found_and_writes_no_state_file_on_an_empty_machine(host):
     assert run(host).stdout.startswith("Found no containers")
     assert json.loads(run(host, "--json").stdout) == {"items": []}
     assert not (host.root / "state").exists()

@@ -84,7 +84,7 @@ def test_join_saves_keys_in_order_and_seeds(folder: Path) -> None:
     }
 
 
-def test_leaving_a_cluster_needs_replace(folder: Path) -> None:
+def test_joining_another_cluster_requires_the_replace_flag(folder: Path) -> None:
     (folder / "config").mkdir()
     (folder / "state").mkdir()
     write_key(folder / "config/cluster.key", OLD)
@@ -102,7 +102,7 @@ def test_leaving_a_cluster_needs_replace(folder: Path) -> None:
     assert not peers.exists()
 
 
-def test_machine_without_past_peers_needs_no_replace(folder: Path) -> None:
+def test_join_needs_no_replace_flag_if_the_machine_never_had_peers(folder: Path) -> None:
     (folder / "config").mkdir()
     write_key(folder / "config/cluster.key", OLD)
     with inviting_agent(WELCOME) as address:
@@ -165,7 +165,7 @@ def test_unanswered_request_gives_advice(folder: Path, monkeypatch: pytest.Monke
         assert "no agent runs at that address" in join(address, CODE).stderr
 
 
-def test_join_beside_running_agent_prints_commands_to_run(
+def test_join_is_refused_with_instructions_while_an_agent_is_running(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
@@ -179,7 +179,7 @@ def test_join_beside_running_agent_prints_commands_to_run(
     assert not (folder / "config").exists()
 
 
-def test_code_without_address_is_a_usage_error() -> None:
+def test_invitation_code_without_an_address_is_a_usage_error() -> None:
     assert f"expected an address and a code, found only {CODE}" in join(CODE).stderr
 
 
@@ -190,7 +190,7 @@ def test_mistyped_invitation_is_a_usage_error(folder: Path, address: str, code: 
     assert join(address, code).exit_code == 2
 
 
-def test_up_beside_running_agent_prints_its_greeting(
+def test_up_command_prints_the_startup_banner_if_an_agent_is_already_running(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(

@@ -144,7 +144,7 @@ def test_no_summary_in_any_help_is_cut_off():
     assert truncated == []
 
 
-def test_help_describes_ten_commands_and_names_the_rest():
+def test_help_describes_ten_commands_and_lists_the_others_by_name_only():
     help_text = CliRunner().invoke(priomon, ["--help"], terminal_width=100).stdout
     common, _, more = help_text.partition("Common commands:\n")[2].partition("More commands:\n")
     described = [line.split()[0] for line in common.strip().splitlines()]

@@ -29,19 +29,21 @@ def terminal(monkeypatch):
     os.close(controller)
 
 
-def test_terminal_gets_the_admin_password(terminal):
+def test_admin_password_is_printed_when_output_is_a_terminal(terminal):
     ((label, value, _),) = admin_password_rows(SETTINGS, KEYRING, terminal)
     assert (label, value) == ("Admin password", PASSWORD)
 
 
-def test_redirected_output_gets_a_hint_instead():
+def test_redirected_output_gets_a_hint_instead_of_the_admin_password():
     rows = str(admin_password_rows(SETTINGS, KEYRING, io.StringIO()))
     assert PASSWORD not in rows
     assert "in a terminal" in rows
 
 
 @pytest.mark.parametrize("call", ["getpid", "getppid"])
-def test_logged_terminal_of_a_container_gets_no_password(terminal, monkeypatch, call):
+def test_admin_password_is_not_printed_to_a_container_terminal_that_is_logged(
+    terminal, monkeypatch, call
+):
     monkeypatch.setattr(os, call, lambda: 1)
     assert PASSWORD not in str(admin_password_rows(SETTINGS, KEYRING, terminal))
 
@@ -50,5 +52,5 @@ def test_logged_terminal_of_a_container_gets_no_password(terminal, monkeypatch, 
     "change",
     [{"http": None}, {"http_token_file": Path("t")}, {"http_command_token_file": Path("t")}],
 )
-def test_no_row_where_the_password_would_not_work(terminal, change):
+def test_admin_password_is_not_printed_if_the_agent_would_not_accept_it(terminal, change):
     assert admin_password_rows(replace(SETTINGS, **change), KEYRING, terminal) == []

@@ -25,7 +25,7 @@ def config(tmp_path, monkeypatch):
     return tmp_path / "config"
 
 
-def test_later_options_replace_only_themselves(config):
+def test_new_option_overrides_its_saved_value_and_keeps_other_saved_options(config):
     up.remember_options(
         None, NO_FLAGS | {"name": "cabin", "tags": ("role=lte", "site=north"), "data": "10MB/month"}
     )
@@ -41,7 +41,7 @@ def test_later_options_replace_only_themselves(config):
     assert load_up_settings(None, NO_FLAGS)[0].tags == ()
 
 
-def test_flag_that_the_settings_file_will_override_stays_in_effect_with_a_warning(config, capsys):
+def test_flag_also_set_in_the_settings_file_applies_to_this_run_with_a_warning(config, capsys):
     config.mkdir()
     (config / "agent.yaml").write_text("name: from-file\n")
     remaining = up.remember_options(None, NO_FLAGS | {"name": "from-flag"})

@@ -23,7 +23,7 @@ def directives(text: str, name: str) -> list[str]:
     return [line.partition("=")[2] for line in text.splitlines() if line.startswith(f"{name}=")]
 
 
-def test_unit_runs_this_program_with_the_same_options() -> None:
+def test_systemd_unit_runs_this_program_with_the_same_options() -> None:
     options = [
         *service_arguments(
             Path("agent.yaml"),
@@ -78,7 +78,7 @@ def test_systemd_analyze_accepts_the_unit(tmp_path: Path, monkeypatch: pytest.Mo
     )
 
 
-def test_unit_mounts_program_from_a_private_folder(
+def test_systemd_unit_bind_mounts_a_program_installed_under_a_private_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     program = tmp_path / "home/tools/priomon"
@@ -94,7 +94,7 @@ def test_unit_mounts_program_from_a_private_folder(
         render_unit(Path("/etc/priomon/cluster.key"), [])
 
 
-def test_sudo_adopts_the_users_cluster_once(
+def test_cluster_key_of_the_sudo_user_is_copied_only_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     theirs, ours = tmp_path / "alice", tmp_path / "etc"

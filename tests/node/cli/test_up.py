@@ -83,7 +83,7 @@ def test_unreachable_machine_prints_no_invitation(program: Any, greet: Greet) ->
 
 
 @pytest.mark.parametrize("managed", [True, False])
-def test_service_is_offered_only_with_systemd(
+def test_up_command_suggests_the_service_flag_only_if_systemd_is_present(
     greet: Greet, monkeypatch: pytest.MonkeyPatch, managed: bool
 ) -> None:
     monkeypatch.setattr(systemd, "has_systemd", lambda: managed)

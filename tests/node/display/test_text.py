@@ -10,7 +10,9 @@ SHARE = st.floats(0, 100)
 
 
 @given(SHARE, SHARE, st.integers(1, 50))
-def test_bar_is_thick_up_to_low_and_thin_up_to_high(one: float, other: float, columns: int) -> None:
+def test_bar_is_thick_up_to_the_lower_bound_and_thin_up_to_the_upper_bound(
+    one: float, other: float, columns: int
+) -> None:
     low, high = sorted((one, other))
     drawn = render_bar(low, high, columns)
     certain = sum(HEAVY.get(each, 0) for each in drawn)

@@ -71,7 +71,7 @@ def test_corrupt_block_is_replaced(archive: Archive) -> None:
     assert cpu(archive, BEGIN, BEGIN + 300, 300) == [50]
 
 
-def test_block_with_a_corrupt_start_is_ignored_and_later_deleted(
+def test_block_with_a_corrupt_start_time_is_ignored_and_later_deleted(
     archive: Archive,
 ) -> None:
     archive.save([block(BEGIN - 301), *(block(BEGIN + i * 300) for i in range(12))], [], BEGIN)
@@ -121,7 +121,7 @@ def test_oldest_data_is_deleted_at_the_size_limit(tmp_path: Path) -> None:
     assert file.stat().st_size < 350_000
 
 
-def test_size_limit_also_holds_with_only_events(tmp_path: Path) -> None:
+def test_size_limit_is_enforced_when_the_archive_contains_only_events(tmp_path: Path) -> None:
     archive = Archive(tmp_path / "history.db", 100_000)
     for at in range(20):
         archive.save(
@@ -214,7 +214,7 @@ def test_file_deleted_or_replaced_while_open_loses_nothing(tmp_path: Path, inste
     assert len(archive.read("a", BEGIN, BEGIN + 900)[1]) == 1
 
 
-def test_newest_ignores_blocks_in_the_future(archive: Archive) -> None:
+def test_newest_block_time_ignores_blocks_dated_in_the_future(archive: Archive) -> None:
     archive.save([block(BEGIN), block(BEGIN + 3000 * DAY)], [], BEGIN)
     assert archive.newest(BEGIN + 1000) == BEGIN
 

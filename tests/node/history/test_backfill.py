@@ -56,7 +56,7 @@ def response(**changed: Any) -> Any:
     return json.loads(json.dumps(encode_span(span, NOW))) | changed
 
 
-def test_span_survives_encoding_and_decoding() -> None:
+def test_history_span_round_trips_through_encoding() -> None:
     span = decode_span(response(), EXACT, NOW, NOW)
     assert span is not None
     assert encode_span(span, NOW) == encode_span(decode_span(response(), EXACT, NOW, NOW), NOW) | {
@@ -79,7 +79,7 @@ def test_span_survives_encoding_and_decoding() -> None:
         {"start": NOW - 10 + 300},
     ],
 )
-def test_response_with_a_wrong_clock_or_start_is_rejected(wrong: Any) -> None:
+def test_backfill_response_with_a_wrong_clock_or_start_time_is_rejected(wrong: Any) -> None:
     with pytest.raises(TrackError):
         decode_span(response(**wrong), EXACT, NOW, NOW)
 
@@ -101,7 +101,7 @@ def test_invalid_entry_is_skipped_and_the_rest_is_used(part: str, row: Any) -> N
 
 
 @pytest.mark.parametrize(("stored", "sent"), [("x" * 204, "x" * 199 + "…"), ("\x1b[2J", " [2J")])
-def test_long_or_unprintable_event_is_cleaned_by_sender_and_receiver(
+def test_long_or_unprintable_event_text_is_sanitized_by_sender_and_receiver(
     stored: str, sent: str
 ) -> None:
     received = decode_span(response(events=[[NOW - 300, "b", "alert", stored]]), EXACT, NOW, NOW)

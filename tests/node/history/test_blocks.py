@@ -76,7 +76,7 @@ def test_downsampled_block_gives_the_same_chart() -> None:
     }
 
 
-def test_downsample_keeps_values_when_a_metrics_bound_changes() -> None:
+def test_downsample_keeps_values_when_the_error_bound_of_a_metric_changes() -> None:
     coarse = Block(
         EXACT,
         HOUR + 300,

@@ -51,7 +51,7 @@ def recording(still_agent: Callable[..., Any]) -> Recording:
     return Recording(still_agent())
 
 
-def test_value_lasts_until_the_next_one(recording: Recording) -> None:
+def test_recorded_value_stays_valid_until_the_next_update(recording: Recording) -> None:
     recording.wait(10)
     recording.publish((0, 10), (1, 20))
     recording.wait(15)
@@ -70,7 +70,7 @@ def test_value_is_recorded_at_its_sample_time(recording: Recording) -> None:
     assert 50 < begin < 58
 
 
-def test_values_end_when_a_metric_is_absent_or_its_node_ends(
+def test_recording_stops_when_a_metric_becomes_absent_or_its_node_is_gone(
     recording: Recording,
 ) -> None:
     recording.publish((0, 10), (1, 20))
@@ -112,13 +112,13 @@ def test_node_that_keeps_declaring_metrics_gets_a_limited_number_of_tracks(
     assert len(recording.recorder.open_blocks("b")) == recorder.MAX_TRACKS_PER_NODE
 
 
-def test_silent_node_is_not_carried_into_the_next_block(recording: Recording) -> None:
+def test_values_of_a_silent_node_are_not_carried_into_the_next_block(recording: Recording) -> None:
     recording.publish((0, 10))
     recording.wait(300)
     assert recording.known() == [(0, 300, 5)]
 
 
-def test_close_ends_all_values(recording: Recording) -> None:
+def test_closing_the_recorder_ends_all_series_at_the_current_time(recording: Recording) -> None:
     recording.publish((0, 10))
     recording.wait(100)
     recording.recorder.close()

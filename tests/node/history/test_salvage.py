@@ -74,7 +74,7 @@ def was_on_page(page: bytes, row: tuple[Any, ...]) -> bool:
     )
 
 
-def test_page_reader_finds_every_row_of_an_intact_file(history_file: Path) -> None:
+def test_sqlite_page_reader_finds_every_row_of_an_intact_file(history_file: Path) -> None:
     with closing(sqlite3.connect(history_file)) as database:
         trees = dict(database.execute("SELECT rootpage, name FROM sqlite_master"))
         for table in ("exact", "minutes", "hours", "event"):

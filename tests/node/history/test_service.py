@@ -108,7 +108,7 @@ def test_query_combines_saved_and_unsaved_values(harness: Harness) -> None:
     assert series == [(START + 30, 50), (START + 225, 10)]
 
 
-def test_span_for_a_peer_includes_unsaved_blocks(harness: Harness) -> None:
+def test_history_sent_to_a_peer_includes_unsaved_blocks(harness: Harness) -> None:
     harness.publish(100)
     harness.wait(50)
     harness.close()
@@ -142,7 +142,7 @@ def test_span_for_a_peer_includes_unsaved_blocks(harness: Harness) -> None:
         (50_000, 50_000, ["me"]),
     ],
 )
-def test_join_is_recorded_only_for_machines_that_started_later(
+def test_join_event_is_recorded_only_for_machines_that_started_after_this_agent(
     harness: Harness, offline: int, at_start: int, at_meeting: int, up: list[str]
 ) -> None:
     """The agent meets its peers after `offline` seconds.
@@ -206,7 +206,7 @@ def timeline(*steps: tuple[int, str, str]) -> list[tuple[list[str], str]]:
     return [(entry["nodes"], entry["text"]) for entry in entries]
 
 
-def test_rolling_restart_is_one_entry() -> None:
+def test_rolling_restart_is_one_timeline_entry() -> None:
     steps = [
         (0, "a", "left"),
         (3, "a", "started"),
@@ -221,7 +221,7 @@ def test_rolling_restart_is_one_entry() -> None:
     ]
 
 
-def test_long_absence_is_not_a_restart_and_keeps_its_order() -> None:
+def test_timeline_lists_a_long_absence_as_separate_ordered_events_instead_of_a_restart() -> None:
     steps = [
         (0, "b", "left"),
         (990, "a", "started"),
@@ -293,7 +293,7 @@ def test_events_older_than_a_minute_survive_a_crash(harness: Harness) -> None:
     ] == ["left"]
 
 
-def test_open_gap_survives_a_restart(harness: Harness) -> None:
+def test_unfilled_history_gap_is_remembered_across_a_restart(harness: Harness) -> None:
     asyncio.run(harness.history.open_gap(START - 5000))
     harness.close()
     harness.restart()
@@ -301,7 +301,7 @@ def test_open_gap_survives_a_restart(harness: Harness) -> None:
     assert harness.history.missing_since == START - 5000
 
 
-def test_alerts_that_fire_together_are_all_stored_by_their_shortened_summaries(
+def test_simultaneous_alerts_are_each_stored_with_a_truncated_summary(
     harness: Harness,
 ) -> None:
     for summary in ("/a is full", "/b is full", "x\n" * 200):
@@ -316,7 +316,7 @@ def test_alerts_that_fire_together_are_all_stored_by_their_shortened_summaries(
     assert texts == ["/a is full", "/b is full", ("x " * 200)[: MAX_TEXT_LENGTH - 1] + "…"]
 
 
-def test_events_and_blocks_that_arrive_during_a_write_are_saved_by_the_next(
+def test_events_and_blocks_that_arrive_during_a_write_are_saved_by_the_next_write(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     writing, disk_continues, save = threading.Event(), threading.Event(), Archive.save
@@ -349,7 +349,7 @@ def test_events_and_blocks_that_arrive_during_a_write_are_saved_by_the_next(
     assert harness.cpu(0, 600, 2) == [50, 10]
 
 
-def test_problem_is_cleared_by_the_next_write_even_without_a_finished_block(
+def test_disk_error_is_cleared_by_the_next_successful_write_even_without_a_finished_block(
     harness: Harness,
 ) -> None:
     with full_disk():
@@ -429,7 +429,7 @@ def test_cut_off_agent_records_its_own_alert_and_no_deaths(harness: Harness) -> 
 
 
 @pytest.mark.parametrize(("hours", "kept"), [(0.5, [50]), (2, [None])])
-def test_data_waits_up_to_an_hour_for_a_full_disk(
+def test_unsaved_history_is_buffered_for_up_to_an_hour_while_the_disk_is_full(
     harness: Harness, hours: float, kept: list[float | None]
 ) -> None:
     harness.publish(100)
@@ -446,7 +446,7 @@ def test_data_waits_up_to_an_hour_for_a_full_disk(
     assert harness.cpu(0, 300, 1) == kept
 
 
-def test_shared_state_directory_is_reported_at_once(
+def test_state_directory_in_use_by_another_agent_is_reported_immediately(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("priomon_node.history.archive.LOCK_TIMEOUT_SECONDS", 0.01)

@@ -41,7 +41,9 @@ def test_track_survives_encoding_and_decoding(changes: Track) -> None:
 
 
 @given(CHANGES, CHANGES)
-def test_merge_prefers_our_track_and_fills_its_gaps(ours: Track, theirs: Track) -> None:
+def test_merge_prefers_the_local_track_and_fills_its_gaps_from_the_other_track(
+    ours: Track, theirs: Track
+) -> None:
     filled = read_track(merge_tracks(ours, theirs, CHANNELS), CHANNELS, TICKS)
     for at in {0, TICKS, *(at for at, *_ in ours + theirs)}:
         expected = [

@@ -30,7 +30,7 @@ def test_resetting_the_counters_ends_the_warning(host):
         assert host.inspect()["data"][0] == expected
 
 
-def test_kernel_without_error_counters_is_unknown(host):
+def test_status_is_unknown_if_the_kernel_has_no_error_counters(host):
     host.write("sys/fs/btrfs/1111/devinfo/1/missing", "0")
     assert host.inspect()["1111"][0] == "unknown"
 

@@ -59,7 +59,7 @@ def serve(host, state="running", *, socket=DOCKER, status="Up", code=0, oom=Fals
         ("levitating", {}, "unknown", "levitating"),
     ],
 )
-def test_container_verdict(host, state, options, expected, reason):
+def test_container_state_maps_to_the_expected_verdict(host, state, options, expected, reason):
     serve(host, state, **options)
     actual, text = host.inspect()["web"]
     assert actual == expected
@@ -76,7 +76,7 @@ def test_recent_crash_loop_is_confirmed_by_the_next_restart_and_ends_when_stable
     assert host.inspect(after=10)["web"][0] == "ok"
 
 
-def test_rare_restarts_between_distant_runs_are_not_a_loop(host):
+def test_occasional_restarts_between_infrequent_inspections_are_not_a_crash_loop(host):
     serve(host)
     host.inspect()
     host.now += 7 * DAY
@@ -84,7 +84,7 @@ def test_rare_restarts_between_distant_runs_are_not_a_loop(host):
     assert host.inspect()["web"][0] == "ok"
 
 
-def test_recreated_container_starts_a_new_count(host):
+def test_recreated_container_starts_a_new_restart_count(host):
     serve(host, restarts=3)
     host.inspect()
     host.now += 60
@@ -92,31 +92,31 @@ def test_recreated_container_starts_a_new_count(host):
     assert host.inspect()["web"][0] == "failing"
 
 
-def test_podman_health_comes_from_the_filter(host):
+def test_podman_health_is_read_from_the_list_of_unhealthy_containers(host):
     serve(host, socket=PODMAN)
     host.responses["podman.sock", LIST_UNHEALTHY] = [{"Id": "c1"}]
     assert host.inspect()["web"][0] == "failing"
 
 
-def test_same_name_in_two_engines_gives_two_items(host):
+def test_containers_with_the_same_name_in_two_engines_are_listed_separately(host):
     serve(host)
     serve(host, socket=PODMAN)
     assert set(host.inspect()) == {"web", "web (Docker)"}
 
 
-def test_linked_socket_is_read_once(host):
+def test_docker_socket_symlinked_to_podman_is_queried_only_once(host):
     serve(host, socket=PODMAN)
     (host.root / DOCKER).symlink_to(host.root / PODMAN)
     assert set(host.inspect()) == {"web"}
 
 
-def test_docker_host_selects_the_socket(host):
+def test_docker_host_variable_selects_the_socket(host):
     serve(host, socket="other.sock")
     host.environment = {"DOCKER_HOST": f"unix://{host.root}/other.sock"}
     assert set(host.inspect()) == {"web"}
 
 
-def test_engine_in_use_without_a_socket_is_unknown(host):
+def test_status_is_unknown_for_a_container_engine_in_use_without_a_socket(host):
     host.programs["podman"] = None
     assert host.inspect() == {}
     host.write("var/lib/containers/storage/db.sql")

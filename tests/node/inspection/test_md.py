@@ -25,7 +25,7 @@ MIRROR = "active raid1 sdb[1] sda[0]"
         (MIRROR, "", "unknown", "does not report"),
     ],
 )
-def test_array_verdict(host, heading, details, expected, reason):
+def test_raid_array_state_maps_to_the_expected_verdict(host, heading, details, expected, reason):
     neighbour = "md1 : active raid1 sdx[0] sdy[1]\n  64 blocks [2/2] [UU]\n"
     array = f"md0 : {heading}\n  64 blocks {details}\n"
     host.write("proc/mdstat", f"Personalities : [raid1]\n{array}  \n{neighbour}")
@@ -35,6 +35,6 @@ def test_array_verdict(host, heading, details, expected, reason):
     assert items["md1"][0] == "ok"
 
 
-def test_unreadable_mdstat_is_unknown(host):
+def test_unreadable_mdstat_gives_unknown_status(host):
     (host.root / "proc/mdstat").mkdir(parents=True)
     assert host.inspect()["md RAID"][0] == "unknown"

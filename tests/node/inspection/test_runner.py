@@ -10,7 +10,7 @@ from priomon_node.inspection.runner import Source, inspect_host
 @pytest.mark.parametrize(
     ("error", "kept"), [(ReadError("timed out"), {"count": 1}), (KeyError("State"), {})]
 )
-def test_failing_collector_is_unknown_and_does_not_affect_others(host, error, kept):
+def test_failing_collector_gives_unknown_status_and_does_not_affect_others(host, error, kept):
     def fail(host, previous):
         raise error
 

@@ -50,7 +50,7 @@ def nvme(**log):
         (smart(scsi_error_counter_log={"read": {"total_uncorrected_errors": 3}}), "warning", "3"),
     ],
 )
-def test_disk_verdict(data, expected, reason):
+def test_smart_data_maps_to_the_expected_disk_verdict(data, expected, reason):
     state, text = judge_disk(data, {}, 0)
     assert state == expected
     assert reason in text
@@ -81,7 +81,7 @@ def write_sectors(host, count):
     host.write("proc/diskstats", f"8 0 sda 1 0 0 0 1 0 {count} 0 0 0 0\n")
 
 
-def test_growth_is_a_warning_only_after_it_has_lasted_a_day(host):
+def test_increase_in_pending_sectors_is_a_warning_only_after_it_has_lasted_a_day(host):
     add_disk(host, rotational=0)
     steps = [(2, 0, "ok"), (3, DAY, "ok"), (2, DAY, "ok"), (3, DAY, "ok"), (4, DAY - 1, "ok")]
     for pending, delay, expected in steps:
@@ -90,7 +90,7 @@ def test_growth_is_a_warning_only_after_it_has_lasted_a_day(host):
     assert host.inspect(after=1)["sda"] == ("warning", "sda has 4 pending sectors (up from 2).")
 
 
-def test_idle_sata_disk_keeps_its_verdict_and_is_tried_daily(host):
+def test_idle_sata_disk_keeps_its_last_verdict_and_is_queried_once_a_day(host):
     add_disk(host)
     respond(host, smart(8, passed=False), smart(3))
     assert (host.inspect()["sda"][0], host.commands) == ("failing", [GUARDED])
@@ -143,7 +143,7 @@ def test_virtual_disk_is_skipped(host):
     assert host.inspect() == {}
 
 
-def test_nvme_disk_is_unknown_until_smartctl_is_installed(host):
+def test_nvme_disk_status_is_unknown_until_smartctl_is_installed(host):
     host.write("sys/class/nvme/nvme0/model", "Example SSD")
     state, reason = host.inspect()["nvme0"]
     assert state == "unknown"

@@ -44,7 +44,7 @@ def test_pending_restart_is_a_warning_only_after_a_crash(host, result, expected)
 @pytest.mark.parametrize(
     ("name", "expected"), [("app.service", "failing"), ("getty@tty1.service", "ok")]
 )
-def test_slow_restart_loop_fails_except_for_login_prompts(host, name, expected):
+def test_slow_restart_loop_is_reported_as_failing_except_for_login_prompts(host, name, expected):
     serve(host, name, uptime=100, NRestarts=7)
     assert host.inspect()[name][0] == "ok"
     host.now += 300
@@ -52,7 +52,7 @@ def test_slow_restart_loop_fails_except_for_login_prompts(host, name, expected):
     assert host.inspect()[name][0] == expected
 
 
-def test_unreachable_bus_is_unknown(host):
+def test_unreachable_systemd_bus_gives_unknown_status(host):
     serve(host)
     host.programs["systemctl"] = lambda *_: Output(1, "", "Failed to connect to bus\nMore\n")
     reason = "systemd cannot be read: Failed to connect to bus."

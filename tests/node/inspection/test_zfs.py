@@ -51,7 +51,7 @@ def serve_text(host, **changes):
         ({"state": "FAULTED"}, "failing", "FAULTED"),
     ],
 )
-def test_pool_verdict_from_text(host, changes, expected, reason):
+def test_pool_verdict_is_derived_from_zpool_text_output(host, changes, expected, reason):
     serve_text(host, **changes)
     state, text = host.inspect()["tank"]
     assert state == expected
@@ -68,7 +68,7 @@ def test_pool_verdict_from_text(host, changes, expected, reason):
         (0, {"l2cache": {"sdc": {"state": "UNAVAIL"}}}, "warning"),
     ],
 )
-def test_pool_verdict_from_json(host, read_errors, changes, expected):
+def test_pool_verdict_is_derived_from_zpool_json_output(host, read_errors, changes, expected):
     root = {"state": "ONLINE", "vdevs": {"sda": {"state": "ONLINE", "read_errors": read_errors}}}
     pool = {"state": "ONLINE", "error_count": 0, "vdevs": {"tank": root}} | changes
     host.write(STATE_FILE, "ONLINE")
@@ -92,7 +92,7 @@ def test_zpool_is_not_started_while_an_earlier_one_hangs(host):
     assert (host.inspect()["tank"][0], host.commands) == ("unknown", [])
 
 
-def test_bad_state_counts_only_if_it_is_read_twice(host):
+def test_bad_pool_state_is_reported_only_if_a_second_read_confirms_it(host):
     host.write(STATE_FILE, "DEGRADED")
     assert host.inspect()["tank"] == ("warning", "tank is degraded.")
     serve_text(host)

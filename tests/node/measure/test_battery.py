@@ -31,7 +31,7 @@ def test_lowest_system_battery_is_reported(machine: WriteFiles) -> None:
     assert battery.read(0) == {"battery": 40}
 
 
-def test_empty_bay_is_ignored_and_charge_is_capped_at_100(machine: WriteFiles) -> None:
+def test_empty_battery_bay_is_ignored_and_charge_is_capped_at_100(machine: WriteFiles) -> None:
     bays = {
         "BAT0": {"type": "Battery", "present": 0, "capacity": 0},
         "BAT1": {"type": "Battery", "present": 1, "capacity": 102},

@@ -51,7 +51,7 @@ def messages(caplog, monkeypatch):
 
 
 @pytest.mark.parametrize("line", ["a | b", "a || b", "a && b", "a 'it''s' |\nb", r'a "\"" | b'])
-def test_unquoted_operator_as_a_word_selects_the_shell(line):
+def test_command_with_an_unquoted_shell_operator_runs_in_a_shell(line):
     assert define(check=line).target == ("/bin/sh", "-c", line)
 
 
@@ -67,7 +67,7 @@ def test_unquoted_operator_as_a_word_selects_the_shell(line):
         (["echo", "|"], ("echo", "|")),
     ],
 )
-def test_other_commands_run_without_a_shell(line, arguments):
+def test_command_without_shell_operators_runs_without_a_shell(line, arguments):
     assert define(check=line).target == arguments
 
 
@@ -108,11 +108,11 @@ def test_invalid_check_is_rejected(keys, problem):
         ),
     ],
 )
-def test_exit_code_decides(line, failure):
+def test_exit_code_determines_whether_a_command_check_passes(line, failure):
     assert run_check(line).failure == failure
 
 
-def test_child_that_outlives_the_command_does_not_fail_it(tmp_path):
+def test_child_process_that_outlives_the_command_does_not_fail_the_check(tmp_path):
     check = run_check(f"sh -c 'sleep 100 & echo $! > {tmp_path}/child'")
     os.kill(int((tmp_path / "child").read_text()), signal.SIGKILL)
     assert check.failure == ""
@@ -162,7 +162,7 @@ def test_first_runs_are_staggered(monkeypatch):
     assert delays == [2.0]
 
 
-def test_host_and_port_is_probed(serve, closed_port):
+def test_host_and_port_check_passes_only_if_the_port_accepts_connections(serve, closed_port):
     assert describe_check(run_check(serve().address).describe()).startswith("passes in ")
     assert run_check(f"127.0.0.1:{closed_port}").result.cause == Cause.REFUSED
 
@@ -213,7 +213,9 @@ def test_agent_without_urls_does_not_load_the_http_client():
 
 
 @pytest.mark.verify
-def test_reason_reaches_status_doctor_and_the_alert_on_another_machine(serve, tmp_path):
+def test_check_failure_reason_appears_in_status_doctor_and_the_alert_on_another_machine(
+    serve, tmp_path
+):
     site = serve(lambda request: request.reply(502))
     reason = f"{site.address} answered HTTP 502 Bad Gateway"
     rules = {"alerts": {"alarm": {"for": "1s"}}}

@@ -81,7 +81,7 @@ ALL = {"load", "gpu", "battery"}
         ({}, {}),
     ],
 )
-def test_failure_affects_only_its_own_metrics(
+def test_collector_failure_affects_only_the_metrics_of_that_collector(
     machine: Machine, monkeypatch: pytest.MonkeyPatch, said: object, missing: dict[str, str]
 ) -> None:
     machine.read(SECOND, ALL)

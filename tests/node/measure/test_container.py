@@ -67,7 +67,7 @@ def test_cgroup_v2_limits_and_usage_are_read(root: Path) -> None:
     assert of(root).memory() == CgroupUsage(500, GIB)
 
 
-def test_smallest_limit_applies_with_the_usage_of_its_cgroup(root: Path) -> None:
+def test_nested_cgroups_report_the_smallest_limit_and_the_usage_of_that_cgroup(root: Path) -> None:
     group(root / "pod", "100000 100000", 9_000_000, "max", 5000)
     group(root / "pod" / "agent", "200000 100000", 1_000_000, str(GIB), 700)
     assert of(root).cpu() == CgroupUsage(9.0, 1.0)
@@ -172,7 +172,7 @@ def test_memory_usage_never_exceeds_the_limit(
     assert of(root).memory() == CgroupUsage(used, 4096)
 
 
-def test_scope_selects_container_or_machine(root: Path) -> None:
+def test_scope_setting_selects_container_or_host_metrics(root: Path) -> None:
     group(root / "pod" / "agent", memory="4096", current=2048)
     for scope, percent in (("auto", 50), ("machine", pytest.approx(100, abs=0.1))):
         measured = Machine(scope, root=machine(root))

@@ -47,7 +47,7 @@ def problem(source: MetricSource) -> str:
     return found
 
 
-def test_command_output_is_the_value() -> None:
+def test_command_output_becomes_the_metric_value() -> None:
     assert value(command("/bin/echo", "1500", "ms", factor=0.001)) == 1.5
     assert "'$HOME'" in problem(command("/bin/echo", "$HOME"))  # no shell unless asked
     assert value(shell("printf 'a\\nb\\n' | wc -l")) == 2
@@ -64,7 +64,7 @@ def test_command_output_is_the_value() -> None:
         ("yes >&2", f"more than {MAX_OUTPUT_BYTES} bytes"),
     ],
 )
-def test_command_without_a_number_reports_why(script: str, why: str) -> None:
+def test_non_numeric_command_output_is_reported_with_a_reason(script: str, why: str) -> None:
     assert why in problem(shell(script))
 
 
@@ -117,14 +117,14 @@ def test_command_is_killed_with_its_children(
         os.close(reading)
 
 
-def test_command_does_not_inherit_the_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_command_does_not_inherit_the_cluster_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PRIOMON_KEY", "12")
     monkeypatch.setenv("PRIOMON_KEYS", "34")
     monkeypatch.setenv("PRIOMON_NAME", "56")
     assert value(shell("echo $PRIOMON_KEY$PRIOMON_KEYS$PRIOMON_NAME")) == 56
 
 
-def test_file_content_is_the_value(tmp_path: Path) -> None:
+def test_file_content_becomes_the_metric_value(tmp_path: Path) -> None:
     path = tmp_path / "temp"
     path.write_text("48500\n")
     assert value(source_of("file", (str(path),), factor=0.001)) == 48.5
@@ -160,7 +160,7 @@ def open_files() -> int:
     return len([*Path("/proc/self/fd").iterdir()])
 
 
-def test_file_without_a_number_reports_why(tmp_path: Path) -> None:
+def test_non_numeric_file_content_is_reported_with_a_reason(tmp_path: Path) -> None:
     (tmp_path / "empty").touch()
     (tmp_path / "large").write_bytes(b"1" * (MAX_OUTPUT_BYTES + 1))
     os.mkfifo(tmp_path / "pipe")
@@ -225,7 +225,7 @@ def served(body: bytes, status: int = 200) -> Iterator[str]:
         (b"[1, 2]", "1", 2.0),
     ],
 )
-def test_json_field_is_the_value(body: bytes, field: str, found: float) -> None:
+def test_json_field_becomes_the_metric_value(body: bytes, field: str, found: float) -> None:
     with served(body) as url:
         assert value(source_of("http", (url,), field=field, timeout=WAIT_SECONDS)) == found
 
@@ -242,7 +242,7 @@ def test_json_field_is_the_value(body: bytes, field: str, found: float) -> None:
         (b" " * (MAX_OUTPUT_BYTES + 1), 200, "more than"),
     ],
 )
-def test_response_without_the_field_reports_why(body: bytes, status: int, why: str) -> None:
+def test_missing_json_field_is_reported_with_a_reason(body: bytes, status: int, why: str) -> None:
     with served(body, status) as url:
         assert why in problem(source_of("http", (url,), field="a.b", timeout=WAIT_SECONDS))
 

@@ -56,11 +56,13 @@ def test_detected_metric_is_enabled_unless_disabled() -> None:
 
 
 @pytest.mark.parametrize("named", ["gpu:", "gpu: {}"])
-def test_costly_metric_is_enabled_when_listed(tmp_path: Path, named: str) -> None:
+def test_expensive_metric_is_enabled_when_listed_in_the_settings(
+    tmp_path: Path, named: str
+) -> None:
     assert from_file(tmp_path, f"metrics:\n  {named}\n") == (LOAD, HERE[1].metric, GPU)
 
 
-def test_changed_metric_keeps_the_device_alarm_and_is_dropped_where_absent(
+def test_metric_override_keeps_the_device_threshold_and_is_ignored_if_the_device_is_absent(
     tmp_path: Path,
 ) -> None:
     changed = from_file(
@@ -77,7 +79,7 @@ def test_custom_metric_replaces_a_detected_one_with_its_name(tmp_path: Path) -> 
     assert other.name == "temperature"
 
 
-def test_configured_metrics_take_precedence_when_the_description_is_full() -> None:
+def test_configured_metrics_take_precedence_over_detected_ones_at_the_size_limit() -> None:
     """A node's description is limited to 800 bytes."""
     full = "note=x" + "x" * (
         MAX_DESCRIPTION_BYTES - len(format_description((*BUILT_IN, LOAD), {"note": "x"}))
@@ -217,7 +219,7 @@ def test_large_permanent_file_systems_get_their_own_metrics() -> None:
     ]
 
 
-def test_disable_accepts_absent_metrics_but_not_typos() -> None:
+def test_disable_setting_accepts_metrics_that_this_machine_lacks() -> None:
     assert load({"disable": "swap,storage_home"}, {})[0].disable == (SWAP.name, "storage_home")
 
 

@@ -53,7 +53,7 @@ def test_suspended_gpu_is_idle_and_not_woken(machine: WriteFiles) -> None:
 @pytest.mark.parametrize(
     "place", ["gt/gt0/rc6_residency_ms", "device/tile0/gt0/gtidle/idle_residency_ms"]
 )
-def test_intel_gpu_load_is_its_time_awake(machine: WriteFiles, place: str) -> None:
+def test_intel_gpu_load_is_the_fraction_of_time_awake(machine: WriteFiles, place: str) -> None:
     cards = Graphics(machine({f"sys/class/drm/card0/{place}": 1000}))
     assert cards.metrics() == [GPU]
     cards.read(SECOND)
@@ -66,7 +66,7 @@ def test_server_display_adapter_is_not_a_gpu(machine: WriteFiles, tmp_path: Path
     assert not Graphics.exists(tmp_path)
 
 
-def test_idle_counter_that_restarts_is_not_full_load(machine: WriteFiles) -> None:
+def test_gpu_idle_counter_reset_is_not_reported_as_full_load(machine: WriteFiles) -> None:
     idle_file = "sys/class/drm/card0/power/rc6_residency_ms"
     graphics = Graphics(machine({idle_file: 90_000}))
     graphics.read(SECOND)
@@ -74,7 +74,7 @@ def test_idle_counter_that_restarts_is_not_full_load(machine: WriteFiles) -> Non
     assert math.isnan(graphics.read(2 * SECOND)["gpu"])
 
 
-def test_gpu_that_is_plugged_in_later_counts(machine: WriteFiles) -> None:
+def test_gpu_that_is_plugged_in_later_is_measured(machine: WriteFiles) -> None:
     graphics = Graphics(machine({"sys/class/drm/card0/device/gpu_busy_percent": 10}))
     machine({"sys/class/drm/card1/device/gpu_busy_percent": 90})
     assert graphics.read(0)["gpu"] == 50

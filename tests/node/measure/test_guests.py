@@ -26,14 +26,16 @@ def detected_names(root: Path) -> set[str]:
     return {metric.name for metric, _ in detected}
 
 
-def test_only_what_lxcfs_virtualises_is_detected(machine: WriteFiles) -> None:
+def test_lxc_guest_detects_only_metrics_that_lxcfs_virtualizes(machine: WriteFiles) -> None:
     root = machine(mounted("fuse.lxcfs", "meminfo", "stat", "loadavg"))
     assert detected_names(root) == {"swap"}
     machine(mounted("fuse.lxcfs", "meminfo", "stat", "loadavg", "diskstats"))
     assert detected_names(root) == {"swap", "disk"}
 
 
-def test_bind_mounts_of_the_service_do_not_make_a_host_a_guest(machine: WriteFiles) -> None:
+def test_bind_mounts_of_the_systemd_service_are_not_mistaken_for_an_lxc_guest(
+    machine: WriteFiles,
+) -> None:
     root = machine(mounted("proc", "meminfo", "stat", "loadavg", "diskstats"))
     assert detected_names(root) == {"load", "swap", "disk", "temperature"}
 
@@ -42,7 +44,7 @@ def test_huge_pages_of_the_host_are_ignored(machine: WriteFiles) -> None:
     assert Memory(machine(mounted("fuse.lxcfs", "meminfo"))).read(0)["memory"] == 97
 
 
-def test_service_keeps_the_files_of_lxcfs_over_its_fresh_proc() -> None:
+def test_systemd_unit_bind_mounts_the_proc_files_that_lxcfs_provides() -> None:
     unit = Path(priomon_node.__file__).with_name("priomon.service").read_text("utf-8")
     bound = set()
     for line in unit.splitlines():

@@ -59,7 +59,9 @@ def measured(root: Path, described: dict[str, Any]) -> Machine:
     return machine
 
 
-def test_each_machine_yields_its_expected_values(described: dict[str, Any], tmp_path: Path) -> None:
+def test_collectors_return_the_expected_values_for_each_sample_machine(
+    described: dict[str, Any], tmp_path: Path
+) -> None:
     machine = measured(tmp_path, described)
     values = {
         name: value for name, value in machine.values.items() if not name.startswith("storage_")

@@ -98,12 +98,14 @@ def test_impossible_available_memory_is_estimated(
     assert Memory(machine(sizes)).read(0)["memory"] == percent
 
 
-def test_memory_without_any_free_figure_is_not_called_full(machine: WriteFiles) -> None:
+def test_memory_is_not_reported_as_full_if_the_kernel_gives_no_free_memory_value(
+    machine: WriteFiles,
+) -> None:
     reading = Memory(machine(meminfo(MemTotal=100))).read(0)["memory"]
     assert reading == "the kernel does not report how much is free"
 
 
-def test_load_follows_cores_that_are_added(machine: WriteFiles) -> None:
+def test_load_per_core_accounts_for_cores_added_at_run_time(machine: WriteFiles) -> None:
     load = Load(machine({"proc/loadavg": "2 2 2", "proc/stat": "cpu 1\ncpu0 1"}))
     assert load.read(0) == {"load": 2}
     machine({"proc/stat": "cpu 1\ncpu0 1\ncpu1 1"})

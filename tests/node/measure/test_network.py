@@ -34,7 +34,9 @@ class Interfaces:
         return set(select_interfaces(self.names, self.sys, self.proc))
 
 
-def test_cards_count_but_virtual_interfaces_on_them_do_not(tmp_path: Path) -> None:
+def test_physical_adapters_are_counted_but_virtual_interfaces_on_them_are_not(
+    tmp_path: Path,
+) -> None:
     network = Interfaces(
         tmp_path,
         eth0=(True, "bond0"),
@@ -47,12 +49,14 @@ def test_cards_count_but_virtual_interfaces_on_them_do_not(tmp_path: Path) -> No
     assert network.counted() == {"eth0", "eth1"}
 
 
-def test_card_enslaved_to_another_card_does_not_count(tmp_path: Path) -> None:
+def test_adapter_enslaved_to_another_adapter_is_not_counted(tmp_path: Path) -> None:
     network = Interfaces(tmp_path, eth0=(True, ""), vf0=(True, "eth0"))
     assert network.counted() == {"eth0"}
 
 
-def test_default_route_interfaces_count_without_cards(tmp_path: Path) -> None:
+def test_default_route_interfaces_are_counted_if_there_is_no_physical_adapter(
+    tmp_path: Path,
+) -> None:
     network = Interfaces(tmp_path, eth0=(False, ""), eth1=(False, ""), eth2=(False, ""))
     routes = [
         "eth0 000011AC 00000000 0001 0 0 0 0000FFFF 0 0 0",
@@ -72,13 +76,13 @@ def test_default_route_interfaces_count_without_cards(tmp_path: Path) -> None:
     assert network.counted() == {"eth1", "eth2"}
 
 
-def test_routed_interfaces_count_without_a_default_route(tmp_path: Path) -> None:
+def test_interfaces_with_routes_are_counted_if_there_is_no_default_route(tmp_path: Path) -> None:
     network = Interfaces(tmp_path, br0=(False, ""), veth1=(False, "br0"))
     (network.proc / "route").write_text(HEADER + "br0 0000050A 00000000 0001 0 0 0 00FFFFFF 0 0 0")
     assert network.counted() == {"br0"}
 
 
-def test_all_interfaces_but_loopback_count_without_routes(tmp_path: Path) -> None:
+def test_all_interfaces_except_loopback_are_counted_if_there_are_no_routes(tmp_path: Path) -> None:
     assert Interfaces(tmp_path, loud0=(False, "")).counted() == {"loud0"}
 
 
@@ -141,5 +145,5 @@ def test_32_bit_counter_loses_nothing_when_it_wraps() -> None:
     assert counters.rate({"eth0": 300}, 2 * SECOND) == 1000
 
 
-def test_empty_list_of_interfaces_is_not_zero_traffic(machine: WriteFiles) -> None:
+def test_empty_list_of_interfaces_is_not_reported_as_zero_traffic(machine: WriteFiles) -> None:
     assert Network(machine(dev())).read(0) == {"network": "the kernel lists no network interfaces"}

@@ -157,12 +157,16 @@ def test_windows_interrupt_time_counts_once(monkeypatch: pytest.MonkeyPatch) -> 
     assert cpu.read(SECOND) == {"cpu": 30}
 
 
-def test_windows_has_no_load(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_windows_has_no_load_average_metric(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.delattr(os, "getloadavg")
     assert not Load.exists(tmp_path)
 
 
-def test_failing_swap_counter_does_not_cost_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failing_swap_counter_does_not_affect_the_memory_metric(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def fail():
         raise RuntimeError("PdhAddEnglishCounterW failed")
 
@@ -186,7 +190,7 @@ def test_macos_swap_can_grow_into_free_disk_space(monkeypatch: pytest.MonkeyPatc
         ({"epair0b"}, {"lo0"}),  # a jail
     ],
 )
-def test_only_network_cards_count(cards: set[str], others: set[str]) -> None:
+def test_only_physical_network_adapters_are_counted(cards: set[str], others: set[str]) -> None:
     assert portable.select_cards(cards | others) == cards
 
 

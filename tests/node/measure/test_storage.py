@@ -131,7 +131,7 @@ def test_read_only_disk_gets_a_metric_and_does_not_hide_a_full_one(
     assert asyncio.run(after("rw")) == {"storage": 99}
 
 
-def test_read_only_disk_without_a_metric_is_reported_by_storage(
+def test_read_only_disk_without_its_own_metric_is_reported_through_the_storage_metric(
     machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     mounts = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv rw - ext4 /dev/sdb1 ro\n"
@@ -205,7 +205,7 @@ def test_dead_disk_is_reported_and_others_are_measured(
     assert [each.path for each in disks.storage.filesystems] == ["/", "/media/my disk"]
 
 
-def test_inaccessible_mount_is_measured_elsewhere_or_reported(
+def test_inaccessible_mount_is_measured_at_another_mount_point_or_reported(
     monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     closed = PermissionError(errno.EACCES, "Permission denied")

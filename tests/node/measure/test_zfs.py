@@ -56,22 +56,24 @@ def test_datasets_of_a_pool_are_added_up(mount) -> None:
     assert readings["storage_tank_share7"] == 96  # a dataset may already have its own metric
 
 
-def test_pools_are_kept_apart(mount) -> None:
+def test_separate_pools_are_measured_separately(mount) -> None:
     datasets = {"tank": (10, 50), "tank/a": (40, 50), "backup": (150, 50)}
     assert usage(mount(datasets)) == {"/tank": 50, "/backup": 75}
 
 
-def test_writes_between_two_readings_do_not_split_a_pool(mount) -> None:
+def test_datasets_stay_in_one_pool_when_free_space_changes_between_readings(mount) -> None:
     datasets = {"tank": (500, 1.2), "tank/a": (499, 1)}
     assert usage(mount(datasets)) == {"/tank": pytest.approx(99.9)}
 
 
-def test_dataset_with_a_quota_is_measured_against_it(mount) -> None:
+def test_dataset_with_a_quota_is_measured_against_the_quota(mount) -> None:
     datasets = {"tank": (100, 900), "tank/home": (99, 1)}
     assert usage(mount(datasets)) == {"/tank": 10, "/tank/home": 99}
 
 
-def test_disabling_the_pool_leaves_it_out_but_a_dataset_still_counts(mount) -> None:
+def test_disabled_pool_is_excluded_but_a_disabled_dataset_still_counts_towards_its_pool(
+    mount,
+) -> None:
     collector = mount({"tank": (10, 10), "tank/a": (80, 10), "backup": (1, 3)})
     collector.excluded = {"storage_tank_a"}
     assert usage(collector) == {"/tank": 90, "/backup": 25}

@@ -79,7 +79,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         ("::", [V6, NEAR], "10.0.0.1", "10.0.0.1"),
     ],
 )
-def test_wildcard_agent_uses_its_source_address_towards_peers(
+def test_agent_bound_to_a_wildcard_advertises_its_source_address_towards_peers(
     machine: Machine, bound: str, peers: list[Address], present: str, found: str | None
 ) -> None:
     assert machine.agent(bound).find(peers, present) == (
@@ -88,7 +88,7 @@ def test_wildcard_agent_uses_its_source_address_towards_peers(
     assert not machine.bound
 
 
-def test_bound_address_is_followed_on_its_interface(
+def test_agent_rebinds_when_the_address_of_its_interface_changes(
     machine: Machine,
 ) -> None:
     machine.interfaces["eth0"] = []
@@ -106,7 +106,7 @@ def test_bound_address_is_followed_on_its_interface(
     assert len(machine.bound) == 1
 
 
-def test_address_lost_before_the_first_check_is_followed(machine: Machine) -> None:
+def test_agent_finds_its_new_address_if_it_changed_before_the_first_check(machine: Machine) -> None:
     agent = machine.agent("10.0.0.1")
     machine.interfaces["eth0"] = ["10.0.0.2"]
     assert machine.find(agent, "10.0.0.1") == Address("10.0.0.2", 7946)

@@ -29,7 +29,7 @@ documents = st.dictionaries(
 
 
 @given(secrets)
-def test_code_tolerates_capitals_spaces_and_lookalike_digits(secret: bytes) -> None:
+def test_invitation_code_tolerates_capitals_spaces_and_lookalike_digits(secret: bytes) -> None:
     code = encode_code(secret)
     assert decode_code(code) == secret
     assert decode_code(" " + code.upper().translate(str.maketrans("-OLB", " 018"))) == secret

@@ -99,7 +99,7 @@ def test_invitation_admits_machines_until_it_expires() -> None:
     ),
     st.integers(1, 4),
 )
-def test_machine_counts_once_across_retries_and_restarts(
+def test_machine_uses_an_invitation_only_once_across_retries_and_restarts(
     steps: list[tuple[int, float, bool]], uses: int
 ) -> None:
     host, came = Host(), dict[int, float]()
@@ -162,7 +162,7 @@ def test_invitations_survive_a_restart_in_a_private_file(tmp_path: Path) -> None
 @pytest.mark.parametrize(
     ("seconds", "uses"), [(0, 1), (float("nan"), 1), (1e9, 1), (HOUR, 0), (HOUR, 10_000)]
 )
-def test_lifetime_and_uses_are_limited(seconds: float, uses: int) -> None:
+def test_invitation_lifetime_and_number_of_uses_are_limited(seconds: float, uses: int) -> None:
     with pytest.raises(InvitationError, match="expected 1 to 1000 machines and at most 30 days"):
         Host().invitations.invite(seconds, uses)
 

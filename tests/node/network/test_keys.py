@@ -187,7 +187,7 @@ def test_existing_key_file_is_not_overwritten(tmp_path: Path) -> None:
     assert path.read_text() == ONE.text
 
 
-def test_keygen_writes_a_file_that_keys_can_list(tmp_path: Path) -> None:
+def test_keygen_writes_a_file_that_the_keys_command_can_list(tmp_path: Path) -> None:
     path = tmp_path / "keys"
     made = run(keygen, str(path), "--json")
     assert made.exit_code == 0
@@ -219,7 +219,7 @@ def test_keygen_json_contains_key_and_id() -> None:
     assert made.stderr == ""
 
 
-def test_keys_shows_which_key_encrypts_but_no_secret(tmp_path: Path) -> None:
+def test_keys_command_shows_which_key_encrypts_without_revealing_secrets(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", f"{TWO.text}\n{ONE.text}\n")
     for arguments in ([], ["--json"]):
         shown = run(keys, *arguments, PRIOMON_KEY_FILE=str(path))
@@ -235,14 +235,14 @@ def test_keys_shows_which_key_encrypts_but_no_secret(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("read_only_mount")
-def test_keys_shows_the_permission_warning(tmp_path: Path) -> None:
+def test_keys_command_shows_the_file_permission_warning(tmp_path: Path) -> None:
     shown = run(keys, str(write(tmp_path / "keys", ONE.text, 0o444)))
     assert shown.exit_code == 0
     assert "Warning: " in shown.stderr
     assert "can be read by others" in shown.stderr
 
 
-def test_keys_reads_the_environment() -> None:
+def test_keys_command_reads_keys_from_the_environment() -> None:
     shown = run(keys, PRIOMON_KEY=ONE.text)
     assert shown.stdout.split() == [
         ONE.name,
@@ -255,7 +255,7 @@ def test_keys_reads_the_environment() -> None:
     ]
 
 
-def test_keys_finds_the_key_file_of_up(tmp_path: Path) -> None:
+def test_keys_command_finds_the_key_file_created_by_the_up_command(tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", ONE)
     folders = {"CONFIGURATION_DIRECTORY": str(tmp_path), "STATE_DIRECTORY": str(tmp_path)}
     assert (
@@ -265,14 +265,14 @@ def test_keys_finds_the_key_file_of_up(tmp_path: Path) -> None:
     assert run(keys, PRIOMON_KEY=TWO.text, **folders).stdout.startswith(TWO.name)
 
 
-def test_keys_without_any_key_gives_advice(tmp_path: Path) -> None:
+def test_keys_command_gives_advice_if_there_is_no_key(tmp_path: Path) -> None:
     shown = run(keys, CONFIGURATION_DIRECTORY=str(tmp_path), STATE_DIRECTORY=str(tmp_path))
     assert shown.exit_code == 1
     assert "PRIOMON_KEY_FILE or PRIOMON_KEY or PRIOMON_KEYS" in shown.stderr
     assert len(shown.stderr.splitlines()) == 1
 
 
-def test_malformed_key_gives_one_line_and_exit_code_1() -> None:
+def test_malformed_key_gives_a_one_line_error_and_exit_code_1() -> None:
     shown = run(keys, PRIOMON_KEYS="c2hvcnQ=")
     assert shown.exit_code == 1
     assert (

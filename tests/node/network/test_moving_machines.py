@@ -22,7 +22,7 @@ def knows(machine: Machine, name: str, host: str) -> bool:
 
 
 @pytest.mark.verify
-def test_machines_are_known_again_at_their_new_addresses(tmp_path: Path) -> None:
+def test_peers_learn_the_new_addresses_of_machines_that_moved(tmp_path: Path) -> None:
     with on_one_switch(tmp_path, NAMES) as machines:
         first, _, moving, late = machines
         agents = [first.start("priomon up --log-format text")]

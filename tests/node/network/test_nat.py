@@ -34,7 +34,7 @@ def machines(virtual_loop: Any) -> MovingCluster:
     return MovingCluster(virtual_loop, 6)
 
 
-def test_new_address_is_known_within_seconds_without_deaths(
+def test_peers_learn_a_new_address_within_seconds_and_declare_no_node_dead(
     machines: MovingCluster,
 ) -> None:
     for name, host in (("n2", "10.0.0.77"), ("n0", "10.0.0.78")):  # n0 is the seed of all
@@ -76,7 +76,9 @@ def test_machine_behind_nat_learns_its_public_address(machines: MovingCluster) -
     assert not machines.find_reports("node died")
 
 
-def test_machine_learns_its_public_address_from_format_1_peers(virtual_loop: Any) -> None:
+def test_machine_learns_its_public_address_from_peers_that_use_wire_format_1(
+    virtual_loop: Any,
+) -> None:
     """Such peers answer only questions without the final byte, and send no trials."""
     machines = MovingCluster(virtual_loop, 1)
     machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
@@ -93,7 +95,9 @@ def test_machine_learns_its_public_address_from_format_1_peers(virtual_loop: Any
     machines.until(lambda: machines.known_at("n0", PUBLIC), SOON)
 
 
-def test_node_without_a_route_is_answered_at_its_source_address(virtual_loop: Any) -> None:
+def test_node_with_an_unroutable_address_is_answered_at_its_source_address(
+    virtual_loop: Any,
+) -> None:
     # As if some nodes had only IPv6, and none could change its address.
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start(*(f"n{i}" for i in range(5)))
@@ -226,7 +230,7 @@ def test_malformed_probe_datagram_is_ignored(garbage: bytes) -> None:
     )
 
 
-def test_each_probed_peer_counts_once_and_sends_trials() -> None:
+def test_nat_probe_counts_one_answer_per_peer_and_records_which_addresses_are_reachable() -> None:
     home, elsewhere, others = (
         Address("10.0.0.1", 7946),
         Address("fd00::1", 7947),
@@ -255,7 +259,7 @@ def test_each_probed_peer_counts_once_and_sends_trials() -> None:
     ]
 
 
-def test_hints_are_rate_limited_and_use_bounded_memory() -> None:
+def test_nat_hints_are_rate_limited_and_use_bounded_memory() -> None:
     announced = Address("10.0.0.1", 1)
     probes = NatProbes(lambda _: None, lambda peer, said: None)
     assert [probes.should_send_hint(1, announced, now * SECOND) for now in (0, 59, 60, 61)] == [

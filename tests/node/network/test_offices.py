@@ -10,7 +10,7 @@ from tests.support.offices import NAMES, OFFICES, accusations, offices
 
 
 @pytest.mark.verify
-def test_two_offices_and_a_server_know_each_other(tmp_path: Path) -> None:
+def test_machines_in_two_offices_and_a_server_discover_each_other(tmp_path: Path) -> None:
     with offices(tmp_path) as machines:
         shown = machines[0].nodes()
         assert {(shown[name]["address"], shown[name]["behind"]) for name in OFFICES[0]} == {

@@ -117,7 +117,7 @@ def host(i: int) -> Address:
     return Address(f"10.0.{i // 256}.{i % 256}", 7946)
 
 
-def test_reply_to_a_notice_is_not_answered() -> None:
+def test_reply_to_a_version_mismatch_notice_is_not_answered() -> None:
     pair = Pair()
     here, there = pair.sides
     question = here.build_notice(host(1))
@@ -129,7 +129,7 @@ def test_reply_to_a_notice_is_not_answered() -> None:
     assert [fields["name"] for fields in pair.reports] == ["n0", "n1"]
 
 
-def test_flood_gets_one_notice_per_minute_and_one_log_line() -> None:
+def test_flood_of_incompatible_datagrams_gets_one_notice_per_minute_and_one_log_line() -> None:
     pair = Pair()
     here, there = pair.sides
     notices = []

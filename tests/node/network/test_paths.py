@@ -65,7 +65,7 @@ def test_server_in_a_vpn_reaches_machines_that_announce_lan_addresses(virtual_lo
     assert neighbours.url_of(cluster.agents["n1"].identity) == f"http://{VPN}2:7947"
 
 
-def test_peers_of_earlier_releases_can_be_validated(virtual_loop, monkeypatch):
+def test_paths_to_peers_of_earlier_releases_can_be_validated(virtual_loop, monkeypatch):
     receive = PathSelector.receive
     legacy = nat.NatProbes(lambda key: None, lambda peer, said: None)
 
@@ -79,7 +79,9 @@ def test_peers_of_earlier_releases_can_be_validated(virtual_loop, monkeypatch):
     cluster.until(lambda: cluster.alternatives() == ALL_OVER_VPN, 30)
 
 
-def test_path_follows_the_announced_address_when_it_fails_and_returns(virtual_loop):
+def test_path_fails_over_from_the_announced_address_and_switches_back_when_it_recovers(
+    virtual_loop,
+):
     cluster = LanAndVpn(virtual_loop, has_route=True)
     cluster.wait(30)
     assert cluster.alternatives() == {}
@@ -90,7 +92,7 @@ def test_path_follows_the_announced_address_when_it_fails_and_returns(virtual_lo
     assert not cluster.find_reports("node suspected")
 
 
-def test_settled_cluster_sends_neither_challenges_nor_hints(virtual_loop):
+def test_stable_cluster_sends_no_path_challenges_or_nat_hints(virtual_loop):
     cluster = LanAndVpn(virtual_loop, has_route=True)
     cluster.wait(120)
     cluster.sent.clear()
@@ -100,7 +102,7 @@ def test_settled_cluster_sends_neither_challenges_nor_hints(virtual_loop):
 
 
 @pytest.mark.parametrize("has_route", [True, False])
-def test_replayed_datagrams_redirect_nothing(virtual_loop, has_route):
+def test_replayed_datagrams_do_not_redirect_traffic(virtual_loop, has_route):
     cluster = LanAndVpn(virtual_loop, has_route)
     cluster.wait(30)
     before = cluster.alternatives()
@@ -119,7 +121,7 @@ def test_replayed_datagrams_redirect_nothing(virtual_loop, has_route):
 
 
 @pytest.mark.parametrize("is_successor", [True, False])
-def test_machine_leaves_a_working_address_only_for_its_successor(
+def test_machine_switches_from_a_working_address_only_to_the_address_that_replaces_it(
     virtual_loop, monkeypatch, is_successor
 ):
     monkeypatch.setattr(address_tracker, "is_successor", lambda host, former: is_successor)

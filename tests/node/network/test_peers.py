@@ -38,7 +38,7 @@ def test_unresolved_seed_is_reported_and_keeps_its_addresses() -> None:
     assert (peers.list, peers.unresolved) == ([A, B], [SEED])
 
 
-def test_known_nodes_come_first_and_seeds_stay() -> None:
+def test_peer_list_has_known_nodes_first_and_keeps_the_seeds() -> None:
     peers = Peers([OWN], [SEED])
     asyncio.run(peers.resolve(both))
     assert peers.is_alone
@@ -47,7 +47,7 @@ def test_known_nodes_come_first_and_seeds_stay() -> None:
     assert peers.list == [C, A, B]
 
 
-def test_remembered_peers_are_used_while_alone() -> None:
+def test_remembered_peers_are_used_only_while_no_node_is_known() -> None:
     peers = Peers([OWN], [], [A, B])
     assert peers.list == [A, B]
     peers.set_known([C])
@@ -68,7 +68,7 @@ def test_slow_lookup_does_not_delay_other_seeds(virtual_loop: Any) -> None:
     assert found == [(1, [A]), (20, [B, A])]
 
 
-def test_forgotten_addresses_are_retried_one_at_a_time() -> None:
+def test_addresses_of_former_peers_are_retried_one_at_a_time() -> None:
     peers = Peers([OWN], [])
     peers.set_known([A, B, C])
     peers.set_known([C])

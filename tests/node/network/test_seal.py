@@ -41,7 +41,7 @@ def cause(receiver: Seal, datagram: bytes) -> str:
 
 
 @given(st.lists(st.binary(max_size=1200), max_size=5))
-def test_payload_round_trips_and_grows_by_the_overhead(payloads: list[bytes]) -> None:
+def test_payload_round_trips_and_grows_by_the_encryption_overhead(payloads: list[bytes]) -> None:
     sender, receiver = seal(), seal()
     for payload in payloads:
         datagram = sender.close(payload)
@@ -57,7 +57,7 @@ def test_equal_payloads_give_different_ciphertexts() -> None:
     assert payload not in first
 
 
-def test_layout_is_stable_across_releases() -> None:
+def test_encrypted_datagram_layout_is_stable_across_releases() -> None:
     assert (
         seal(start=0x01020304).close(b"payload").hex()
         == "e1981afbc773656e6465722d31010203048684d5becea5513fc3f4f14672d5cf54f7b25df1a12e41"
@@ -128,7 +128,7 @@ def test_replay_is_refused_even_much_later() -> None:
         assert cause(receiver, first) == "replayed"
 
 
-def test_reordering_within_the_window_is_accepted() -> None:
+def test_reordering_within_the_replay_window_is_accepted() -> None:
     sender, receiver = seal(), seal()
     datagrams = [sender.close(bytes([i % 256])) for i in range(REPLAY_WINDOW)]
     assert [receiver.open(datagram)[0] for datagram in reversed(datagrams)] == [
@@ -137,7 +137,7 @@ def test_reordering_within_the_window_is_accepted() -> None:
     assert all(cause(receiver, datagram) == "replayed" for datagram in datagrams)
 
 
-def test_datagram_older_than_the_window_is_refused() -> None:
+def test_datagram_older_than_the_replay_window_is_refused() -> None:
     sender, receiver = seal(), seal()
     late, last_in_time, *_, newest = [sender.close(b"") for _ in range(REPLAY_WINDOW + 1)]
     receiver.open(newest)
@@ -145,7 +145,7 @@ def test_datagram_older_than_the_window_is_refused() -> None:
     assert receiver.open(last_in_time) == b""
 
 
-def test_senders_have_separate_windows() -> None:
+def test_senders_have_separate_replay_windows() -> None:
     receiver = seal()
     receiver.open(seal(sender=b"sender-1", start=5 * REPLAY_WINDOW).close(b""))
     assert receiver.open(seal(sender=b"sender-2").close(b"payload")) == b"payload"
@@ -208,7 +208,7 @@ def test_sender_id_is_renewed_hourly_after_clock_jumps_and_on_request() -> None:
     assert machine.sent_as() == 5
 
 
-def test_replaced_keyring_keeps_the_last_use_of_each_key() -> None:
+def test_replacing_the_keyring_keeps_the_last_use_time_of_each_key() -> None:
     receiver = Machine()
     old, new = seal(OLD), seal(NEW, sender=b"sender-2")
     receiver.seal.open(old.close(b""))
@@ -226,7 +226,7 @@ def test_replaced_keyring_keeps_the_last_use_of_each_key() -> None:
     st.integers(1, 12),
     st.lists(st.tuples(st.sampled_from([b"a", b"b"]), st.integers(0, 40)), max_size=60),
 )
-def test_guard_agrees_with_an_unbounded_model(
+def test_replay_guard_matches_a_reference_model_with_unbounded_memory(
     window: int, arrivals: list[tuple[bytes, int]]
 ) -> None:
     guard = ReplayGuard()
@@ -240,7 +240,9 @@ def test_guard_agrees_with_an_unbounded_model(
                 came.add(counter)
 
 
-def test_guard_evicts_the_least_recent_sender(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replay_guard_evicts_the_least_recently_seen_sender(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(sealing, "MAX_SENDERS", 3)
     guard = ReplayGuard()
     for sender in (b"a", b"b", b"c"):
@@ -259,7 +261,7 @@ def test_guard_evicts_the_least_recent_sender(monkeypatch: pytest.MonkeyPatch) -
     [(0, MAX_DATAGRAMS_PER_SENDER - 1), range(100 * REPLAY_WINDOW)],
     ids=["jump", "stream"],
 )
-def test_guard_memory_is_bounded_by_the_window(counters: Iterable[int]) -> None:
+def test_replay_guard_memory_is_bounded_by_the_window_size(counters: Iterable[int]) -> None:
     guard = ReplayGuard()
     tracemalloc.start()
     try:

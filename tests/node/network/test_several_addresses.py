@@ -74,7 +74,7 @@ def test_machine_joins_over_a_path_that_drops_large_datagrams(tmp_path):
         assert "datagram_limit: 900" in log_of(agent)
 
 
-def test_machine_leaves_a_deprecated_ipv6_address(tmp_path):
+def test_machine_stops_using_a_deprecated_ipv6_address(tmp_path):
     with on_one_switch(tmp_path, ["a", "b"]) as machines:
         a, b = machines
         for number, machine in enumerate(machines, start=1):

@@ -35,7 +35,7 @@ def test_no_tokens_without_files_or_keys() -> None:
     assert Tokens().permission_of("") is None
 
 
-def test_tokens_are_derived_from_keys_without_files(tmp_path: Path) -> None:
+def test_tokens_are_derived_from_cluster_keys_if_there_are_no_token_files(tmp_path: Path) -> None:
     old, new = Key(bytes(32)), Key(bytes(31) + b"1")
     tokens = Tokens(load_keys=lambda: Keyring((new, old)))
     assert tokens.trusts_localhost

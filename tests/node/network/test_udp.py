@@ -102,7 +102,7 @@ def test_closed_port_is_reported_without_losing_other_datagrams(
     talk(bound, scenario)
 
 
-def test_error_in_the_protocol_loses_only_one_datagram(bound: socket.socket) -> None:
+def test_exception_in_the_protocol_handler_loses_only_one_datagram(bound: socket.socket) -> None:
     async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         for data in (b"fault", b"next"):
             transport.sendto(data, home)

@@ -38,7 +38,7 @@ print(json.dumps(found))
 
 
 @pytest.mark.verify
-def test_ping_with_each_kind_of_socket_and_failure(tmp_path):
+def test_ping_gives_the_expected_result_for_each_socket_type_and_failure(tmp_path):
     with namespaces(tmp_path) as network:
         command = ["ip", "netns", "exec", network.add_namespace(), sys.executable, "-c", SCRIPT]
         done = subprocess.run(

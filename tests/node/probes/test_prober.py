@@ -71,7 +71,7 @@ def test_request_names_priomon_as_its_user_agent(serve):
     assert site.requests[0].headers["User-Agent"] == "priomon"
 
 
-def test_unexpected_status_is_named(serve):
+def test_failure_reason_includes_the_unexpected_http_status(serve):
     site = serve(lambda request: request.reply(502))
     assert outcome(site.url) == (Cause.STATUS, f"{site.address} answered HTTP 502 Bad Gateway")
     assert outcome(site.url, status=(401, 502)) == PASSED
@@ -122,7 +122,7 @@ def test_endless_body_is_read_only_as_far_as_needed(serve):
     ],
     ids=["broken gzip", "empty gzip", "cut body", "long header"],
 )
-def test_odd_response_with_a_good_status_passes(serve, status, body, headers):
+def test_unusual_response_with_a_success_status_passes(serve, status, body, headers):
     assert outcome(serve(lambda request: request.reply(status, body, **headers)).url) == PASSED
 
 
@@ -146,14 +146,14 @@ def test_broken_response_fails_and_is_not_retried(serve, response, reason):
 # URLs, logins and redirects
 
 
-def test_login_in_the_url_is_sent_and_never_shown(serve):
+def test_credentials_in_the_url_are_sent_but_never_displayed(serve):
     site = serve(lambda request: request.reply(401))
     result = probe(f"http://mon:s%40mé@{site.address}/token")
     assert site.requests[0].headers["Authorization"] == LOGIN
     assert result.reason == f"{site.address} answered HTTP 401 Unauthorized"
 
 
-def test_login_follows_redirects_only_within_its_origin(serve):
+def test_credentials_are_forwarded_only_on_same_origin_redirects(serve):
     other = serve()
     site = serve(lambda each: each.reply(302, Location="/next" if each.path == "/" else other.url))
     assert outcome(f"http://mon:s%40mé@{site.address}/") == PASSED
@@ -222,7 +222,7 @@ def test_open_port_passes_and_closed_port_is_refused(serve, closed_port, form):
 
 
 @pytest.mark.parametrize("form", ["http://{}/", "{}:80", "ping:{}"])
-def test_missing_name_differs_from_failing_resolver(hosts, form):
+def test_nonexistent_host_name_is_distinguished_from_resolver_failure(hosts, form):
     hosts["b.test"] = socket.gaierror(socket.EAI_AGAIN, "Try again")
     assert outcome(form.format("a.test")) == (Cause.UNKNOWN_HOST, "the name a.test does not exist")
     reason = "the lookup of b.test failed: Try again"
@@ -256,7 +256,7 @@ def test_silent_server_fails_at_the_deadline(serve):
     assert outcome_at_deadline(site.url, lambda: site.requests) == (Cause.TIMEOUT, reason)
 
 
-def test_deadline_covers_the_body(serve):
+def test_deadline_includes_reading_the_response_body(serve):
     def respond(request):
         request.reply(200, b"start", Content_Length=100)
         request.hang()
@@ -265,7 +265,7 @@ def test_deadline_covers_the_body(serve):
     assert outcome_at_deadline(site.url, lambda: site.requests, contains="end")[0] == Cause.TIMEOUT
 
 
-def test_deadline_covers_the_lookup(monkeypatch):
+def test_deadline_includes_the_dns_lookup(monkeypatch):
     started, release = threading.Event(), threading.Event()
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: (started.set(), release.wait()))
     try:
@@ -283,7 +283,7 @@ def test_deadline_covers_the_lookup(monkeypatch):
 
 @linux_only
 @pytest.mark.parametrize("host", ["127.0.0.2", "inner.test", "[::ffff:127.0.0.2]"])
-def test_guard_vets_the_address_of_every_redirect(serve, hosts, host):
+def test_address_guard_checks_the_address_of_every_redirect(serve, hosts, host):
     hosts["inner.test"] = ["127.0.0.2"]
     inner = serve(host="127.0.0.2")
     site = serve(redirect_to(f"http://{host}:{inner.server_port}/"))
@@ -300,7 +300,7 @@ def test_guard_vets_the_address_of_every_redirect(serve, hosts, host):
     assert not inner.requests
 
 
-def test_guard_vets_tcp_probes(serve):
+def test_address_guard_checks_tcp_probes(serve):
     result = probe(serve().address, lambda _: "it is private")
     assert result[:2] == (Cause.BLOCKED, "127.0.0.1 is not allowed: it is private")
 
@@ -320,7 +320,7 @@ def test_proxy_is_used_only_on_request_and_never_for_loopback(serve, hosts, monk
     assert len(site.requests) == 4
 
 
-def test_failing_proxy_is_blamed(serve, closed_port, monkeypatch):
+def test_proxy_failure_is_attributed_to_the_proxy(serve, closed_port, monkeypatch):
     proxy = serve(lambda request: request.reply(403))
     for address, reason in (
         (proxy.address, "answered HTTP 403 Forbidden"),
@@ -356,7 +356,7 @@ def test_self_signed_certificate_fails_unless_accepted(serve, tmp_path):
     assert (result.cause, result.certificate.not_after) == (None, expiry)
 
 
-def test_earliest_expiry_along_the_redirects_is_reported(serve, trust, tmp_path):
+def test_earliest_certificate_expiry_in_a_redirect_chain_is_reported(serve, trust, tmp_path):
     first, last, both = (tmp_path / f"{name}.pem" for name in ("first", "last", "both"))
     expiry = write_certificate(first, days_left=10)
     write_certificate(last, days_left=50)
@@ -397,7 +397,7 @@ def test_https_through_a_proxy_reports_the_certificate(serve, tmp_path, monkeypa
     assert (result.cause, result.certificate.not_after) == (None, expiry)
 
 
-def test_https_to_a_plain_port_names_the_handshake():
+def test_https_to_a_plain_http_port_reports_a_tls_handshake_failure():
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(WAIT_SECONDS)
 

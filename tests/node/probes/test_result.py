@@ -8,7 +8,7 @@ DAY = 86_400
 
 
 @pytest.mark.parametrize(("lifetime", "warning"), [(6, 1), (90, 15), (3650, 21)])
-def test_expiry_warning_depends_on_the_lifetime(lifetime, warning):
+def test_certificate_expiry_warning_period_depends_on_the_certificate_lifetime(lifetime, warning):
     certificate = Certificate("shop.test", 0, lifetime * DAY)
     begins = (lifetime - warning) * DAY
     assert not certificate.expires_soon(begins - 1)

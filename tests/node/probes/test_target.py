@@ -19,14 +19,14 @@ from priomon_node.probes.target import parse_target
         ("ping:router.test", "ping", "router.test"),
     ],
 )
-def test_target_is_recognized(text, kind, shown):
+def test_valid_probe_target_is_recognized(text, kind, shown):
     target = parse_target(text)
     assert (target.kind, str(target)) == (kind, shown)
     assert "secret" not in repr(target)
 
 
 @pytest.mark.parametrize("text", ["true", "check.sh", "/opt/check:80", "db:main", "1.2.3"])
-def test_program_is_not_a_target(text):
+def test_command_line_is_not_parsed_as_a_probe_target(text):
     assert parse_target(text) is None
 
 

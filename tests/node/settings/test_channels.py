@@ -15,7 +15,7 @@ def channel_file(tmp_path):
     return path
 
 
-def test_list_can_mix_files_and_channels_without_revealing_secrets(channel_file):
+def test_channel_list_can_mix_files_and_inline_channels_without_revealing_secrets(channel_file):
     folder = channel_file.parent
     entries = [RawValue("file:notify", "f:2", folder), RawValue("command:echo a,b", "f:3")]
     channels = read_channels(RawValue(entries, "f:1", folder))
@@ -34,7 +34,7 @@ def test_list_can_mix_files_and_channels_without_revealing_secrets(channel_file)
         ),
     ],
 )
-def test_text_is_split_only_at_commas_that_start_a_channel(text, targets):
+def test_channel_list_is_split_only_at_commas_that_precede_a_new_channel(text, targets):
     assert [channel.target for channel in read_channels(RawValue(text, "x"))] == targets
 
 

@@ -29,7 +29,7 @@ def rules(folder: Path, text: str) -> tuple[Rule, ...]:
     return load({}, {}, file)[0].alerts
 
 
-def test_rules_are_changed_switched_off_and_added(tmp_path: Path) -> None:
+def test_settings_can_modify_disable_and_add_rules(tmp_path: Path) -> None:
     found = rules(tmp_path, FILE)
     assert found == (
         Rule("memory_full", "warning", 600, "memory", above=90),

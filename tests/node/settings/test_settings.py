@@ -496,7 +496,7 @@ def test_metrics_can_be_changed_and_added(tmp_path: Path) -> None:
     assert (users.kind, users.target) == ("command", ("who", "-q", "a b"))
 
 
-def test_every_metric_field_has_a_key() -> None:
+def test_every_metric_field_can_be_set_in_the_settings_file() -> None:
     assert {each.name for each in fields(Metric) if each.init} - {"name"} == set(METRIC_READERS)
 
 
@@ -562,7 +562,7 @@ def test_too_many_metrics_are_refused(tmp_path: Path) -> None:
     )
 
 
-def test_metrics_cannot_be_set_by_a_variable() -> None:
+def test_metrics_cannot_be_set_by_an_environment_variable() -> None:
     assert problems(None, {"PRIOMON_METRICS": "cpu"}) == (
         "environment PRIOMON_METRICS: metrics: expected a mapping from metric names to their keys, "
         "in a settings file",
@@ -590,7 +590,7 @@ def test_documented_default_equals_the_real_default(field: Field[object]) -> Non
     )
 
 
-def test_config_shows_values_and_their_sources(tmp_path: Path) -> None:
+def test_config_command_shows_values_and_their_sources(tmp_path: Path) -> None:
     file = written(tmp_path, METRICS)
     result = CliRunner().invoke(
         config,
@@ -611,7 +611,9 @@ def test_config_shows_values_and_their_sources(tmp_path: Path) -> None:
     assert lines["metrics"].startswith("cpu (%, bound 10), memory (%, bound 2)")
 
 
-def test_config_supports_json_and_a_file_from_the_environment(tmp_path: Path) -> None:
+def test_config_command_supports_json_and_a_settings_file_named_in_the_environment(
+    tmp_path: Path,
+) -> None:
     environment = {"PRIOMON_CONFIG": str(written(tmp_path, "period: 0.25"))}
     messages = json.loads(CliRunner().invoke(config, ["--json"], env=environment).stdout)
     assert messages["period"]["value"] == 0.25
@@ -625,7 +627,7 @@ def test_config_supports_json_and_a_file_from_the_environment(tmp_path: Path) ->
     assert messages["seeds"]["value"] == []
 
 
-def test_config_shows_the_defaults_of_up_after_up_has_run(tmp_path: Path) -> None:
+def test_config_command_shows_defaults_set_by_the_up_command(tmp_path: Path) -> None:
     environment = {
         "CONFIGURATION_DIRECTORY": str(tmp_path),
         "STATE_DIRECTORY": str(tmp_path / "state"),
@@ -647,7 +649,7 @@ def test_config_shows_the_defaults_of_up_after_up_has_run(tmp_path: Path) -> Non
     )
 
 
-def test_config_reports_all_problems() -> None:
+def test_config_command_reports_all_problems() -> None:
     result = CliRunner().invoke(config, ["--fanout", "x", "--period", "-1"])
     assert result.exit_code == click.UsageError.exit_code
     assert "--fanout" in result.stderr
@@ -699,7 +701,9 @@ def test_history_size_needs_a_unit() -> None:
             settings(history=text)
 
 
-def test_datagram_limit_that_join_recommends_reaches_the_core(tmp_path: Path) -> None:
+def test_datagram_size_limit_recommended_by_the_join_command_is_passed_to_the_core(
+    tmp_path: Path,
+) -> None:
     assert load({}, {})[0].gossip.datagram_limit == GossipSettings().datagram_limit
     assert load({}, {}, written(tmp_path, "datagram_limit: 900"))[0].gossip.datagram_limit == 900
     with pytest.raises(SettingsError, match="expected 900 to 1200 bytes, found 100"):

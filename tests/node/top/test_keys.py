@@ -38,7 +38,7 @@ def test_selection_survives_sorting(make_overview: Make) -> None:
     assert handle_key("left", after("\x1b[C", overview), overview, 1) == View()
 
 
-def test_typed_text_filters_until_cleared(make_overview: Make) -> None:
+def test_typed_text_filters_the_machine_list_until_it_is_cleared(make_overview: Make) -> None:
     overview = make_overview(30)
     typed = after("/B-1q\x7f", overview)
     assert names(overview, typed) == ["web-1", *(f"web-{number}" for number in range(10, 20))]
@@ -51,7 +51,7 @@ def test_typed_text_filters_until_cleared(make_overview: Make) -> None:
     )
 
 
-def test_enter_opens_a_machine_and_escape_closes_it(make_overview: Make) -> None:
+def test_enter_opens_the_machine_details_and_escape_closes_them(make_overview: Make) -> None:
     overview = make_overview(5)
     view = after("\r", overview)
     assert (found := opened_node(overview, view)) and found["name"] == "web-2"
@@ -63,6 +63,6 @@ def test_enter_opens_a_machine_and_escape_closes_it(make_overview: Make) -> None
     assert opened_node(overview, view) is None
 
 
-def test_only_machine_is_always_open(make_overview: Make) -> None:
+def test_detail_view_is_always_open_if_there_is_only_one_machine(make_overview: Make) -> None:
     overview = make_overview(1)
     assert opened_node(overview, after("\x1b/", overview)) is overview["nodes"][0]

@@ -69,7 +69,7 @@ def test_table_scrolls_to_selection_and_splits_on_wide_screens(
     assert wide[-1].endswith("133 to 166 of 200")
 
 
-def test_opened_machine_shows_explanation_and_history(make_overview: Make) -> None:
+def test_machine_details_show_state_explanation_and_history(make_overview: Make) -> None:
     overview = make_overview(12)
     view = View(opened=True, selected=("web-2", "10.0.0.2:7946"))
     lines = render(Snapshot(overview, DETAILS), view)
@@ -94,7 +94,9 @@ def test_opened_machine_shows_explanation_and_history(make_overview: Make) -> No
     assert " why: suspicion timed out after 3.0 s" in [plain_text(line) for line in tall.lines]
 
 
-def test_unlisted_metrics_appear_only_in_the_details(make_overview: Make) -> None:
+def test_metrics_without_a_table_column_appear_only_in_the_machine_details(
+    make_overview: Make,
+) -> None:
     overview = make_overview(12)
     further = {"load": "per core", "swap": "%", "gpu": "%", "blog": "failing"}
     overview["metrics"] += [
@@ -128,7 +130,7 @@ def test_connection_problem_is_shown(make_overview: Make) -> None:
     assert lines[1] == " ! no updates for 12 s: no agent is responding"
 
 
-def test_page_lists_all_machines_with_full_names(make_overview: Make) -> None:
+def test_non_interactive_output_lists_all_machines_with_full_names(make_overview: Make) -> None:
     overview = make_overview(100)
     overview["nodes"][50]["name"] = name = "ip-10-0-0-123.eu-central-1.compute.internal"
     lines = [plain_text(line) for line in render_page(overview)]

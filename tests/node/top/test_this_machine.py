@@ -36,7 +36,7 @@ def test_detected_metrics_are_added_after_the_first_sample(monkeypatch: pytest.M
     assert machine.details("", 40).history.values["load"] == [None, 1.5]
 
 
-def test_machine_without_proc_is_not_called_fine(
+def test_machine_without_procfs_is_not_shown_as_healthy(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(this_machine, "FIRST_SAMPLE_SECONDS", 0)

@@ -197,7 +197,9 @@ def test_other_endpoints_need_a_token(agent: Any, path: str) -> None:
     assert body == {"error": "a valid token is required: send it as `Authorization: Bearer TOKEN`"}
 
 
-def test_silences_are_filtered_by_node_and_report_permission(agent: Any) -> None:
+def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_edit(
+    agent: Any,
+) -> None:
     start_silence(agent.node.notes, "a/*", 3600, "upgrade", agent.now_ns())
     start_silence(agent.node.notes, "db-*", 60, "", agent.now_ns())
     tokens = Tokens()
@@ -544,7 +546,7 @@ def test_malformed_body_gives_400(agent: Any, path: str) -> None:
         assert (status, "expected" in response["error"]) == (400, True)
 
 
-def test_event_loop_runs_between_the_families_of_metrics(app):
+def test_metrics_endpoint_yields_to_the_event_loop_between_metric_families(app):
     bodies = []
 
     async def send(message):

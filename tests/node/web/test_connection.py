@@ -74,7 +74,7 @@ def test_handler_error_is_logged_but_disconnect_is_not(
     ] == ["an HTTP request failed"]
 
 
-def test_absolute_target_is_served_and_its_host_is_checked():
+def test_absolute_form_request_target_is_served_and_its_host_is_checked():
     async def scenario(clients):
         client = await clients.connect()
         assert (
@@ -97,7 +97,7 @@ def test_empty_lines_before_a_request_are_skipped():
     with_server(scenario)
 
 
-def test_request_with_two_lengths_closes_the_connection():
+def test_request_with_conflicting_length_headers_closes_the_connection():
     async def scenario(clients):
         ambiguous = CHUNKED.replace(b"Transfer", b"Content-Length: 5\r\nTransfer")
         assert (await read_until_closed(await clients.connect(ambiguous + HELLO))).endswith(
@@ -138,7 +138,7 @@ def test_accepted_sockets_do_not_delay_small_writes(monkeypatch):
     [HELLO * 200, CHUNKED.replace(b"4\r\nhalf\r\n", b"1\r\nx\r\n" * 200)],
     ids=["pipelined requests", "tiny chunks"],
 )
-def test_event_loop_runs_between_the_pieces_of_a_flood(flood):
+def test_connection_yields_to_the_event_loop_while_reading_a_flood_of_data(flood):
     async def scenario(clients):
         client = await clients.connect(
             flood + HELLO.replace(b"\r\n\r\n", b"\r\nConnection: close\r\n\r\n")
@@ -167,7 +167,7 @@ def test_long_cookie_is_refused_before_it_is_parsed():
 @pytest.mark.skipif(
     sys.platform != "linux", reason="only Linux binds to an address that comes later"
 )
-def test_agent_listens_at_an_address_that_the_machine_lacks(caplog):
+def test_agent_can_listen_on_an_address_that_is_not_yet_assigned_to_the_machine(caplog):
     caplog.set_level("INFO")  # other tests configure the root logger
     with listen("203.0.113.7", 0, wait_for_address=True) as listener:
         assert listener.getsockname()[0] == "203.0.113.7"

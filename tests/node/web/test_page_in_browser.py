@@ -267,7 +267,7 @@ def test_polling_page_reports_proxy_failure_and_recovers(
     until(lambda: not visitor.read("#connection"))
 
 
-def test_admin_can_silence_and_reader_gets_the_command(
+def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
     visitor: Visitor, start: Start, tmp_path: Path
 ) -> None:
     port = free_port()

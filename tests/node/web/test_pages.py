@@ -178,7 +178,9 @@ def test_browsers_get_errors_as_html(site: Callable[[Tokens], App]) -> None:
     assert ask(app, "/", accept="*/*")[1]["content-type"] == "application/json"
 
 
-def test_non_browsers_get_the_table_as_text(site: Callable[[Tokens], App]) -> None:
+def test_non_browser_clients_get_the_machine_table_as_plain_text(
+    site: Callable[[Tokens], App],
+) -> None:
     app = site(known(reader=Permission.READ))
     for path in ("/", "/text"):
         status, headers, text = ask(app, path, accept="*/*", authorization="Bearer reader")

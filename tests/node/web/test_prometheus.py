@@ -72,7 +72,9 @@ def test_nodes_export_values_and_age(still_agent: New) -> None:
     assert types["priomon_node_cpu_ratio"] == types["priomon_node_age_seconds"] == "gauge"
 
 
-def test_missing_metric_exports_duration_instead_of_value(still_agent: New) -> None:
+def test_missing_metric_exports_how_long_it_has_been_missing_instead_of_a_value(
+    still_agent: New,
+) -> None:
     agent = still_agent()
     agent.replica.publish(((0, ABSENT + 5), (1, 100)), 0)
     agent.now = 4 * SECOND
@@ -239,7 +241,7 @@ def test_families_are_named_by_metric_and_base_unit(still_agent: New) -> None:
     assert series["priomon_node_wait_seconds", labelled(node="a")] == 0.025
 
 
-def test_help_survives_a_unit_with_a_backslash(still_agent: New) -> None:
+def test_help_text_handles_a_unit_with_a_backslash(still_agent: New) -> None:
     _, types = scrape(still_agent((Metric("x", "a\\b\\", 1.0),)))
     assert types["priomon_node_x"] == "gauge"
 

@@ -57,7 +57,7 @@ def follow_stream(tokens, bearer, between_events):
     return received, scope
 
 
-def test_stream_and_ticket_end_with_the_key_of_their_password():
+def test_removing_a_cluster_key_ends_the_streams_and_tickets_derived_from_it():
     keys = [NEW, OLD]
     tokens = Tokens(load_keys=lambda: Keyring(tuple(keys)))
     _, scope = follow_stream(tokens, derive_token(OLD, Permission.READ), [])
@@ -80,7 +80,7 @@ def test_removing_a_token_ends_only_its_streams(tmp_path, bearer, expected):
     assert tokens.ticket_login_time(ticket) is None
 
 
-def test_token_files_accept_the_local_token_from_this_machine_only(tmp_path):
+def test_local_token_is_accepted_only_from_this_machine_when_token_files_are_configured(tmp_path):
     app = AccessMiddleware(
         ok_app,
         Tokens(write_secret(tmp_path, "reader"), load_keys=lambda: Keyring((NEW,))),
@@ -97,7 +97,7 @@ def test_token_files_accept_the_local_token_from_this_machine_only(tmp_path):
         assert ask(app, **{LOCAL_TOKEN_HEADER: derive_token(NEW, right)})[0] == 401
 
 
-def test_a_chosen_token_is_sent_without_the_local_token(tmp_path):
+def test_local_token_is_not_sent_when_a_token_file_is_given(tmp_path):
     assert find_local_token({"PRIOMON_KEY": NEW.text}, write_secret(tmp_path, "reader")) is None
 
 

@@ -51,7 +51,7 @@ def test_only_the_slow_subscriber_is_dropped() -> None:
     asyncio.run(listen())
 
 
-def test_queued_events_are_counted_until_close() -> None:
+def test_queued_events_are_counted_until_the_stream_is_closed() -> None:
     source = EventSource()
     listeners = [source.subscribe(), source.subscribe()]
     source.publish("joined")
