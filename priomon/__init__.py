@@ -10,7 +10,7 @@
 The functions connect to the agent on this machine, which knows the state of all the others.
 """
 
-TYPE_CHECKING = False  # importing `typing` would delay the moment from which commands handle Ctrl-C
+TYPE_CHECKING = False  # importing `typing` would delay installing the Ctrl-C handler
 if TYPE_CHECKING:
     from priomon_core.errors import PriomonError
     from priomon_node.cluster import Event, Node, NoMatchError, events, nodes, pick

@@ -1,4 +1,4 @@
-"""`python -m priomon`, and the entry points of the installed commands."""
+"""Entry points for `python -m priomon` and for the installed commands."""
 
 from priomon_node.__main__ import quiet_interrupt
 

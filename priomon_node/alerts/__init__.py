@@ -2,7 +2,7 @@
 
 evaluator, conditions, forecasts, lifecycle    find out which alerts fire
 dispatcher, channel_sender, channel, send      deliver notifications
-message, wording, webhooks                     write them
+message, wording, webhooks                     compose their text and payloads
 shared_config, silences, views                 cluster-wide settings, and the HTTP API's data
 service                                        wires these parts together
 """

@@ -35,7 +35,7 @@ class Part(TypedDict):
     text: str
     since_unix_seconds: float
     title: NotRequired[str]  # the first sentence of `text`
-    url: NotRequired[str]  # the machine's page
+    url: NotRequired[str]  # the link to the machine's web page
     subject: NotRequired[dict[str, str]]  # {kind, name} of the machine or file system
     reason: NotRequired[str]  # why the alert fires or was resolved
 
@@ -58,12 +58,12 @@ class Message(TypedDict):
 
 
 class Transport(Protocol):
-    """A way to deliver messages to channels."""
+    """The interface for delivering messages to notification channels."""
 
     async def send(self, channel: Channel, message: Message, is_current: Callable[[], bool]) -> str:
         """Send a message and return the server's response. Raises `ChannelError`.
 
-        The attempt is aborted if `is_current` returns False before the message has left.
+        The attempt is aborted if `is_current` returns False before the message is transmitted.
         """
 
     async def is_reachable(self, channel: Channel) -> bool:
@@ -106,7 +106,7 @@ class SubprocessTransport:
 
 
 def _redact(text: str, channel: Channel) -> str:
-    """Remove a channel's secrets from a response or an error, before anybody can see it."""
+    """Remove a channel's secrets from a response or an error, so that it is safe to display."""
     if channel.name == "ntfy" and "://" not in channel.target:
         return redact(text, f"https://ntfy.sh/{channel.target}")
     return redact(text, channel.target)

@@ -1,8 +1,8 @@
-"""Sends messages through one channel, with backoff after a failure.
+"""Sends messages through one notification channel, with backoff after a failure.
 
-If a channel fails while another one works, the notifications that it missed go into its backlog,
-and it retries them by itself. It sends only what is still true: if an incident is resolved in the
-meantime, the channel gets only the resolution.
+If a channel fails while another one works, the notifications that it missed go into its backlog and
+are retried through that channel alone. Outdated notifications are not sent: if an incident is
+resolved in the meantime, the channel gets only the resolution.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ class SendResult(NamedTuple):
 class ChannelSender:
     """The delivery state of one channel: its backlog, its backoff and its last result.
 
-    `compose` builds a message from parts. `still_true` returns the given changes without those
-    that have become outdated. `clock` returns the time in ns.
+    `compose` builds a message from one part per alert. `still_true` filters out the incident state
+    changes that have become outdated. `clock` returns the time in ns.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class ChannelSender:
         self.channel = channel
         self.result: SendResult | None = None
         self.backlog: dict[str, Part] = {}
-        """The notifications that only other channels have delivered, by incident."""
+        """The notifications that other channels delivered but this one missed, by incident."""
         self._transport = transport
         self._compose = compose
         self._still_true = still_true
@@ -62,7 +62,7 @@ class ChannelSender:
 
     @property
     def may_send(self) -> bool:
-        """Whether sending is allowed. It is not during a pause that the server asked for."""
+        """Whether sending is allowed, which is the case unless a Retry-After delay is running."""
         return self._clock() >= self._paused_until
 
     @property
@@ -71,10 +71,7 @@ class ChannelSender:
         return [(incident, part["state"] == "firing") for incident, part in self.backlog.items()]
 
     def start_retry(self) -> bool:
-        """Return whether a retry is due.
-
-        If so, postpone the next one so that they do not overlap.
-        """
+        """Return whether a retry is due, and if so postpone the next one to avoid overlap."""
         if self._clock() < self._retry_at:
             return False
         is_due = self._failures > 0  # without a backlog, a retry only probes the server
@@ -85,7 +82,7 @@ class ChannelSender:
         return is_due
 
     def drop_superseded(self, open_incidents: Container[str]) -> None:
-        """Remove the notifications from the backlog that a later one has replaced."""
+        """Drop the queued notifications whose incident has changed state since, and log them."""
         for incident, firing in self.backlog_changes:
             if firing != (incident in open_incidents):
                 self.log_lost([self.backlog.pop(incident)])
@@ -95,7 +92,10 @@ class ChannelSender:
         self._log.error("message lost", channel=self.channel, title=self._compose(parts)["title"])
 
     async def send_changes(self, parts: Mapping[Change, Part]) -> set[Change]:
-        """Send the changes that are still true. Return those that need no further attempt."""
+        """Send notifications for the incident state changes that are not outdated yet.
+
+        Return the changes that need no further attempt.
+        """
         skipped = set()
         if (CUT_OFF, False) in parts and (CUT_OFF, True) in self.backlog_changes:
             # This channel never learned that the machine was cut off, and the other agents
@@ -155,7 +155,7 @@ class ChannelSender:
             self._log.warning("channel fails", channel=self.channel, reason=error, advice=advice)
 
     async def probe(self) -> None:
-        """Clear the failure of an unreachable server once it accepts connections again."""
+        """Reset the channel's failure state if its unreachable server accepts connections again."""
         if self._is_unreachable and await self._transport.is_reachable(self.channel):
             self.result = None
             self._failures = 0

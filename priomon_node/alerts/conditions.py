@@ -3,9 +3,9 @@
 A condition holds, has ended, or is unknown. Missing data never counts as recovery, because the
 machine may be dead or may have just restarted.
 
-Once a condition holds, it keeps holding until the value is one error bound away from the threshold,
-or until the predicted time has doubled. This hysteresis keeps a value near the threshold from
-flapping.
+Once a condition holds, it keeps holding until the value has moved back from the threshold by the
+metric's error bound. A forecast keeps holding until the predicted time to the threshold exceeds
+twice the rule's `within`. This hysteresis keeps alerts from flapping.
 """
 
 from __future__ import annotations
@@ -47,7 +47,8 @@ ABSENCE_RULE_STATES = {DOWN: State.DEAD, AWAY: State.LEFT}
 OPTIONAL_METRICS = {
     metric.name for metric in (SWAP, TEMPERATURE, BATTERY, GPU_MEMORY, GPU_TEMPERATURE)
 }
-# Idle pages fill a small swap file over time, which is harmless while less memory is in use.
+# The default swap alarm fires only above this memory usage. Below it, full swap is harmless: idle
+# pages fill a small swap file over time.
 SWAP_ALARM_MEMORY_PERCENT = 80.0
 
 
@@ -106,7 +107,7 @@ class Conditions:
     rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = field(default_factory=dict)
 
     def rules_of(self, machine: Machine) -> dict[str, Rule]:
-        """Return the rules that apply to a machine as a whole, by name."""
+        """Return the rules that apply to a machine as a whole, keyed by rule name."""
         rules = self.rules_by_machine.get(machine.labels)
         if rules is None:
             rules = self.rules_by_machine[machine.labels] = rules_for(machine, self.rules)
@@ -120,11 +121,11 @@ class Conditions:
         }
 
     def _findings(self, machine: Machine) -> Iterator[Finding]:
-        if not machine.is_live:  # its metrics are out of date
+        if not machine.is_live:  # the machine's metrics are out of date
             yield from self._absence_findings(machine)
             return
         if not machine.version and not machine.readings:
-            return  # nothing has arrived since this agent started, so its status may be old too
+            return  # no data from the machine since this agent started; its state may be stale
         for rule in self.rules_of(machine).values():
             if machine.filesystems and rule.is_per_filesystem:
                 continue
@@ -169,7 +170,7 @@ class Conditions:
                 continue
             standard_name = abbreviate_metric(metric).partition("=")[0]
             if standard_name not in OPTIONAL_METRICS:
-                missing_seconds[metric.name] = level - ABSENT  # the level encodes the duration
+                missing_seconds[metric.name] = level - ABSENT  # the offset encodes the seconds
         if not missing_seconds:
             return None
         since = self.now - max(missing_seconds.values()) * SECOND
@@ -232,7 +233,7 @@ class Conditions:
         return finding._replace(part=subject, value=percent)
 
     def _urgent_trend(self, rule: Rule, incident: str) -> Trend | None:
-        """Return the incident's trend if it reaches the threshold within the rule's `within`."""
+        """Return the incident's trend if it will reach the threshold in `rule.within` seconds."""
         trend = self.trends.get(incident)
         if trend is None or not rule.within:
             return None
@@ -242,7 +243,7 @@ class Conditions:
     def _reached_threshold(
         self, rule: Rule, incident: str, metric: Metric, level: int
     ) -> float | None:
-        """Return the threshold that a level has reached, or None."""
+        """Return the rule's threshold if the quantized value `level` has reached it, or None."""
         is_holding = incident in self.holding
         # A forecast rule starts only from a trend. Once it is active, the threshold keeps it
         # active, because a disk that has filled up no longer has a trend.
@@ -263,10 +264,11 @@ class Conditions:
         candidates: Sequence[Rule],
         predicted: Container[str],
     ) -> Reason | None:
-        """Return why an incident without a finding has ended, or None if its state is unknown.
+        """Return why an incident has ended, or None if its state is unknown.
 
-        `candidates` are all rules with the incident's name, including those whose metric no known
-        machine declares. `predicted` has the incidents whose trends have been computed.
+        Call this only for an incident whose condition was not found to hold. `candidates` are all
+        rules with the incident's rule name, including those whose metric no known machine declares.
+        `predicted` contains the incidents whose trends have been computed.
         """
         if incident.rule == DOWN:
             if machine.state == State.SUSPECT:
@@ -287,7 +289,7 @@ class Conditions:
         if incident.subject.kind != MACHINE:
             if not rule.is_per_filesystem:
                 return Reason.RULE_OFF
-            if not filesystems:  # the machine's list has not arrived yet
+            if not filesystems:  # the machine's list of file systems has not arrived yet
                 return None
             if filesystem is None:
                 return Reason.UNMOUNTED

@@ -61,7 +61,7 @@ class Dispatcher:
         self._has_channels = asyncio.Event()
         self._restored: Backlogs = {}  # from the state file, for channels that are not in use yet
 
-        # By audience
+        # The following dictionaries are keyed by audience.
         self._notifiers = {
             audience: Notifier(agent.node, evaluator.outages, audience)
             for audience in (MACHINES, CLUSTER)
@@ -178,7 +178,7 @@ class Dispatcher:
             tasks.create_task(self._repeat(notifier, repeating, may_be_cut_off))
 
     def _escalated(self, notifier: Notifier, now: int) -> set[str]:
-        """Return the firing incidents that are more severe than their notifications said."""
+        """Return the firing incidents whose severity has risen since their last notification."""
         escalated = set()
         for incident, alert in self._evaluator.alerts.items():
             if alert.state != "firing":
@@ -208,7 +208,7 @@ class Dispatcher:
     async def _send(
         self, audience: str, senders: Sequence[ChannelSender], changes: Sequence[Change]
     ) -> None:
-        """Send changes through all channels of an audience, and give its notifier the result."""
+        """Notify all of an audience's channels of state changes, and record the outcome."""
         notifier = self._notifiers[audience]
         escalated = self._escalated(notifier, self._agent.now_ns())
         reminders = {incident for incident, firing in changes if firing} - escalated
@@ -224,7 +224,8 @@ class Dispatcher:
             if newly_delivered:
                 delivered.update(newly_delivered)
                 notifier.mark_sent(newly_delivered, self._agent.now_ns(), details)
-                # If this agent died before the others had the record, they would send it again.
+                # Gossip the delivery record at once. If this agent died first, the other agents
+                # would send the notification again.
                 self._agent.flush()
             return done
 
@@ -254,9 +255,10 @@ class Dispatcher:
     async def _repeat(
         self, notifier: Notifier, senders: Sequence[ChannelSender], may_be_cut_off: bool
     ) -> None:
-        """Repeat the open incidents that this agent owns.
+        """Resend the notifications for the open incidents that this agent is responsible for.
 
-        An agent that may be cut off repeats only that incident. The others take over the rest.
+        An agent that may be cut off from the cluster resends only its own cut-off alert. The other
+        agents take over its remaining incidents.
         """
         changes = [
             (incident, True)
@@ -297,7 +299,7 @@ class Dispatcher:
         return parts
 
     def _still_true(self, changes: Collection[Change]) -> list[Change]:
-        """Return the changes that agree with the latest evaluation."""
+        """Return the incident state changes that still agree with the latest evaluation."""
         states = self._evaluator.incident_states()
         return [(key, firing) for key, firing in changes if states.get(key, False) is firing]
 
@@ -309,7 +311,7 @@ class Dispatcher:
     def status(self, channels: Sequence[Channel]) -> list[Json]:
         """Return the result of each channel's last message as {channel, arrived, answer, seconds}.
 
-        The last three are None if the channel has not been used.
+        `arrived`, `answer` and `seconds` are None if the channel has not been used.
         """
         now = self._agent.now_ns()
         statuses = []
@@ -338,7 +340,7 @@ class Dispatcher:
 
 
 def _details(incident: str, part: Part) -> AlertDetails:
-    """Return the facts of a notification that later ones about the same incident must repeat."""
+    """Return the severity, start time and machine that follow-up notifications must repeat."""
     node = part["node"] if incident == CUT_OFF else ""  # all other incidents name their machine
     return AlertDetails(part["severity"], int(part["since_unix_seconds"]), node)
 

@@ -6,7 +6,7 @@ begin or end.
 
 An agent that cannot reach a majority of the machines cannot know the state of the others. It then
 reports that it is cut off, and evaluates the rules only for itself. In this module, `cut_off` is
-True in that case, False if the agent sees a majority, and None while it is finding out.
+True in that case, False if the agent sees a majority, and None while that is undecided.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ MAX_CACHED_MACHINES = 4096  # in the cache of rules by machine
 MAX_UNMEASURED_NS = 300 * SECOND
 # After a pause this long, such as a suspend, the agent's data is out of date.
 MIN_SUSPEND_NS = 30 * SECOND
-# The time that it then needs to get fresh measurements and records.
+# The time that the agent needs after such a pause to get fresh metrics and notification records.
 RESUME_DELAY_NS = 10 * SECOND
 NOTICE_SEVERITIES = {"critical": "bad", "warning": "warn"}  # by the severity of the rule
 
@@ -78,9 +78,9 @@ class AlertEvaluator:
         self.machines: Mapping[str, Machine] = {}
         """The members at the last evaluation, by name."""
         self.exempt: Collection[str] = ()
-        """The machines that are off without breaking a rule, such as a sleeping laptop."""
+        """The machines that are offline but trigger no alert, such as a sleeping laptop."""
         self.problem_sources: list[Callable[[], Iterable[str]]] = []
-        """Functions that return a sentence for each problem in a part of this agent."""
+        """Callbacks through which this agent's components describe their current problems."""
         self._agent = agent
         self._report = report
         self._local_rules: Sequence[Rule] = rules
@@ -124,7 +124,7 @@ class AlertEvaluator:
     # Evaluation
 
     def poll(self) -> None:
-        """Evaluate all rules, unless the machine has just resumed. Call this once a second."""
+        """Evaluate all rules, except right after a system suspend. Call this once a second."""
         now = self._agent.now_ns()
         if self._was_suspended(now):
             self._resume_at = now + RESUME_DELAY_NS
@@ -133,7 +133,7 @@ class AlertEvaluator:
             self.evaluate()
 
     def is_stale(self) -> bool:
-        """Return whether the results date from before a suspend, so that nothing may be sent."""
+        """Return whether the results predate a system suspend and must not trigger notifications."""
         if self._polled_at is None:
             return False
         return self._was_suspended(self._agent.now_ns()) or self._polled_at < self._resume_at
@@ -210,7 +210,7 @@ class AlertEvaluator:
         )
 
     def _incidents_with_hysteresis(self, reported: Collection[str]) -> set[str]:
-        """Return the incidents that are active here or open in the cluster."""
+        """Return the incidents that are active on this agent or open in the cluster."""
         incidents = {
             incident_of(alert.rule, alert.subject).key
             for alert in self.alerts.values()
@@ -240,7 +240,8 @@ class AlertEvaluator:
         for name, machine in visible.items():
             cached_machine, findings = cache.get(name) or (None, {})
             has_changed = cached_machine is None or self._has_changed(cached_machine, machine)
-            # Hysteresis depends on the alerts, and a name with @ depends on another machine.
+            # The cache cannot be used if hysteresis applies, or if the name contains @, because a
+            # name conflict depends on the state of another machine.
             has_other_inputs = findings or name in machines_with_incidents or "@" in name
             if has_changed or (has_other_inputs and machine.is_live):
                 findings = conditions.findings(machine)
@@ -332,13 +333,13 @@ class AlertEvaluator:
         predicted = () if self._forecasts is None else self._forecasts.computed
         reason = conditions.resolution_reason(incident, machine, rules, predicted)
         if not sees_majority and reason == Reason.RULE_OFF:
-            return None  # the majority sends this resolution
+            return None  # an agent in the majority partition sends this resolution
         return reason
 
     def _keep_machine_incidents_open(
         self, findings: Iterable[Finding], reported: Collection[str]
     ) -> None:
-        """Keep a machine's incident open while any of its disks is full, like older agents."""
+        """Keep a machine-wide incident open while any disk is full, as agents before 0.3 do."""
         for finding in findings:
             if finding.part is None:
                 continue
@@ -347,7 +348,7 @@ class AlertEvaluator:
                 self._end_reasons[incident] = None
 
     def _rules_named(self, name: str) -> Sequence[Rule]:
-        """Return the rules with a name, even if no known machine declares their metric."""
+        """Return the rules called `name`, even if no known machine declares their metric."""
         if name in self._rules_by_name:
             return self._rules_by_name[name]
         rules = [rule for rule in self.rules if rule.name == name]
@@ -362,7 +363,7 @@ class AlertEvaluator:
     ) -> dict[str, bool | None]:
         """Return whether each incident fires, or None where that is unknown."""
         exempt = {machine_key(DOWN, name) for name in self.exempt}
-        # An outage fires only through a rule, which the last loop covers.
+        # Skip ongoing outages here: they fire only if a rule matches, in the last loop below.
         states: dict[str, bool | None] = {
             key: state for key, state in outages.items() if not state and key not in exempt
         }
@@ -440,9 +441,10 @@ class AlertEvaluator:
         }
 
     def unconfirmed_resolutions(self) -> set[str]:
-        """Return the incidents that look resolved here, but that this agent never saw fire.
+        """Return the incidents that look resolved to this agent, but that it never saw fire.
 
-        The agent that reported such an incident may have different rules, and may still see it.
+        The agent that reported such an incident may have different rules, under which the incident
+        still fires.
         """
         now = self._agent.now_ns()
         unconfirmed = set()
@@ -566,9 +568,10 @@ class AlertEvaluator:
 def _duplicates_of_filesystem_incidents(
     findings: Mapping[str, Finding], reported: Collection[str]
 ) -> list[str]:
-    """Return the findings for a whole machine that repeat an open incident of one of its disks.
+    """Return the keys of machine-wide findings that duplicate an open file system incident.
 
-    They occur when the metric `storage` arrives before the machine's list of file systems.
+    Such duplicates occur when the metric `storage` arrives before the machine's list of file
+    systems.
     """
     candidates = [
         key

@@ -29,7 +29,7 @@ from priomon_node.settings.rules import HOUR, Rule, rule_for
 WINDOW_SECONDS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)
 PARTS_PER_WINDOW = 5
 MAX_EXTRAPOLATION = 4  # as a multiple of the window
-# Nothing is predicted below this share of the limit, because new machines fill fast for a while.
+# No forecast is made below this fraction of the limit, because new machines fill up fast at first.
 MIN_SHARE_OF_LIMIT = 0.5
 
 JOB_CYCLE_SECONDS = (24 * HOUR, 7 * 24 * HOUR)  # the usual periods of scheduled jobs
@@ -117,7 +117,7 @@ async def forecast(
 
 
 class Forecasts:
-    """The current trends for all rules with `within`. `read` returns a metric's history."""
+    """The current trends for all forecast rules. `read` returns a metric's history."""
 
     def __init__(self, read: SeriesReader) -> None:
         self.trends: dict[str, Trend] = {}
@@ -176,9 +176,9 @@ class Forecasts:
 def _watched_subjects(
     machine: Machine, candidates: Sequence[Rule]
 ) -> Iterator[tuple[Subject, Rule, str]]:
-    """Yield (subject, rule, metric) for each of a machine's subjects that needs a forecast.
+    """Yield (subject, rule, metric) for the machine and each file system that needs a forecast.
 
-    `metric` names the metric that has the subject's history. It is empty if there is none.
+    `metric` is the name of the metric whose history is used, or empty if there is no such metric.
     """
     filesystems = machine.filesystems if any(rule.is_per_filesystem for rule in candidates) else ()
     rule = rule_for(machine, candidates)

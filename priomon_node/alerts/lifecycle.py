@@ -1,7 +1,7 @@
 """Defines the states of an alert, as in Prometheus, and how they are saved across a restart.
 
     inactive -> pending     when the condition holds
-    pending  -> firing      when it has held for the rule's time
+    pending  -> firing      when it has held for the rule's wait time
     firing   -> resolved    when it no longer holds
     resolved -> inactive    after an hour
 
@@ -63,10 +63,10 @@ class Alert:
 
     @property
     def has_waited(self) -> bool:
-        """Whether this agent has seen the condition for the rule's whole time.
+        """Whether this agent has itself observed the condition for the rule's full wait time.
 
-        Only then may the agent send a notification. An alert can be firing without that, if it
-        fired before a gap or if another agent has reported it.
+        Only then may the agent send a notification. An alert can be firing while this is False, if
+        it fired before a gap in observation or if another agent has reported it.
         """
         return self.last_held - self.observed_since >= self.rule.wait * SECOND
 
@@ -133,7 +133,7 @@ def _alert_for(finding: Finding, previous: Alert | None, is_reported: bool, now:
 
 
 class SavedAlerts(NamedTuple):
-    """Alerts from the state file. Their times are relative to the save, at `unix_seconds`."""
+    """Alerts loaded from the state file, with times relative to the save time `unix_seconds`."""
 
     unix_seconds: float
     alerts: dict[str, Alert]
@@ -154,7 +154,7 @@ class SavedAlerts(NamedTuple):
 
 
 def dump_alerts(alerts: Mapping[str, Alert], now: int) -> dict[str, Any]:
-    """Return alerts as JSON values, with their times as ages in seconds at `now` (ns)."""
+    """Return alerts as JSON values, converting each timestamp to seconds before `now` (ns)."""
     return {incident: _dump_alert(alert, now) for incident, alert in alerts.items()}
 
 

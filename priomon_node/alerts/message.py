@@ -16,11 +16,11 @@ from priomon_node.alerts.lifecycle import Alert
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import Rule, severity_rank
 
-MAX_LINES = 20  # of alerts in the text of a message
+MAX_LINES = 20  # the most alerts that the text of a message lists
 RECENT_SECONDS = 20 * 3600.0  # an older time is shown with its weekday
 THIS_WEEK_SECONDS = 6 * 24 * 3600.0  # an older time is shown with its date
 
-# The title of a message about several machines, by the reason that they share.
+# The title of a message about several machines, keyed by the reason that all its alerts share.
 GROUP_TITLES: Mapping[str, str] = {
     Reason.AGENT_DEAD: "{count} machines respond, but PrioMon is not running on them",
     Reason.STOPPED: "{count} machines were stopped and have not come back",
@@ -30,9 +30,10 @@ GROUP_TITLES: Mapping[str, str] = {
 
 
 def compose_message(parts: Iterable[Part], cluster: str, sender: str, url: str) -> Message:
-    """Combine one or more parts into a message, the worst first.
+    """Combine one or more alerts (`parts`) into a message, with the most severe first.
 
-    `url` is the address of the sender's web page, or empty. Each part links to its machine there.
+    `url` is the address of the sender's web page, or empty. If it is given, each alert gets a link
+    to its machine on that page.
     """
     alerts = sorted(parts, key=_worst_first)
     if url:
@@ -78,7 +79,7 @@ def _title(parts: Sequence[Part]) -> str:
 
 
 def make_test_part(sender: str) -> Part:
-    """Return the only part of a test message."""
+    """Return the placeholder alert that a test notification contains."""
     title = f"Test notification from {sender}"
     return {
         "rule": "test",
@@ -156,7 +157,7 @@ def describe_incident(
     return {
         "rule": rule,
         "node": node,
-        # The subject comes from the key, so that every agent sends the same one.
+        # Derive the subject from the incident key, so that every agent sends the same one.
         "subject": subject_json(subject._replace(node=node)),
         "severity": severity,
         "state": "firing" if firing else "resolved",

@@ -48,10 +48,11 @@ def use_machine_keys(
     reported: Container[str],
     is_mixed: bool,
 ) -> tuple[dict[str, Finding], dict[str, Alert]]:
-    """Move one file system per machine to the machine's own incident key, or back, as needed.
+    """Re-key file system alerts so that they match the incidents of agents before 0.3.
 
-    Return the findings and the previous alerts under their new keys. `reported` has the open
-    incidents, and `is_mixed` says whether the cluster has older agents.
+    One full file system per machine uses the machine-wide incident key while the cluster has older
+    agents (`is_mixed`) or that incident is open (in `reported`). Otherwise it gets its own key
+    back. Return the findings and the previous alerts under their new keys.
     """
     groups: dict[str, dict[str, Finding]] = {}
     for key, finding in found.items():
@@ -85,7 +86,7 @@ def use_machine_keys(
             elif previous_key not in (None, chosen):
                 del alerts[shared_key]  # that alert was about another file system
         elif previous is not None and previous_key in (None, chosen):
-            # The last older agent is gone and nothing was sent, so the alert moves back.
+            # The last older agent is gone and nothing was sent, so restore the alert's own key.
             alerts[chosen] = alerts.pop(shared_key)
     return findings, alerts
 

@@ -59,16 +59,16 @@ NTFY_PRIORITIES = {"critical": 5, "warning": 3, "resolved": 2}
 NTFY_TAGS = {"critical": "rotating_light", "warning": "warning", "resolved": "white_check_mark"}
 APPRISE_TYPES = {"critical": "failure", "warning": "warning", "resolved": "success"}
 ALERTMANAGER_TTL = timedelta(minutes=5)  # Alertmanager resolves an alert that is not repeated
-# Stands in for the reply of a mail server that has the whole message but does not confirm it.
+# The reply that is assumed if a mail server received the whole message but did not confirm it.
 UNCONFIRMED_SMTP_REPLY = 250, b"the server did not confirm in time"
-RECONNECT_SECONDS = 2.0  # the time that a cut-off agent needs to notice that it is back
+RECONNECT_SECONDS = 2.0  # the time that a cut-off agent needs to notice that its network is back
 
 # How long `abort_if_outdated` waits for standard input to close. None disables the check.
 abort_wait_seconds: float | None = None
 
 
 def abort_if_outdated() -> None:
-    """Raise `ChannelError` if the agent has signalled that the message is no longer true.
+    """Raise `ChannelError` if the agent has signalled that the message is outdated.
 
     A channel calls this after it has connected, right before it transmits the message.
     """
@@ -152,9 +152,10 @@ def _convert_http_error(error: HTTPError, url: str) -> Exception:
 
 
 def _describe_response(response: Any, url: str) -> str:
-    """Return the status and the start of the body.
+    """Return the status and the start of the body of an HTTP response.
 
-    Secrets are removed before the body is truncated, because half of one could otherwise remain.
+    Secrets are removed before the body is truncated, because a truncated secret would not be
+    recognized.
     """
     body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
     return " ".join([str(response.status), response.reason, *body[:MAX_ANSWER_LENGTH].split()])
@@ -262,7 +263,7 @@ class _SecureSmtpClient(_SmtpClient, smtplib.SMTP_SSL):
 
 
 def mail(target: str, message: Message) -> str:
-    """Send an e-mail to each `to` in the URL, or to the URL's user if there is none.
+    """Send an e-mail to the URL's `to` parameters, or to its user name if there are none.
 
     A password is sent only over TLS. Raises `OSError` or `ChannelError`.
     """

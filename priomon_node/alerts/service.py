@@ -19,7 +19,8 @@ from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import Rule
 from priomon_node.state import SavedFile, Stored, unchanged
 
-# How often the file is rewritten while an alert is pending, so that a crash looks like a short gap.
+# The interval between saves while an alert is pending. After a crash the saved state is then recent
+# enough for the alert's wait time to continue instead of restarting.
 PENDING_SAVE_SECONDS = 30
 
 

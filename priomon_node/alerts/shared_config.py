@@ -34,10 +34,10 @@ from priomon_node.settings.rules import KEY_READERS, Rule, is_pattern, read_rule
 from priomon_node.settings.values import RawValue, SettingsError, collect_warnings, suggest_name
 
 KEY_PREFIX = "alerting "  # of the keys in the configuration store
-HASH_BYTES = 4  # as long as the random keys of older agents, which leaves as much room for the text
-# These channels run no code.
+HASH_BYTES = 4  # same length as older agents' random keys, so entries can hold as much text
+# The channel types that may be set cluster-wide, because they run no code.
 SHAREABLE_CHANNELS = ("http", "https", "ntfy", "alertmanager", "smtp", "smtps", "apprise")
-# The interval is drawn from this range, so that usually only one agent does the work.
+# Each agent picks a random interval in this range, so that usually only one re-encrypts an entry.
 REENCRYPT_INTERVAL_SECONDS = 60.0, 120.0
 SCOPE_KEYS = ("nodes", "subjects")
 MAX_ADVICE_LENGTH = 500  # characters
@@ -48,9 +48,9 @@ SUBJECT_RULE_KEY = "rule for subjects"
 
 
 class SharedConfig:
-    """The cluster-wide channels and rules, which it passes on to `dispatcher` and `evaluator`.
+    """The cluster-wide channels and rules, kept in effect in `dispatcher` and `evaluator`.
 
-    `keyring` returns the cluster's keys, or None if there are none.
+    `keyring` returns the cluster's encryption keys, or None if there are none.
     """
 
     def __init__(
@@ -69,7 +69,7 @@ class SharedConfig:
         self._evaluator = evaluator
         self._dispatcher = dispatcher
         self._keyring = keyring
-        self._texts: dict[str, str] = {}  # of the entries that were applied last
+        self._texts: dict[str, str] = {}  # the text of each entry when it was last applied
         self._applied_keyring: Keyring | None = None
         # The keys of all copies, oldest first, by channel or by rule scope.
         self._copies: dict[object, list[str]] = {}
@@ -95,7 +95,7 @@ class SharedConfig:
         texts = {}
         versions = {}
         for key, entry in entries.items():
-            if entry is None:  # its pieces are still arriving, so it keeps its previous text
+            if entry is None:  # some chunks have not arrived yet, so keep the previous text
                 texts[key] = self._texts.get(key, "")
                 versions[key] = 0, 0
             else:
@@ -230,7 +230,7 @@ class SharedConfig:
         rule = collect_warnings(lambda: _parse_rule(merged), warning_texts.append)
         if warning_texts:
             raise SettingsError(warning_texts)
-        # An existing rule can be changed while its machines are off.
+        # An existing rule can be changed even while the machines that it covers are offline.
         if entry.get("metric") or scope not in self._copies:
             self._check_metric(rule)
         if scope not in self._copies:
@@ -310,9 +310,9 @@ class SharedConfig:
                 )
 
     def _new_key(self, identity: object, secret: bytes = b"") -> str:
-        """Return the key for a new entry, which is a hash of `identity`.
+        """Return the store key for a new entry, which is a hash of `identity`.
 
-        In the rare case that another entry has that key, the hash is hashed again.
+        On a collision with an existing entry, the digest is rehashed until the key is unique.
         """
         digest = json.dumps(identity).encode()
         while True:
@@ -398,7 +398,8 @@ def _without_digits(name: str) -> str:
 def _precedence(rule: Rule) -> list[tuple[bool, bool, int]]:
     """Return a sort key that puts the most specific rules first.
 
-    Subjects count before nodes, names before patterns, and long patterns before short ones.
+    Rules are compared by `subjects` first and then by `nodes`. Exact names sort before wildcard
+    patterns, and long patterns before short ones.
     """
     return [_vagueness(rule.subjects), _vagueness(rule.nodes)]
 

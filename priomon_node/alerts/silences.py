@@ -17,17 +17,17 @@ SILENCE_PREFIX = "silence "  # of the keys in the configuration store
 MAX_KEY_BYTES = 190
 MAX_SILENCE_BYTES = 192  # for key and reason together; older agents accept no more
 
-# In a key, these follow the pattern of machines. Older agents treat the whole key as the pattern,
-# so a silence with a subject or a rule matches no machine there.
+# Separators in a key, after the machine pattern. Older agents treat the whole key as the pattern,
+# so a silence with a subject or a rule has no effect on those agents.
 SUBJECT_MARK = " subject="
 RULE_MARK = " rule="
 
 
 class Silence(NamedTuple):
-    """A silence that ends in `seconds`.
+    """A silence that expires after `seconds`.
 
     `nodes` is a pattern of machine names or tags. If set, `subject` (a pattern of mount points) and
-    `rule` narrow it down.
+    `rule` (a rule name) restrict the silence to matching alerts.
     """
 
     nodes: str
@@ -57,7 +57,7 @@ class Silence(NamedTuple):
     def covers_alert(
         self, rule_names: Collection[str], subject: Subject, tags: Sequence[str]
     ) -> bool:
-        """Return whether this silence mutes an alert. `rule_names` are its rule's aliases."""
+        """Return whether this silence mutes an alert whose rule is known by `rule_names`."""
         if self.rule and self.rule not in rule_names:
             return False
         if self.subject and not (subject.name and matches([self.subject], [subject.name])):

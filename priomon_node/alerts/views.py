@@ -155,7 +155,7 @@ def _describe_unknown_machine(name: str, machines: Sequence[Machine]) -> str:
 
 
 def _mount_points(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:
-    """Return the mount points that the given machines have, or that have an alert."""
+    """Return the machines' mount points, including unmounted ones that still have an alert."""
     names = {machine.name for machine in machines}
     mounted = {
         subject_of(machine, filesystem).name

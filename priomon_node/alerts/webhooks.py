@@ -29,9 +29,9 @@ def message_level(message: Message) -> str:
 
 
 def shorten_text(message: Message, max_bytes: int) -> str:
-    """Return a message's text in at most `max_bytes` of UTF-8.
+    """Return a message's text, truncated to at most `max_bytes` of UTF-8.
 
-    A longer text is cut after a whole line, and ends with the number of lines left out.
+    The text is cut at a line break if possible, and then ends with the number of omitted lines.
     """
     if len(message["text"].encode()) <= max_bytes:
         return message["text"]

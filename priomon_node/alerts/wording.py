@@ -1,6 +1,6 @@
-"""Writes the sentences in alerts and notifications.
+"""Builds the human-readable text of alerts and notifications.
 
-No logic may parse them. Use an alert's rule, subject and `Reason` instead.
+Code must not parse this text. Use an alert's rule, subject and `Reason` instead.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class Statement(NamedTuple):
 
 
 def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
-    """Describe a machine that is dead or has left."""
+    """Return the reason and the alert text for a machine that is dead or has left."""
     if machine.state == State.LEFT:
         return Reason.STOPPED, Statement("", "was stopped and has not come back")
     if machine.host_responds:
@@ -91,7 +91,7 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
 def describe_cut_off(
     own_name: str, unreachable: Sequence[str], peer_count: int, likely_cause: str
 ) -> Statement:
-    """Describe a machine that cannot reach most of its `peer_count` peers."""
+    """Return the alert text for a machine that cannot reach most of its `peer_count` peers."""
     targets = f"{len(unreachable)} of the other {peer_count} machines"
     if 0 < len(unreachable) <= MAX_NAMED_MACHINES:
         targets = format_names(unreachable, MAX_NAMED_MACHINES)
@@ -102,19 +102,19 @@ def describe_cut_off(
 
 
 def describe_not_measured(metrics: Sequence[str]) -> Statement:
-    """Describe a machine that cannot measure some metrics."""
+    """Return the alert text for a machine that cannot measure some metrics."""
     return Statement(
         "", f"can no longer measure {' and '.join(metrics)}", "See its log for the reason."
     )
 
 
 def describe_same_name() -> Statement:
-    """Describe a machine that has the same name as another one."""
+    """Return the alert text for a machine that has the same name as another one."""
     return Statement("", "has the same name as another machine", "Rename one of them with --name.")
 
 
 def describe_threshold(metric: Metric, current: float, threshold: float) -> Statement:
-    """Describe a metric that has reached a threshold."""
+    """Return the alert text for a metric that has reached a threshold."""
     name = metric.name.replace("_", " ")
     value = format_quantity(current, metric.unit).strip()
     if metric.unit == CHECK_UNIT:
@@ -128,7 +128,7 @@ def describe_threshold(metric: Metric, current: float, threshold: float) -> Stat
 
 
 def describe_full_filesystem(filesystem: FileSystem) -> Statement:
-    """Describe a file system that has reached a threshold."""
+    """Return the alert text for a file system whose usage has reached a threshold."""
     size, used = filesystem.size, filesystem.used
     details = f"{format_quantity(size - used, 'B')} free."
     # `percent` is the higher of the usage in bytes and the usage in inodes.
@@ -141,7 +141,7 @@ def describe_full_filesystem(filesystem: FileSystem) -> Statement:
 def describe_growth(
     thing: str, metric: Metric, current: float, threshold: float, seconds: float, per_hour: float
 ) -> Statement:
-    """Describe a value that will reach a threshold in `seconds`."""
+    """Return the alert text for a value that will reach a threshold in `seconds`."""
     goal = f"reach {format_quantity(threshold, metric.unit)}"
     if metric.name in FILLING_METRICS and threshold == FULL_PERCENT:
         goal = "be full"
