@@ -133,7 +133,7 @@ class AlertEvaluator:
             self.evaluate()
 
     def is_stale(self) -> bool:
-        """Return whether the results predate a system suspend and must not trigger notifications."""
+        """Return whether the results predate a system suspend and must not be acted on."""
         if self._polled_at is None:
             return False
         return self._was_suspended(self._agent.now_ns()) or self._polled_at < self._resume_at

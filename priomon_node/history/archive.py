@@ -1,21 +1,22 @@
-"""Stores the history in one SQLite file of bounded size, with a table per tier and one for events.
+"""Stores the history in one SQLite file of bounded size.
 
-Rows are ordered by time, so a write every five minutes touches few pages, and old data is dropped
-in whole pages. WAL mode with `synchronous=NORMAL` syncs about once an hour. A power cut may lose
-the last minutes, but does not corrupt the file. The file stays locked while it is open, so a second
-agent cannot write to it.
+The file has a table for each resolution tier (see blocks.py) and one for events. Rows are ordered
+by time, so a write every five minutes touches few pages, and old data is dropped in whole pages.
+WAL mode with `synchronous=NORMAL` syncs about once an hour. A power cut may lose the last minutes,
+but does not corrupt the file. The file stays locked while it is open, so a second agent cannot
+write to it.
 
 Stored data is never discarded because of an error. A file from an earlier release is migrated, and
 a file from a later release is left alone. A damaged file, or one from another program, is renamed,
-and its readable rows are copied to a new file. If the file is deleted while it is open, all of it
-is written again.
+and its readable rows are copied to a new file. If the file is deleted while it is open, it is
+recreated with all its data.
 
 All methods may block, so they run in a worker thread.
 
-Two alternatives were rejected. Fixed steps from the start, as in round-robin databases, would lose
-the peaks that people look for. One block for all nodes would make reading a single node slow. The
-cost is that each machine writes what all nodes publish: 52 MB of disk writes a day for 100 busy
-nodes.
+Two alternatives were rejected. Averaging new data into fixed intervals at once, as round-robin
+databases do, would lose the peaks that users look for. One block for all nodes would make reading a
+single node slow. The cost is that each machine writes what all nodes publish: 52 MB of disk writes
+a day for 100 busy nodes.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ from priomon_node.state import make_private
 # SQLite's `user_version` is this number followed by one byte for the schema version.
 FILE_MAGIC = 0x507248
 LOCK_TIMEOUT_SECONDS = 1.0  # long enough for a previous agent to finish shutting down
-MAX_DOWNSAMPLE_SECONDS = 1.0  # per tier and save; the rest waits for the next save
+MAX_DOWNSAMPLE_SECONDS = 1.0  # time limit per tier in each save; the next save continues the work
 VACUUM_PAGES = 1000  # released per save while the file is over its limit
 PRAGMAS = (
     f"PRAGMA page_size={PAGE_BYTES}",
@@ -77,7 +78,7 @@ MIGRATIONS: tuple[Sequence[str], ...] = (TABLES,)
 
 Released migrations must never change.
 """
-MAX_DAMAGED_FILES = 5  # that are kept; more would mean that the disk is failing
+MAX_DAMAGED_FILES = 5  # the most damaged files to keep; more suggest a failing disk
 CORRUPTION_CODES = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 ADVICE_BY_CODE = {
     sqlite3.SQLITE_BUSY: "another agent is using the file; give each agent its own --state-dir",
@@ -120,14 +121,14 @@ class Archive:
 
     @property
     def has_room(self) -> bool:
-        """Whether older data could be added without being dropped at once."""
+        """Whether the file is far enough below its size limit to accept backfilled data."""
         return self.size < 0.9 * self._limit
 
     def save(self, blocks: Iterable[Block], events: Iterable[HistoryEvent], now: float) -> None:
-        """Store blocks and events. A block that already exists keeps its data, and gaps are filled.
+        """Store blocks and events. If a block is already stored, only its gaps are filled.
 
-        Data that is old at `now` (Unix seconds) is then downsampled, and the oldest data is
-        deleted if the file is over its limit.
+        Data that is past its retention at `now` (Unix seconds) is then downsampled, and the oldest
+        data is deleted if the file is over its size limit.
         """
         with self._transaction() as database:
             for block in blocks:
@@ -174,7 +175,7 @@ class Archive:
             return events, _scalar(database, "SELECT min(at) FROM event WHERE node > ''")
 
     def span(self, tier: Tier, before: float) -> Span | None:
-        """Return the newest span that starts before a time (Unix seconds), or None."""
+        """Return all data of the tier's newest time span that starts before `before`, or None."""
         with self._transaction() as database:
             query = f"SELECT max(start) FROM {tier.name} WHERE start < ?"
             start = _scalar(database, query, (before,))
@@ -191,7 +192,7 @@ class Archive:
             return Span(start, blocks, [HistoryEvent(*row) for row in rows])
 
     def newest(self, now: float) -> int | None:
-        """Return the start of the newest exact blocks, or None if there are none.
+        """Return the start time of the newest full-resolution blocks, or None if there are none.
 
         Blocks after `now` (Unix seconds) are ignored, because the clock may once have been ahead.
         """
@@ -263,7 +264,7 @@ class Archive:
         return Path(f"{self.file}.draft")
 
     def _is_in_place(self) -> bool:
-        """Return whether the open file is still the one at its path."""
+        """Return whether the open file has been neither deleted nor replaced on disk."""
         with suppress(FileNotFoundError):
             return _file_id(self.file) == self._open_file_id
         return False
@@ -367,7 +368,7 @@ def _copy_rows(database: sqlite3.Connection, read_table: Callable[[str], Iterabl
 
 def _salvage(file: Path, database: sqlite3.Connection) -> int:
     """Copy the readable rows of a damaged file into `database`. Return the number of blocks."""
-    # Every history has the same root pages, so the new file's schema also describes the old one.
+    # All history files have the same B-tree root pages, so the new schema also fits the old file.
     roots = dict(database.execute("SELECT rootpage, name FROM sqlite_master"))
     with PageReader(file, roots) as pages, database:
         database.execute("BEGIN")
@@ -426,7 +427,7 @@ def _oldest_time(database: sqlite3.Connection) -> float | None:
 
 
 def _put_block(database: sqlite3.Connection, block: Block) -> None:
-    """Insert a block, or use it to fill the gaps in the stored one."""
+    """Insert a block, or fill the gaps in the stored block that has the same key."""
     table = block.tier.name
     key = (block.start, block.node, _metrics_id(database, block.metrics))
     query = f"SELECT track FROM {table} WHERE start = ? AND node = ? AND metrics = ?"
@@ -442,8 +443,8 @@ def _put_block(database: sqlite3.Connection, block: Block) -> None:
 def _metrics_id(database: sqlite3.Connection, text: str) -> int:
     """Return the id of an encoded list of metrics, and insert the list if it is new.
 
-    No block can be decoded without its metrics. A backup is therefore stored on another page, as an
-    event without a node.
+    No block can be decoded without its list of metrics. A backup of the list is therefore stored on
+    another database page, as a row of `event` with an empty node name.
     """
     database.execute("INSERT OR IGNORE INTO metrics (declared) VALUES (?)", (text,))
     metrics_id = int(_scalar(database, "SELECT id FROM metrics WHERE declared = ?", (text,)))
@@ -475,10 +476,10 @@ def _read_blocks(
 
 
 def _downsample_old_blocks(database: sqlite3.Connection, now: float) -> None:
-    """Move the oldest blocks of each tier to the next tier if they are past their retention.
+    """Downsample each tier's oldest blocks into the next coarser tier if their retention is over.
 
-    Each call handles one coarse span per tier. That is enough to keep up, and it limits the harm
-    that a briefly wrong clock can do.
+    Each call produces at most one time span of each coarser tier. That is enough to keep up, and it
+    limits the harm that a briefly wrong clock can do.
     """
     for fine, coarse in pairwise(TIERS):
         oldest = _scalar(database, f"SELECT min(start) FROM {fine.name}")
@@ -508,7 +509,7 @@ def _downsample_span(database: sqlite3.Connection, fine: Tier, coarse: Tier, sta
 
 
 def _drop_oldest(database: sqlite3.Connection) -> bool:
-    """Delete the oldest span of blocks and its events. Return False if nothing was left."""
+    """Delete the blocks and events of the oldest time span. Return False if nothing was left."""
     for tier in reversed(TIERS):
         oldest = _scalar(database, f"SELECT min(start) FROM {tier.name}")
         if oldest is not None:

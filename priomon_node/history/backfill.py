@@ -33,7 +33,7 @@ DETECTION_SECONDS = 60.0  # an agent may be cut off for this long before it noti
 MAX_BACKFILL_SECONDS = 30 * 86_400
 REQUEST_PAUSE_SECONDS = 0.5
 RETRY_SECONDS = (60.0, 600.0, 3600.0)  # after failed attempts; the last delay repeats
-CANDIDATES = 5  # peers are drawn at random, and the two with the longest uptime are asked
+CANDIDATES = 5  # the number of peers sampled; the two with the longest uptime are asked
 RELEASES_WITHOUT_TICKETS = ("", "0.1.0")
 
 
@@ -92,10 +92,10 @@ class Backfill:
             failures += 1
 
     async def _wait_for_retry(self, seconds: float, has_answer: bool) -> None:
-        """Wait for `seconds`, or until one of the awaited peers has been upgraded.
+        """Wait for `seconds`, or until a peer in `History.awaited_upgrades` has been upgraded.
 
-        If a peer has already sent what it has (`has_answer`), asking again is useless, so keep
-        waiting for as long as an awaited peer is alive.
+        If another peer has already sent all its data (`has_answer`), asking again is useless. In
+        that case, keep waiting for as long as any peer that needs an upgrade is alive.
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + seconds
@@ -114,11 +114,11 @@ class Backfill:
                 return  # the awaited peers are gone, or this agent is cut off
 
     async def _ask_any(self, peers: list[Identity]) -> tuple[Identity | None, bool]:
-        """Fetch the gap from one of `peers`.
+        """Fetch the missing history from one of `peers`.
 
         Return the peer that answered, and whether its history covered the whole gap.
         """
-        now = self._history.now()  # a clock that was wrong may be right by now
+        now = self._history.now()  # read the clock again, in case it has been corrected
         since = max(self._history.missing_since or 0.0, now - MAX_BACKFILL_SECONDS)
         candidates = sample(peers, min(CANDIDATES, len(peers)))
         # Peers that run 0.1.0 come last. They respond only in a cluster without a key.
@@ -129,7 +129,7 @@ class Backfill:
                 continue
             try:
                 results = [await self._fetch_tier(url, tier, since, now) for tier in TIERS[:2]]
-            except Exception as error:  # no response from a peer may stop this task
+            except Exception as error:  # a bad response from a peer must never stop this task
                 self._history.backfill_error = f"{peer.name}: {error}"
                 self._log.info("no history from peer", peer=url, reason=str(error))
                 continue
@@ -142,9 +142,10 @@ class Backfill:
     async def _fetch_tier(
         self, url: str, tier: Tier, since: float, until: float
     ) -> tuple[int, bool]:
-        """Fetch and store a peer's spans of one tier, newest first.
+        """Fetch and store a peer's history for one tier, a time span at a time, newest first.
 
-        Return the number of spans, and whether they reached `since` or the size limit of the file.
+        Return the number of spans stored, and whether the fetch is complete, meaning that it went
+        back to `since` or the history file is full.
         """
         before = EXACT.span_start(until) + EXACT.span
         count = 0
@@ -164,7 +165,7 @@ class Backfill:
         return count, True
 
     def _fetch_span(self, url: str, tier: Tier, before: float) -> Span | None:
-        """Return the peer's newest span before a time. May block."""
+        """Fetch the peer's newest time span that starts before `before`. May block."""
         path = f"/v1/history?tier={tier.name}&before={before}"
         response = self._client.get(url, path, "blocks")
         span = decode_span(response, tier, before, self._history.now())

@@ -2,8 +2,8 @@
 
 A node publishes a value only when it has changed by its error bound, and other nodes keep the last
 value until then. The published values are therefore an exact history that is already compressed,
-with a few bytes per change. Values are stored as *levels*, the integers that `Metric.level`
-returns.
+with a few bytes per change. Values are stored as *levels*, the quantized integers that
+`Metric.level` returns.
 
 A *track* is a time-ordered list of changes (time, channel, level). The time is in ticks, tenths of
 a second since the start of the span. A level of None means that the value is unknown. Each change
@@ -46,9 +46,9 @@ class TrackError(PriomonError, ValueError):
 
 
 class TrackWriter:
-    """An encoder that appends changes to the track in `data`.
+    """An encoder that appends value changes to the encoded track in `data`.
 
-    `levels` has the current level of each channel.
+    `levels` holds the current quantized value of each channel.
     """
 
     __slots__ = ("_last_known", "_last_tick", "data", "levels")
@@ -60,9 +60,9 @@ class TrackWriter:
         self._last_tick = 0
 
     def put(self, at: int, channel: int, level: int | None) -> None:
-        """Append a change, unless the channel already has this level.
+        """Append a change at tick `at`, unless the channel already has the quantized value `level`.
 
-        A time before the previous change is moved forward to that change.
+        If `at` is earlier than the previous change, the time of the previous change is used.
         """
         if level == self.levels[channel]:
             return
@@ -160,7 +160,7 @@ class Tier(NamedTuple):
 
     @property
     def channels_per_metric(self) -> int:
-        """3 for minimum, mean and maximum, or 1 for exact values."""
+        """The number of series per metric: 3 (minimum, mean, maximum), or 1 for exact values."""
         return 3 if self.step else 1
 
     @property
@@ -169,7 +169,7 @@ class Tier(NamedTuple):
         return self.span * TICKS_PER_SECOND
 
     def span_start(self, unix_seconds: float) -> int:
-        """Return the start of the span that contains a time."""
+        """Return the start time of the block that covers `unix_seconds` in this tier."""
         return int(unix_seconds // self.span * self.span)
 
 
@@ -184,7 +184,7 @@ TIERS = (
 class Block(NamedTuple):
     """The encoded track of one node for the span that begins at `start` (Unix seconds).
 
-    `metrics` is the result of `encode_metrics`, which is needed to convert levels to values.
+    `metrics` is the result of `encode_metrics`, which is needed to decode the quantized values.
     """
 
     tier: Tier
@@ -225,12 +225,12 @@ Segment = tuple[float, float, float, float, float]
 
 
 def metric_signature(metric: Metric) -> tuple[str, str, float, str, float, bool]:
-    """Return the properties of a metric that determine what its levels mean."""
+    """Return the properties of a metric that are needed to decode its quantized values."""
     return metric.name, metric.unit, metric.bound, metric.scale, metric.floor, metric.signed
 
 
 def encode_metrics(metrics: Sequence[Metric]) -> str:
-    """Return the signatures of some metrics as JSON text."""
+    """Return the `metric_signature` of each metric as a JSON list."""
     return json.dumps([metric_signature(metric) for metric in metrics])
 
 
@@ -273,7 +273,7 @@ class NodeTrack(TrackWriter):
         self.metrics = metrics
 
     def channels(self, metrics: Sequence[Metric]) -> Sequence[int | None]:
-        """Return the channel for each metric, or None for a metric that this track lacks."""
+        """Return each metric's channel index, or None for a metric that this track lacks."""
         known = {metric_signature(metric): channel for channel, metric in enumerate(self.metrics)}
         return [known.get(metric_signature(metric)) for metric in metrics]
 
@@ -289,7 +289,10 @@ def _level_to_value(metrics: str, metric: int, level: int) -> float:
 
 
 def read_segments(block: Block) -> dict[str, list[Segment]]:
-    """Return a block's known values by metric, ordered by time. A corrupt block has none."""
+    """Decode a block into periods of constant value, keyed by metric and ordered by time.
+
+    A corrupt block gives an empty result.
+    """
     width = block.tier.channels_per_metric
     try:
         metrics = decode_metrics(block.metrics)
@@ -305,7 +308,7 @@ def read_segments(block: Block) -> dict[str, list[Segment]]:
         metric, position = divmod(channel, width)
         values = current_values[metric]
         if at > changed_at[metric]:
-            # In the exact tier, all three are the same channel.
+            # In the exact tier, minimum, mean and maximum are the same channel.
             low, mean, high = values[0], values[width // 2], values[-1]
             if low is not None and mean is not None and high is not None:
                 start = block.start + changed_at[metric] / TICKS_PER_SECOND
@@ -332,7 +335,7 @@ class StepAggregator:
         self._highs = [float("-inf")] * count
 
     def add(self, segments: Iterable[Segment]) -> None:
-        """Add segments to all steps that they overlap."""
+        """Add periods of constant value to the statistics of all steps that they overlap."""
         # This is the hot loop of every chart. It uses local variables, and comparisons instead of
         # `min` and `max`, which would double its time.
         since, length = self._since, self._length
@@ -359,7 +362,7 @@ class StepAggregator:
         for weight, total, low, high in steps:
             if weight:
                 mean = round_value(total / weight)
-                yield low, min(max(mean, low), high), high  # rounding can leave the range
+                yield low, min(max(mean, low), high), high  # clamp rounding errors
             else:
                 yield None
 
@@ -395,15 +398,16 @@ def _columns(steps: Iterable[Step | None]) -> dict[str, list[float | None]]:
 
 
 def downsample(blocks: Iterable[Block], tier: Tier) -> Block:
-    """Combine a node's blocks from one span of the coarser `tier` into a single block.
+    """Downsample a node's blocks into a single block of the coarser `tier`.
 
-    The result has the metrics of all the blocks, up to `MAX_METRICS`. Newer blocks take precedence.
+    All blocks must lie in one time span of `tier`. The result has the metrics of all the blocks, up
+    to `MAX_METRICS`. The metric definitions of newer blocks take precedence.
     """
     decoded = [(block, read_segments(block)) for block in blocks]
     newest, _ = decoded[-1]
     by_name = {metric.name: metric for metric in decode_metrics(newest.metrics)}
     for block, segments in reversed(decoded):
-        if segments:  # a corrupt block has none
+        if segments:  # skip corrupt blocks, which have no segments
             for metric in decode_metrics(block.metrics):
                 by_name.setdefault(metric.name, metric)
     metrics = list(by_name.values())[:MAX_METRICS]

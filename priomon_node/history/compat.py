@@ -1,6 +1,6 @@
 """Adapts the event texts that releases 0.1.0 and 0.2.0 stored.
 
-The phrases in this module are a stored format. Do not update them to today's wording.
+The phrases in this module are a stored format. Do not update them to the current wording.
 """
 
 from priomon_node.history.blocks import HistoryEvent

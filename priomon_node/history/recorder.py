@@ -1,11 +1,12 @@
 """Records the values that nodes publish, as they arrive.
 
-Each node has an open track, which becomes a finished block every five minutes. A value lasts until
-the next one arrives, or until the node dies, leaves or stops publishing. A track has a fixed set of
-metrics, so a node that declares a new metric gets a new track.
+Each node has an open track (a log of value changes, see blocks.py), which becomes a finished block
+every five minutes. A value lasts until the next one arrives, or until the node dies, leaves or
+stops publishing. A track has a fixed set of metrics, so a node that declares a new metric gets a
+new track.
 
 Machines without a hardware clock can start with a time that is wrong by hours. When the clock is
-corrected, the open tracks move to the correct time.
+corrected, the open tracks are shifted to the correct time.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from priomon_node.history.blocks import EXACT, TICK_NS, Block, NodeTrack, encode
 
 # If a node publishes more than this in five minutes, the rest is not recorded.
 MAX_TRACK_BYTES = 16_384
-# Per five minutes. Metrics that a node declares after that are recorded from the next block on.
+# The limit per five-minute span. Once a node reaches it, its newly declared metrics are recorded
+# only from the next span on.
 MAX_TRACKS_PER_NODE = 8
 MAX_DELAY_ROUNDS = 10  # gossip rounds that an update may take to arrive
 # The largest tolerated difference between clocks. A larger jump means that the clock was set.
@@ -55,11 +57,11 @@ class Recorder:
         latest.recorder = self._record
 
     def open_blocks(self, node: str) -> list[Block]:
-        """Return a node's blocks of the current span."""
+        """Return a node's unfinished blocks, which cover the current five-minute span."""
         return [self._block(node, track, track.data) for track in self._tracks.get(node, ())]
 
     def unsaved_blocks(self) -> list[Block]:
-        """Return all blocks that are not on disk. The open ones end at the current time."""
+        """Return all blocks that are not on disk, with unfinished ones ending at the current time."""
         now = self._current_tick()
         return self.finished + [
             self._block(node, track, track.snapshot(now))
@@ -73,7 +75,7 @@ class Recorder:
             self._tracks[node][-1].end(self._current_tick())
 
     def rotate(self) -> None:
-        """Finish the blocks if their span is over, and carry the current values into new ones."""
+        """Start new blocks with the current values if the five-minute span has ended."""
         now = self._clock()
         offset = now - self._agent.now_ns()
         jump = offset - self._clock_offset
@@ -84,13 +86,13 @@ class Recorder:
             self._begin_span(now // SPAN_NS * SPAN_NS)
 
     def close(self) -> None:
-        """End and finish all blocks."""
+        """Mark all values as unknown from now on, and move the open blocks to `finished`."""
         for node in self._tracks:
             self.end(node)
         self._finish()
 
     def _begin_span(self, start: int) -> None:
-        """Finish the blocks, and begin those of the span at `start` (Unix ns)."""
+        """Finish the open blocks, and start new ones for the span at `start` (Unix ns)."""
         previous = self._tracks
         self._finish()
         self._start = start
@@ -99,9 +101,10 @@ class Recorder:
                 self._tracks[node] = [_continue_track(tracks[-1], identity.metrics, 0)]
 
     def _shift_tracks(self, jump: int) -> None:
-        """Move the open tracks in time after the clock has jumped by `jump` (ns).
+        """Shift the timestamps of the open tracks after the clock has jumped by `jump` (ns).
 
-        A moved track can overlap two spans. It is split at the boundary if the first one is over.
+        A shifted track can straddle two spans. If the first span has already ended, the track is
+        split at the boundary.
         """
         self.clock_jumps += 1
         span_number, offset = divmod(self._start + jump, SPAN_NS)
@@ -181,7 +184,7 @@ def _split_track(track: NodeTrack, shift: int) -> tuple[NodeTrack, NodeTrack]:
         moved = at + shift
         if moved < EXACT.ticks:
             first.put(moved, channel, level)
-        second.put(moved - EXACT.ticks, channel, level)  # earlier changes set its initial levels
+        second.put(moved - EXACT.ticks, channel, level)  # earlier changes become initial values
     return first, second
 
 

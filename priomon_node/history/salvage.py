@@ -91,7 +91,7 @@ class PageReader:
             return bytes(PAGE_BYTES)
 
     def _walk_tree(self, root: int) -> None:
-        """Assign `root` to all pages that can be reached from it."""
+        """Mark all pages that can be reached from the page `root` as belonging to its B-tree."""
         pending = [root]
         while pending:
             number = pending.pop()

@@ -46,7 +46,7 @@ from priomon_node.machines import Json
 from priomon_node.network.peers import live_peers
 
 WRITE_SECONDS = 30.0  # between checks for finished blocks
-WRITE_RETRY_SECONDS = 5.0  # the same interval while the disk is failing
+WRITE_RETRY_SECONDS = 5.0  # replaces WRITE_SECONDS while the disk is failing
 DISK_TIMEOUT_SECONDS = 10.0
 MAX_UNSAVED_SECONDS = 3600  # data is dropped if the disk fails for longer than this
 # Events stay in memory this long, so their times can be corrected if the clock is set after boot.
@@ -55,7 +55,7 @@ EVENT_SPACING_SECONDS = 0.002  # between events that would otherwise have the sa
 MAX_UNSAVED_EVENTS = 10_000
 REPAIR_NOTICE_SECONDS = 600.0  # how long the page reports a repair of the file
 MAX_EVENTS_PER_ANSWER = 2000
-# After meeting its first peer, the agent needs this long to meet all that were already running.
+# After discovering its first peer, the agent needs this long to discover all running nodes.
 DISCOVERY_NS = 60 * SECOND
 MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be clock skew
 
@@ -76,7 +76,7 @@ class History:
         self.missing_since: float | None = None
         """The start of a gap that no peer has filled yet (Unix seconds)."""
         self.awaited_upgrades: list[str] = []
-        """Peers that may have the missing history, but run a release that will not send it."""
+        """Peers that may have the missing history, but must be upgraded before they send it."""
         self.backfill_error: str | None = None
         """The error of the last failed request for the missing history."""
         self._advice = ""
@@ -218,11 +218,11 @@ class History:
         return self._recorder.clock_jumps
 
     async def newest(self) -> int | None:
-        """Return the start of the newest blocks on disk."""
+        """Return the start time of the newest blocks on disk (Unix seconds), or None."""
         return await self._run_on_disk(partial(self._archive.newest, self.now()))
 
     async def span(self, tier: Tier, before: float) -> Span | None:
-        """Return the newest span that starts before a time, including unsaved data."""
+        """Return the tier's newest time span that starts before `before`, with unsaved data."""
         unsaved_blocks = self._recorder.unsaved_blocks() if tier is EXACT else []
         unsaved_events = self._unsaved_events()
         stored = await self._run_on_disk(lambda: self._archive.span(tier, before)) or Span(
@@ -241,7 +241,7 @@ class History:
         return Span(start, stored.blocks + blocks, stored.events + events)
 
     async def export_span(self, tier: Tier, before: float) -> Json:
-        """Return the result of `span` as JSON, for a peer that has a gap."""
+        """Return the result of `span` as JSON, for a peer that is backfilling its history."""
         return encode_span(await self.span(tier, before), self.now())
 
     async def add(self, blocks: Sequence[Block], events: Sequence[HistoryEvent]) -> bool:
@@ -254,12 +254,12 @@ class History:
         return bool(await self._run_on_disk(save))
 
     async def open_gap(self, since: float) -> None:
-        """Record a gap from `since` (Unix seconds), or extend the gap that is still open."""
+        """Mark the history as missing from `since` (Unix seconds), extending any open gap."""
         await self._read_last_run()
         self.missing_since = min(since, self.missing_since or since)
 
     def close_gap(self) -> None:
-        """Record that peers have sent all they have of the missing history."""
+        """Mark the gap in the history as closed, because peers have no more data for it."""
         self.missing_since = None
         self.awaited_upgrades = []
         self.backfill_error = None
@@ -323,7 +323,7 @@ class History:
         yield f"{title}: {self.problem} ({self._archive.file}). {advice}."
 
     def _started_at(self) -> float:
-        """Return the agent's start time (Unix seconds), by the wall clock as it is set now."""
+        """Return the agent's start time (Unix seconds), adjusted for any later clock change."""
         return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
 
     def _oldest(self) -> float:
@@ -414,7 +414,7 @@ class History:
         return finished + self._recorder.open_blocks(node)
 
     def _unsaved_events(self) -> list[HistoryEvent]:
-        """Return the events that are not on disk, with times by the wall clock as it is set now."""
+        """Return the events that are not on disk, with their times converted to Unix seconds."""
         offset = self.now() - self._agent.now_ns() / SECOND
         return [event._replace(at=round(event.at + offset, 3)) for event in self._unsaved]
 
@@ -446,7 +446,7 @@ class History:
                 del self._unsaved[: sum(event.at <= expired for event in events)]
 
     def _is_failing(self) -> bool:
-        """Return whether there is a problem that the next successful write clears."""
+        """Return whether the history file has an error, as opposed to a recent repair notice."""
         return self.problem is not None and self.now() >= self._repair_notice_until
 
     async def _run_on_disk(self, work: Callable[[], Result]) -> Result | None:
@@ -488,7 +488,7 @@ class History:
 def _last_sign_of_life(span: Span | None, before: float) -> float:
     """Return the last time at which `span` shows a running machine (Unix seconds), or 0.
 
-    Only values and crashes from before `before` count.
+    Only values and crash events that began earlier than `before` are considered.
     """
     if span is None:
         return 0.0

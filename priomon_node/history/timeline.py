@@ -4,8 +4,8 @@
     an outage, then the starts after it  "were all off for about 50 s"
     the same event on several machines   one entry with all their names
 
-Only the kinds, times and machines of events decide this. Texts are compared for equality, and never
-parsed.
+Merging depends only on each event's kind, time and machine. Texts are compared for equality, and
+never parsed.
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ from priomon_node.logs import EVENTS, UP
 DUPLICATE_SECONDS = 30.0  # two agents' records of one event can differ by their clock skew
 GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry
 RESTART_SECONDS = 300.0  # a machine that is back within this time has restarted
-# In characters. Releases before 0.3.0 reject a peer's history if one event is longer.
+# The maximum length of an event's text in characters. Releases before 0.3.0 reject a peer's history
+# if one event is longer.
 MAX_TEXT_LENGTH = 200
 
 # Event kinds. These strings are stored in the history, so they cannot change.
-START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but the first
+START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but "started"
 INTERRUPTED = "interrupted"  # the agent ended without shutting down, as in a crash or a power cut
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
 
@@ -112,7 +113,10 @@ def _merge_restarts(events: Iterable[HistoryEvent]) -> list[HistoryEvent]:
 def _move_starts_into_outages(
     events: Iterable[HistoryEvent], outages: list[dict[str, Any]]
 ) -> Iterator[HistoryEvent]:
-    """Add a machine to each outage after which it started, and yield its other events."""
+    """Fold a machine's start events into the cluster outages that they followed.
+
+    The machine is added to the `nodes` of each such outage. Its other events are yielded.
+    """
     times = [outage["unix_seconds"] for outage in outages]
     ended: set[int] = set()
     for event in events:

@@ -16,7 +16,7 @@ MALFORMED_JSON_ERRORS = (ArithmeticError, AttributeError, LookupError, TypeError
 
 
 def encode_span(span: Span | None, now: float) -> dict[str, Any]:
-    """Return a span as JSON. `start` is null if there is no span."""
+    """Return the blocks and events of a time span as JSON. `start` is null if `span` is None."""
     start, blocks, events = span or (None, [], [])
     metrics = [*dict.fromkeys(block.metrics for block in blocks)]
     rows = [

@@ -34,7 +34,7 @@ from priomon_node.settings.values import is_loopback
 HEALTH_PATHS = ("/healthz", "/readyz")  # health checks send no token, and these reveal no secrets
 STATIC_PREFIX = "/static/"  # error pages need the style sheet too
 PUBLIC_PREFIXES = ("/login", STATIC_PREFIX)  # needed for logging in
-API_PREFIXES = ("/v1/", "/api/")  # links on other sites must not lead here
+API_PREFIXES = ("/v1/", "/api/")  # cross-site navigation to these paths is rejected
 MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.py
 
 # The server's port is appended, because browsers share cookies between all ports of a host.
@@ -174,9 +174,10 @@ class AccessMiddleware:
     def _best_permission(
         self, request: Request, credentials: Sequence[str], encode: Callable[[str], str]
     ) -> Permission | None:
-        """Return the highest permission among `credentials`.
+        """Return the highest permission that any of `credentials` grants, or None.
 
-        Each credential may be a ticket, or a token that was transformed by `encode`.
+        Each credential may be a ticket (a short-lived, signed read-only credential), or a token
+        that was transformed by `encode`.
         """
         valid_tokens = {}
         for credential in credentials:
@@ -230,7 +231,7 @@ def _explain_local_only(request: Request) -> str:
 
 
 def _priomon_cookies(request: Request) -> list[str]:
-    """Return the values of PrioMon's cookies. Browsers send those of all ports of a host."""
+    """Return the values of PrioMon's cookies, including those set on the host's other ports."""
     values = []
     for pair in request.headers.get("cookie", "").split(";"):
         if match := COOKIE_PATTERN.fullmatch(pair.strip()):
@@ -239,9 +240,9 @@ def _priomon_cookies(request: Request) -> list[str]:
 
 
 def cookie_value(token: str) -> str:
-    """Derive the value that a browser stores instead of the token.
+    """Derive the cookie value that a browser stores instead of the token.
 
-    It is valid while the token is.
+    The cookie is valid for as long as the token is.
     """
     return hmac(token.encode(), b"pages of PrioMon", sha256).hexdigest()
 
@@ -290,7 +291,8 @@ def is_cross_site(method: str, path: str, headers: Mapping[str, str], needs_toke
         navigation = (method, headers.get("sec-fetch-mode"), headers.get("sec-fetch-dest"))
         follows_link = navigation == ("GET", "navigate", "document")
         return not follows_link or path.startswith(API_PREFIXES)
-    # With tokens there may be a proxy that rewrites Host, so Sec-Fetch-Site decides if it is there.
+    # With tokens there may be a proxy that rewrites Host, so trust Sec-Fetch-Site whenever the
+    # browser sends it.
     if origin is None or (needs_token and site is not None):
         return False
 
@@ -313,7 +315,7 @@ def _is_local(request: Request, local_only: bool) -> bool:
     """Return whether a program on this machine sent the request directly, to a loopback name.
 
     A server without tokens accepts only local connections (`local_only`). The client's address is
-    not checked then, because in a container it is that of a gateway.
+    not checked in that case, because inside a container it is the gateway's address.
     """
     if _is_forwarded(request) or not is_loopback(_hostname(request.headers.get("host", ""))):
         return False

@@ -259,7 +259,7 @@ class Api:
 
     @endpoint("GET /v1/reach/{name:machine}")
     async def probe_node(self, request: Request) -> Json:
-        """Check whether a node responds to a probe from a port that it has never sent to."""
+        """Check whether a node accepts unsolicited traffic, by pinging it from a new source port."""
         name = request.path_params["name"]
         target = self._agent.replica.latest.current(name)
         if target is None:
@@ -345,7 +345,7 @@ class Api:
         chunks = []
         for chunk in prometheus.render_chunks(self._agent, counters, program.samples.machine):
             chunks.append(chunk)
-            await asyncio.sleep(0)  # in a large cluster, probes must be answered in between
+            await asyncio.sleep(0)  # let the event loop answer probes during a long export
         return PlainTextResponse("".join(chunks), headers={"content-type": prometheus.CONTENT_TYPE})
 
     @endpoint("GET /v1/http_sd")

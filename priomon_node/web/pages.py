@@ -79,7 +79,7 @@ def static_files(*extra_folders: Path) -> Mount:
 
 
 class Pages:
-    """The handlers of the page's `routes`."""
+    """The request handlers of the web page. The attribute `routes` lists their routes."""
 
     def __init__(self, get_overview: Callable[[], Json], tokens: Tokens) -> None:
         self._get_overview = get_overview

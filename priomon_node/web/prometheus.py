@@ -1,7 +1,7 @@
 """Exports what an agent knows in the Prometheus text format (version 0.0.4).
 
     priomon_node_*      every node, labelled node="a"
-    priomon_line_*      nodes that limit their sending rate because of a slow line
+    priomon_line_*      nodes that limit their sending rate because of a slow network link
     priomon_machine_*   the exact values of this agent's machine
     priomon_agent_*     this agent
     priomon_build_info, process_*   as in other exporters
@@ -54,7 +54,10 @@ class Family(NamedTuple):
 
 
 class LabelledCounter(NamedTuple):
-    """A family for the agent's counters that share a prefix. The rest of a name becomes a label."""
+    """A metric family for the agent's counters whose names share a prefix.
+
+    The part of each counter's name after the prefix becomes the value of `label`.
+    """
 
     name: str
     help: str
@@ -62,7 +65,7 @@ class LabelledCounter(NamedTuple):
     known_values: Sequence[str]
 
 
-# The key in a slow line's description -> family name and help text.
+# Maps each field in the status of a slow network link to its metric name and help text.
 LINE_FAMILIES = {
     "rate_bytes_per_second": (
         "priomon_line_rate_bytes_per_second",
@@ -79,7 +82,7 @@ LINE_FAMILIES = {
     ),
 }
 
-# The agent's counter -> family name and help text. All are exported from the start, because rate()
+# Maps each agent counter to its metric name and help text. All are exported from startup, as rate()
 # would otherwise miss their first increase.
 COUNTERS = {
     "samples": ("samples", "Samples taken on this machine."),
@@ -127,7 +130,7 @@ _DROP_CAUSES = (
     "malformed",
 )
 
-# By the prefix of the agent's counters.
+# Keyed by the name prefix that a group of the agent's counters shares.
 LABELLED_COUNTERS = {
     "dropped_": LabelledCounter(
         "dropped_datagrams", "Datagrams received and rejected, by cause.", "cause", _DROP_CAUSES
@@ -161,9 +164,9 @@ def render_metrics(agent: Agent, counters: Mapping[str, int], machine: LocalMach
 def render_chunks(
     agent: Agent, counters: Mapping[str, int], machine: LocalMachine
 ) -> Iterator[str]:
-    """Yield the body of /metrics one family at a time, so that the caller can pause in between.
+    """Yield the body of /metrics one metric family at a time, so the caller can pause in between.
 
-    All values of nodes come from one snapshot, which is taken for the first chunk.
+    All per-node values come from one snapshot, which is taken for the first chunk.
     """
     metrics = machines.cluster_metrics(agent)
     current: dict[str, Family] = {}
@@ -484,7 +487,7 @@ def _old_queued(current: Families) -> Sequence[Series]:
     return [({"queue": "events"}, _total(current["priomon_agent_waiting_events"]))]
 
 
-# Old families whose series differ from those of their successors by more than a factor.
+# Deprecated families that cannot be derived from their replacements by a unit conversion alone.
 DEPRECATED_SERIES: dict[str, Callable[[Families], Sequence[Series]]] = {
     "priomon_agent_uptime_seconds": _old_uptime,
     "priomon_agent_socket_errors_total": _old_socket_errors,

@@ -3,9 +3,9 @@
 h11 parses the requests, and the requests on one connection are handled in order. Every step that a
 client must take has a timeout, so a stalled client holds only its own connection, and only briefly.
 
-At the connection limit, a new connection replaces the longest-waiting one of the address that has
-the most waiting connections. So idle connections can neither lock out other clients nor use up the
-process's file descriptors.
+At the connection limit, the server finds the client address with the most waiting connections and
+closes the one that has waited longest. Idle connections can therefore neither lock out other
+clients nor use up the process's file descriptors.
 
 The same event loop answers the probes of other agents, so no client may block it. Headers are
 limited in size, the server yields after every chunk of a request, and only one request starts per
@@ -58,10 +58,10 @@ CLIENT_TIMEOUT_SECONDS: dict[Step, float] = {
     "body": 30.0,  # for sending the body
     "response": 30.0,  # for reading more of the response
 }
-# This is also the limit on the size of headers.
+# The size of each read from a socket, which is also the limit on the size of the request headers.
 READ_CHUNK_BYTES = 1 << 14
 
-# Streams may use half of these, which always leaves room for a health check.
+# Event streams may use half of the connections, which always leaves room for a health check.
 MAX_CONNECTIONS = 4 * MAX_CONCURRENT_REQUESTS
 RESERVED_FILES = 48  # file descriptors for the rest of the agent
 BACKLOG = 64  # connections queued in the kernel
@@ -87,10 +87,8 @@ async def wait_for_turn() -> None:
 class Connection:
     """One client's connection, which stays open while its `task` runs.
 
-    `waiting_for` is the step that the client must take next, or None while the server is
-    working.
-
-    `waiting_since` is the loop time at which that last changed.
+    `waiting_for` is the step that the client must take next, or None while the server is working.
+    `waiting_since` is the event loop time at which `waiting_for` last changed.
     """
 
     def __init__(
@@ -252,9 +250,7 @@ class Connection:
         }
 
     async def _receive(self) -> Message:
-        """Implement ASGI's `receive`: return the next part of the body, and after that a
-        disconnect.
-        """
+        """Implement ASGI's `receive`: return the next body chunk, or else a disconnect message."""
         if self._http.they_are_waiting_for_100_continue:
             self._write(h11.InformationalResponse(status_code=100, headers=[], reason="Continue"))
         with suppress(OSError, h11.RemoteProtocolError):

@@ -94,10 +94,10 @@ class EventSource:
 
 
 class Stream(Response):
-    """A response that streams `texts`.
+    """A response that streams the strings in `texts` as server-sent events.
 
-    It ends when the client disconnects, `ended` is set, or the client's credentials expire or
-    are revoked.
+    The stream ends when the client disconnects, `ended` is set, or the client's credentials expire
+    or are revoked.
     """
 
     media_type = "text/event-stream"
@@ -201,8 +201,8 @@ async def live_updates(
 ) -> AsyncGenerator[str, None]:
     """Yield an event named `news` immediately, then every second, or less often for a slow client.
 
-    `poll` takes the revision that it last returned, at first 0, and returns the next revision and
-    the changes.
+    `poll` takes the revision from its previous call (0 at first), and returns the new revision and
+    the changes since the previous one.
     """
     revision = 0
     while True:
