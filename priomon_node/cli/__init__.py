@@ -54,7 +54,7 @@ SECTIONS: dict[str, Section] = {
 # These are separate programs, which may not be installed. `priomon` offers them as subcommands.
 SIMULATION_COMMANDS = {"sim": "priomon_sim.cli.main:main", "lab": "priomon_lab.cli.main:main"}
 
-# `--help` describes these, and only names the others.
+# `--help` shows a summary for these subcommands, and lists the others by name only.
 COMMON_COMMANDS = (
     "up",
     "invite",

@@ -16,7 +16,7 @@ from priomon_node.cli.common import Duration, agent_options, complete_machine_na
 if TYPE_CHECKING:
     from priomon_node.client import Client
 
-# Longer than the agent waits for a channel.
+# This must exceed the agent's own timeout for sending a notification.
 TEST_TIMEOUT_SECONDS = 50.0
 NO_CHANNEL_ADVICE = """\
 no notification channel is set. Add one, for example with
@@ -255,7 +255,7 @@ def silence(
 
 
 def _require_subjects(agent: Client) -> None:
-    """Fail if the agent is older than 0.3, because it would act on whole machines instead."""
+    """Fail if the agent predates 0.3 and would apply a narrower change to whole machines."""
     if not all("subjects" in rule for rule in agent.request("GET", "/v1/alerts", "rules")["rules"]):
         raise click.ClickException(
             "this agent can only act on whole machines; upgrade it to PrioMon 0.3 or later"

@@ -33,7 +33,7 @@ def describe_check(check: Json) -> str:
 
 
 def check_findings(status: Json) -> Iterator[tuple[bool | None, str, str]]:
-    """Yield the fields of a `doctor` finding for each failing check and expiring certificate."""
+    """Yield a `doctor` finding (fine, text, advice) per failing check or expiring certificate."""
     for check in status.get("checks", ()):  # older agents do not report these
         name, certificate = check["name"], check["certificate"]
         if check["state"] == "failing":

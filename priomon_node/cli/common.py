@@ -100,7 +100,7 @@ def agent_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def _credentials(token_file: Path | None, key_file: Path | None) -> tuple[str | None, str | None]:
-    """Return the bearer token and the local token to send."""
+    """Return the bearer token, and the token that is valid only on the agent's own machine."""
     keyring = Keyring.load(key_file, {}) if key_file else None
     if keyring:
         key = keyring.keys[0]

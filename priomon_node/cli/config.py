@@ -81,7 +81,7 @@ def _format_value(value: object, default: str) -> str:
 
 
 def detected_metrics(settings: AgentSettings) -> dict[str, str]:
-    """Return this machine's optional metrics, each with "on" or with "off" and the reason."""
+    """Map each optional metric detected on this machine to "on" or to "off: REASON"."""
     from priomon_node.measure.samples import add_detected_metrics, detect_metrics, this_machine
 
     machine = this_machine(settings.scope, settings.interfaces or ())

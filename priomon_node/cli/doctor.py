@@ -106,7 +106,7 @@ def _check_version(status: Json, url: str) -> Iterator[Finding]:
 
 
 def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
-    """Yield this machine's own problems, including those that the page does not show."""
+    """Yield findings for this machine's own problems, including any that the web page omits."""
     checked_separately = (CUT_OFF, slow_lines.RULE, "same_name")
     failing = {check["name"] for check in status.get("checks", ()) if check["state"] == "failing"}
     for notice in notices:
@@ -135,9 +135,9 @@ def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
 
 
 def _check_slow_lines(status: Json) -> Iterator[Finding]:
-    """Yield the machines whose line is a bottleneck.
+    """Yield a finding for each machine whose network link is a bottleneck.
 
-    It is a failure if critical updates do not fit.
+    The finding is a failure if the link is too slow even for critical updates.
     """
     advice = "raise `period` or the `bound` of busy metrics on all machines, or use a faster line"
     for line in status.get("slow_lines", ()):
@@ -147,7 +147,7 @@ def _check_slow_lines(status: Json) -> Iterator[Finding]:
 
 
 def _check_releases(nodes: Sequence[Json]) -> Iterator[Finding]:
-    """Yield the live machines that run a different release than this one."""
+    """Yield a finding for each release in the cluster that differs from this machine's."""
     names_by_release: dict[str, list[str]] = {}
     for node in sorted(nodes, key=lambda node: not node["self"]):  # this machine comes first
         if node["state"] in ("alive", None):
@@ -161,7 +161,7 @@ def _check_releases(nodes: Sequence[Json]) -> Iterator[Finding]:
 def _check_members(
     others: Sequence[Json], alive: Sequence[Json], is_cut_off: bool
 ) -> Iterator[Finding]:
-    """Yield the machines that are not alive, or report that this machine is cut off."""
+    """Yield a finding for each machine that is not alive, or one if this machine is cut off."""
     expected = [
         node
         for node in others
@@ -195,7 +195,7 @@ def _check_members(
 
 
 def _check_paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
-    """Yield the machines that are reached at a different address than the one they announce."""
+    """Yield a finding for each machine that is reached through an alternative address."""
     for node in alive:
         if used := status.get("paths", {}).get(node["address"]):
             reason = f"{node['address']} is not reachable from here"
@@ -239,8 +239,9 @@ def _advice_without_responders(alive: Sequence[Json]) -> str:
 def _ask_peer(peer: Json, status: Json, agent: Client) -> list[Finding] | None:
     """Return the problems that another machine sees with this one, or None if it cannot be asked.
 
-    The peer is assumed to use the same HTTP port and scheme as `agent`. Its address came by gossip,
-    so it gets a ticket instead of a token, and a public address gets one only over TLS.
+    The peer is assumed to use the same HTTP port and scheme as `agent`. Because the peer's address
+    was learned by gossip, the request carries a short-lived ticket instead of a token. A peer with
+    a public address is asked only over TLS.
     """
     own_url = urlsplit(agent.url)
     host = host_of({"address": status.get("paths", {}).get(peer["address"], peer["address"])})

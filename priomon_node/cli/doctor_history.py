@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from priomon_node.client import Json
 
 FORECAST_SECONDS = 8 * 86_400  # the history that the disk forecast needs to see a weekly pattern
-FULL_SHARE = 0.9  # of the size limit
+FULL_SHARE = 0.9  # the history counts as full at this fraction of its size limit
 
 Result = tuple[bool | None, str, str]  # the fields of a `doctor` finding: fine, text, advice
 

@@ -1,4 +1,7 @@
-"""The summary that `up` and `join` print: the page's address, its passwords, and the next steps."""
+"""Formats the greeting, the startup summary that `up` and `join` print.
+
+It shows the web page's address, its passwords, and the next steps.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,7 @@ def format_greeting(
     invitation: str = "",
     scheme: str = "http",
 ) -> str:
-    """Format the greeting of an agent at `host`: its page, `rows`, and how to add a machine."""
+    """Format the startup summary: the web page's URL, extra `rows`, and how to add a machine."""
     table: list[Row] = []
     if http is not None:
         table.append(("Page", f"{scheme}://localhost:{http.port}", ""))
@@ -79,9 +82,10 @@ def url_scheme(settings: AgentSettings) -> str:
 
 
 def local_client(settings: AgentSettings, permission: Permission | None = None) -> Client:
-    """Return a client for the agent on this machine. Reading needs no `permission`.
+    """Return a client for the agent on this machine.
 
-    With TLS, the client trusts only the agent's own certificate file.
+    Pass `permission` to authenticate with a token; read-only requests need none. With TLS, the
+    client trusts only the agent's own certificate file.
     """
     from priomon_node.client import Client  # a running agent should not spend memory on this
 
@@ -97,7 +101,7 @@ def local_client(settings: AgentSettings, permission: Permission | None = None) 
 
 
 def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> str | None:
-    """Return the greeting of an agent that runs in another process, or None if none responds.
+    """Return the startup summary of an agent in another process, or None if none responds.
 
     The heading is the agent's name followed by `title`.
     """
@@ -123,7 +127,7 @@ def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> 
 
 
 def saved_option_rows() -> list[Row]:
-    """Return the rows that show the saved options and how to change them."""
+    """Return the summary rows that show the saved options and how to change them."""
     saved = load_options(find_agent_paths(os.environ))
     if not saved:
         return []
@@ -137,9 +141,10 @@ def saved_option_rows() -> list[Row]:
 
 
 def print_greeting(program: Program) -> None:
-    """Print the greeting of the agent in this process, if there is a terminal.
+    """Print the startup summary of the agent in this process, if stderr is a terminal.
 
-    The greeting of a machine that has never had peers includes an invitation.
+    If the machine has never had peers, the summary includes a `priomon join` command for adding
+    another machine.
     """
     if not sys.stderr.isatty():
         return

@@ -188,7 +188,7 @@ def _fetch_events(
 
 
 def _format_retention(oldest: float | None, now: float) -> list[str]:
-    """Return the closing lines, which say how far back the history reaches."""
+    """Return the footer lines that say how far back the history reaches."""
     if oldest is None:  # agents before 0.3.0 do not report it
         return []
     age = format_duration(now - oldest)
@@ -214,7 +214,7 @@ def _format_events(events: Sequence[Json]) -> Iterator[str]:
 
 
 def _column(chart: Json, metric: Json, statistic: str) -> list[float | None]:
-    """Return the "low", "mean" or "high" value of a metric in each step."""
+    """Return a metric's "low", "mean" or "high" value for each time step of the chart."""
     values: list[float | None] = chart["metrics"].get(metric["name"], {}).get(statistic)
     return values or [None] * len(chart["times"])
 

@@ -47,9 +47,10 @@ def inspect(show_all: bool, state_file: Path | None, as_json: bool) -> None:
 
 
 def default_state_file() -> Path:
-    """Return a path next to the agent's state directory.
+    """Return the default path of the state file, in a sibling of the agent's state directory.
 
-    Root must not write inside that directory: the unprivileged agent could put a symlink there.
+    This command runs as root and must not write inside the agent's own directory, where the
+    unprivileged agent could put a symlink.
     """
     agent_directory = find_agent_paths(os.environ).state
     return agent_directory.with_name("priomon-inspect") / READINGS.name

@@ -47,7 +47,7 @@ FIRST_PEER_TIMEOUT_SECONDS = 10.0
 POLL_SECONDS = 0.2
 MAX_ATTEMPTS = 20
 RETRY_SECONDS = 0.5
-FULL_SIZE_ATTEMPTS = 4  # before a short request is tried, and again after that was answered
+FULL_SIZE_ATTEMPTS = 4  # before falling back to a short request, and again before an MTU warning
 
 REPLACE_OPTION = click.Option(
     ["--replace"], is_flag=True, help="Leave the cluster that this machine is in now."
@@ -114,7 +114,7 @@ def join(
         join_while_running(settings, lambda: _save_cluster(settings, key_file, inviter, response))
         return
     if service and systemd.is_service_active():
-        # Stop it first, because it saves the old cluster's state as it stops.
+        # Stop the service first, because it saves the old cluster's state as it stops.
         systemd.systemctl("stop", systemd.UNIT_FILE.name)
     _save_cluster(settings, key_file, inviter, response)
     start_agent(file, flags, service)
@@ -123,7 +123,7 @@ def join(
 def _is_in_cluster(settings: AgentSettings, key_file: Path) -> bool:
     """Return whether this machine is in a cluster.
 
-    A key from `up` without any peer does not count.
+    A machine that has only generated its own key with `up`, and never had a peer, is not.
     """
     paths = find_agent_paths(os.environ)
     has_saved_peers = settings.state_dir is not None and (settings.state_dir / PEERS.name).exists()
@@ -134,8 +134,8 @@ def _is_in_cluster(settings: AgentSettings, key_file: Path) -> bool:
 def can_join_while_running(settings: AgentSettings, name: object) -> bool:
     """Return whether an agent is running here that can join without a restart.
 
-    It must use the key file from `settings`, know no other machine, and have `name` if one is
-    given.
+    The agent must use the key file from `settings` and know no other machine. If `name` is given,
+    the agent must already have that name.
     """
     if settings.http is None or settings.key_file is None or not settings.key_file.exists():
         return False
@@ -183,9 +183,9 @@ def _wait_for_peer(settings: AgentSettings) -> bool:
 
 
 def _request_keys(inviter: Address, request: Request) -> Json:
-    """Return the inviting agent's response.
+    """Request the cluster's keys from the inviting agent, and return its response.
 
-    Exit with an error if it refuses or does not respond.
+    Exit with an error if that agent refuses or does not respond.
     """
     try:
         resolved = socket.getaddrinfo(*inviter, type=socket.SOCK_DGRAM)
@@ -217,7 +217,7 @@ def _request_keys(inviter: Address, request: Request) -> Json:
 
 
 class _Attempt(NamedTuple):
-    """One form of the request, and the socket that sends it to one address."""
+    """The full-size or short join request, with the socket that sends it to one address."""
 
     sock: socket.socket
     target: Address
@@ -225,9 +225,10 @@ class _Attempt(NamedTuple):
 
 
 def _exchange(targets: Sequence[Address], request: Request) -> tuple[Json | None, str]:
-    """Send the request until it is answered.
+    """Send the join request to `targets` until one of them answers or the attempts run out.
 
-    Returns the response, or None and the likely cause if the network reported an error.
+    Return (response, ""), or (None, likely cause) on failure. The cause is empty unless the network
+    reported an error.
     """
     likely_cause = ""
     with ExitStack() as stack:
@@ -267,9 +268,9 @@ def _send_request(request: Request, attempt: _Attempt) -> Json | None:
 
 
 def _check_full_size(request: Request, full: _Attempt) -> None:
-    """Warn if the path drops full-size datagrams.
+    """Warn if the network path drops full-size datagrams.
 
-    It retries them first, because the short request may have been the first to arrive by chance.
+    The full-size request is retried first, because its earlier copies may have been lost by chance.
     """
     for _ in range(FULL_SIZE_ATTEMPTS):
         with suppress(OSError):

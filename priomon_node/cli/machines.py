@@ -75,7 +75,7 @@ def _format_nodes(overview: Json) -> str:
 
 
 def _release(node: Json) -> str:
-    """Return a node's release: "older" if it does not report one, "-" if it has sent nothing."""
+    """Return a node's PrioMon version, "older" if it reports none, or "-" if it sent no data."""
     if node["release"]:
         return str(node["release"])
     return "-" if node["age_seconds"] is None else "older"
@@ -217,7 +217,7 @@ def _format_age(seconds: float | None) -> str:
 
 
 def _reading_cells(metric: str, reading: Json) -> tuple[str, str, str, str]:
-    """Return a metric's cells for `READING_COLUMNS`."""
+    """Return the table cells for one metric, in the order of `READING_COLUMNS`."""
     age = _format_age(reading["age_seconds"])
     if reading["missing_seconds"] is not None:
         return metric, "-", f"not measured for {reading['missing_seconds']:.0f} s", age

@@ -23,9 +23,10 @@ CONTAINER_MAIN_PID = 1
 def admin_password_rows(
     settings: AgentSettings, keyring: Keyring | None, output: TextIO
 ) -> list[tuple[str, str, str]]:
-    """Return the greeting's row for the admin password, which depends on what `output` is.
+    """Return the startup summary's row for the admin password, as a list of at most one row.
 
-    There is no row if the agent has no page, or if token files replace the cluster's passwords.
+    The password is shown only if `output` is a terminal that is not being logged. There is no row
+    if the agent serves no web page, or if token files replace the cluster's passwords.
     """
     has_token_files = settings.http_token_file or settings.http_command_token_file
     if settings.http is None or keyring is None or has_token_files:

@@ -34,7 +34,7 @@ def reload(agent: Client, as_json: bool) -> None:
         click.echo(json.dumps(response))
         return
     click.echo("Settings reloaded.")
-    # Agents before 0.3.0 only log these two lists.
+    # Agents before 0.3.0 log the warnings and the needed restarts instead of returning them.
     for warning in response.get("warnings", ()):
         click.echo(f"Warning: {warning}", err=True)
     if names := response.get("restart_needed"):

@@ -126,7 +126,7 @@ def hide_from_process_list(*secrets: str) -> None:
 def load_settings(
     file: Path | None, flags: SettingFlags, defaults: Mapping[str, str] | None = None
 ) -> tuple[AgentSettings, dict[str, str]]:
-    """Load settings from flags, the environment and `file`. Return them and each one's origin."""
+    """Return the settings from flags, the environment and `file`, and the origin of each."""
     from priomon_node.measure.samples import find_known_metric
 
     return load(flags, os.environ, file, defaults or {}, find_metric=find_known_metric)
@@ -140,7 +140,7 @@ def settings_loader(file: Path | None, flags: SettingFlags) -> Callable[[], Agen
 def load_up_settings(
     file: Path | None, flags: SettingFlags
 ) -> tuple[AgentSettings, dict[str, str]]:
-    """Load settings like `load_settings`, adding the file, saved options and defaults of `up`."""
+    """Load settings as `priomon up` does, with its settings file, saved options and defaults."""
     paths = find_agent_paths(os.environ)
     if file is None and paths.settings_file.is_file():
         file = paths.settings_file

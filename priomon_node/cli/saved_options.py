@@ -1,8 +1,8 @@
 """The options that `priomon up` remembers: the machine's name, tags and data budget.
 
-They are stored in options.json in the configuration folder and act as defaults, so flags, variables
-and the settings file override them. An agent that is given `--state-dir` may be a second one on the
-same machine, so it neither reads nor changes them.
+They are stored in options.json in the configuration folder and act as defaults, so flags,
+environment variables and the settings file override them. An agent that is given `--state-dir` may
+be a second agent on the same machine, so it neither reads nor changes the saved options.
 """
 
 from __future__ import annotations
@@ -71,5 +71,5 @@ def save_options(paths: AgentPaths, options: Mapping[str, str]) -> None:
     after = {**before, **options}
     if after != before:
         paths.config.mkdir(mode=0o755, parents=True, exist_ok=True)
-        # The service runs as another user.
+        # The file must be world-readable, because the service runs as another user.
         replace_file(options_file(paths), OPTIONS.write(after), durable=True, mode=0o644)

@@ -57,9 +57,9 @@ def status(agent: Client, as_json: bool) -> None:
 
 
 def _health_rows(status: Json) -> Iterator[Row]:
-    """Yield the agent's problems, network paths and keys.
+    """Yield table rows for the agent's problems, network paths and keys.
 
-    Older agents lack some of these fields.
+    Older agents do not report some of these fields.
     """
     for problem in status["problems"]:
         parts = (problem["cause"], problem["peer"], f"likely because {problem['likely']}")
@@ -83,7 +83,7 @@ def _health_rows(status: Json) -> Iterator[Row]:
 
 
 def _resource_rows(status: Json) -> Iterator[Row]:
-    """Yield the history's size, the data usage, failing channels, memory and file systems."""
+    """Yield table rows for history size, data usage, failing channels, memory and disks."""
     history = status["history"]
     if history is not None and history["problem"] is not None:
         yield "history", f"failing: {history['problem']}"

@@ -1,8 +1,9 @@
 """Installs and removes the systemd service for `priomon up --service`.
 
-The unit is priomon.service, with the path of this program in place of the one in /opt. The service
-runs as its own user, who cannot enter folders such as /root, where pipx and `uv tool` install
-programs. So the unit mounts an empty folder there that contains only this program.
+The unit is generated from the template priomon.service, with this program's path in place of the
+template's /opt path. The service runs as its own user, which cannot enter folders such as /root,
+where pipx and `uv tool` install programs. The unit therefore mounts a temporary file system over
+such a folder, and bind-mounts only this program into it.
 """
 
 from __future__ import annotations
@@ -38,9 +39,10 @@ SHOW_LOG_COMMAND = ["journalctl", "--unit", UNIT_FILE.name, "--lines", "5", "--o
 
 
 def command_line(*arguments: str, root: bool = False) -> str:
-    """Return a `priomon` command for the user to type.
+    """Return a `priomon` command line for the user to type.
 
-    If it needs `root`, it starts with sudo, and has the program's full path if sudo needs that.
+    With `root`, the command starts with sudo unless the user is already root, and uses the
+    program's full path if that is not on sudo's PATH.
     """
     if not root or os.geteuid() == 0:
         program = ["priomon"]
@@ -142,7 +144,7 @@ def save_channels(file: Path, channels: Sequence[str]) -> None:
 
 
 def service_arguments(file: Path | None, flags: Mapping[str, object]) -> Iterator[str]:
-    """Yield the options of `up` for the unit. The key file and channels are passed separately."""
+    """Yield the `up` options for the unit file, except for the key file and the channels."""
     if file is not None:
         yield f"--config={file.absolute()}"
     for name, value in flags.items():

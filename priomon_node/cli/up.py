@@ -104,7 +104,7 @@ def start_agent(file: Path | None, flags: SettingFlags, service: bool) -> None:
         return
 
     adopt_sudo_user_cluster()
-    settings = load_or_exit(settings_loader(file, flags))  # that may have added files
+    settings = load_or_exit(settings_loader(file, flags))  # reload: files may have been copied
     ensure_key(settings)
     flags = remember_options(file, flags)
     if service:
@@ -129,9 +129,9 @@ def _start_service(settings: AgentSettings, file: Path | None, flags: SettingFla
 
 
 def running_agent_greeting(settings: AgentSettings) -> str | None:
-    """Return the greeting of an agent that is already running, or None if the gossip port is free.
+    """Return the startup summary of an already running agent, or None if the gossip port is free.
 
-    Exits with an error if another program uses the port.
+    Exit with an error if another program uses the port.
     """
     host, port = settings.bind
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
@@ -164,7 +164,7 @@ def refuse_second_agent(
 ) -> None:
     """Exit with an error if an agent is already running, unless one service replaces another.
 
-    The message starts with `consequence`, and says which commands to run instead.
+    The error message starts with `consequence`, and says which commands to run instead.
     """
     is_service = systemd.is_service_active()
     if (is_service and service) or running_agent_greeting(settings) is None:
@@ -206,11 +206,10 @@ def ensure_key(settings: AgentSettings) -> None:
 
 
 def remember_options(file: Path | None, flags: SettingFlags) -> SettingFlags:
-    """Save the name, tags and data budget among `flags`, and return the flags that are still
-    needed.
+    """Save the name, tags and data budget from `flags`, and return the remaining flags.
 
-    A flag whose saved value is in effect is removed. Otherwise it would override later changes when
-    the agent reloads its settings.
+    A flag is dropped if its saved value is in effect. Otherwise the flag would override later
+    changes to the saved value when the agent reloads its settings.
     """
     options = options_to_save(flags)
     # A service gets its flags from its unit, and cannot write to the configuration folder.

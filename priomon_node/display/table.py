@@ -1,4 +1,4 @@
-"""Renders the overview as text: a headline, the current problems, and a table of machines.
+"""Renders the overview as text: a status line, the current problems, and a table of machines.
 
 If the machines do not fit in one table and the screen is wide, tables are placed side by side. All
 widths are in terminal columns.
@@ -53,7 +53,7 @@ AGE_COLUMNS = len("12 min")
 MIN_NAME_COLUMNS = 12
 MIN_BAR_COLUMNS = 5
 MIN_TABLE_COLUMNS = 76  # for tables side by side
-MIN_SCREEN_COLUMNS = 40  # a narrower screen loses the right-hand side
+MIN_SCREEN_COLUMNS = 40  # on a narrower screen, the output is cut off at the right
 MIN_PAGE_COLUMNS = 80
 
 _SPACER = " " * GAP
@@ -67,7 +67,7 @@ class View:
     """`BY_SEVERITY`, `BY_NAME`, or the name of a metric."""
     filter: str = ""
     typing: bool = False
-    """Whether keys edit the filter."""
+    """Whether key presses currently edit the filter text."""
     selected: MachineId | None = None
     opened: bool = False
     """Whether only the selected machine is shown."""
@@ -75,14 +75,14 @@ class View:
 
 
 class Table(NamedTuple):
-    """The lines of a table, and the indices of the machines in them."""
+    """The rendered lines of a table, and the range of machine indices that they show."""
 
     lines: list[Line]
     shown: range
 
 
 class Layout(NamedTuple):
-    """The widths in a table, and the number of metrics that fit."""
+    """The column widths of a table, and the number of metrics that fit."""
 
     name_width: int
     bar_width: int
@@ -141,7 +141,7 @@ def selected_index(nodes: Sequence[Json], view: View) -> int:
 
 
 def opened_node(overview: Json, view: View) -> Json | None:
-    """Return the machine that fills the screen, if any. A cluster's only machine is always open."""
+    """Return the machine to show full screen, or None. With one machine, always return it."""
     nodes: list[Json] = overview["nodes"]
     if len(nodes) == 1:
         return nodes[0]
@@ -176,13 +176,13 @@ def content_width(columns: int) -> int:
 
 
 def natural_width(overview: Json) -> int:
-    """Return the width at which the table needs to leave out or truncate nothing."""
+    """Return the smallest width at which the table fits without omissions or truncation."""
     overview = with_listed_metrics(overview)
     return _names_width(overview) + _min_values_width(overview["metrics"])
 
 
 def plan_layout(overview: Json, columns: int) -> Layout:
-    """Divide a table's width: first among metrics, then for full names, and the rest for bars."""
+    """Allocate a table's width: first to metrics, then to full names, and the rest to bars."""
     metrics = [*overview["metrics"]]
     while metrics and GAP + MIN_NAME_COLUMNS + _min_values_width(metrics) > columns:
         metrics.pop()
@@ -195,7 +195,7 @@ def plan_layout(overview: Json, columns: int) -> Layout:
 
 
 def _names_width(overview: Json) -> int:
-    """Return the width of the marks and the longest name."""
+    """Return the width of the name column, including the status symbol before each name."""
     longest = max((display_width(node["name"]) for node in overview["nodes"]), default=0)
     return GAP + max(longest, MIN_NAME_COLUMNS)
 
@@ -284,7 +284,7 @@ def _render_row(
 
 
 def _render_cell(unit: str, reading: Sequence[Any] | None, bar_width: int, style: str) -> Line:
-    """Render a [value, low, high], with a bar if it is a percentage."""
+    """Render a [value, low, high] reading as a table cell, with a bar for a percentage."""
     if reading is None:
         if unit == "%":
             return [(_SPACER + align_right("-", PERCENT_COLUMNS) + " " * (1 + bar_width), DIM)]
@@ -303,7 +303,7 @@ def _render_cell(unit: str, reading: Sequence[Any] | None, bar_width: int, style
 
 
 def reading_bar(reading: Sequence[Any], columns: int) -> str:
-    """Draw a [value, low, high] as a bar. A value without an error bound is drawn as exact."""
+    """Draw a [value, low, high] reading as a bar. A missing bound defaults to the value."""
     value, low, high = reading
     return render_bar(value if low is None else low, value if high is None else high, columns)
 
@@ -316,7 +316,7 @@ def render_summary(
     whole: bool = False,
     problem: str = "",
 ) -> list[Line]:
-    """Render the headline, a connection `problem` if there is one, and the notices.
+    """Render the cluster's status line, any connection `problem`, and the current notices.
 
     Notices get about a quarter of `rows`. Each is shortened to one line, or wrapped if `whole` is
     set.
@@ -346,7 +346,7 @@ def render_summary(
 
 
 def _leading_sentences(text: str, columns: int) -> str:
-    """Return as many sentences as fit, but at least one."""
+    """Return as many leading sentences of `text` as fit in `columns`, but at least one."""
     while display_width(text) > columns and ". " in text:
         text = text.rpartition(". ")[0] + "."
     return text

@@ -26,7 +26,7 @@ Line = Sequence[Span]
 # For the Linux console and for locales other than UTF-8.
 ASCII_FALLBACKS = str.maketrans("━╾╸─╴✗▾…↑↓←→▁▂▃▄▅▆▇█", "==---x^~^v<>__..::##")
 
-HALVES = {"━━": "━", "━─": "╾", "━ ": "╸", "──": "─", "─ ": "╴", "  ": " "}  # two per column
+HALVES = {"━━": "━", "━─": "╾", "━ ": "╸", "──": "─", "─ ": "╴", "  ": " "}  # pairs of half cells
 EIGHTHS = " ▁▂▃▄▅▆▇█"
 
 

@@ -61,7 +61,7 @@ class Recorder:
         return [self._block(node, track, track.data) for track in self._tracks.get(node, ())]
 
     def unsaved_blocks(self) -> list[Block]:
-        """Return all blocks that are not on disk, with unfinished ones ending at the current time."""
+        """Return all blocks that are not on disk. Unfinished blocks end at the current time."""
         now = self._current_tick()
         return self.finished + [
             self._block(node, track, track.snapshot(now))

@@ -44,7 +44,7 @@ def parse_device(missing: str, error_stats: str) -> Device:
 def track_errors(
     previous: ErrorHistory | None, devices: Mapping[str, Device], now: float
 ) -> ErrorHistory:
-    """Return the updated history. The first reading is only a baseline."""
+    """Return the error history updated with the current counts. The first run is a baseline."""
     counts = {key: device.errors for key, device in devices.items() if device.errors is not None}
     if previous is None:
         return ErrorHistory(counts)

@@ -37,7 +37,7 @@ class Engine(NamedTuple):
 
 
 class Container(NamedTuple):
-    """The status of a container. The last two fields are not in the engine's container list."""
+    """The status of a container. `add_details` fills in `is_oom_killed` and `restarts`."""
 
     id: str
     name: str
@@ -79,7 +79,7 @@ def add_details(
 
 def judge_container(container: Container, now: float) -> Verdict:
     """Return the health of a container. A container that was stopped on purpose is `OK`."""
-    # The state comes first, because a stopped container keeps its last health status.
+    # Check the state first, because a stopped container keeps its last health status.
     if container.state in ("exited", "stopped", "created", "configured", "initialized"):
         if container.is_oom_killed:
             return State.FAILING, "was killed for lack of memory"
@@ -167,7 +167,7 @@ def _list_containers(host: Host, engine: Engine) -> list[Container]:
         advice = "run `systemctl enable --now podman.socket`" if engine.is_podman else "start it"
         raise ReadError(f"{engine.socket} does not exist; {advice}")
     unhealthy_ids = set()
-    if engine.is_podman:  # its list does not show health, but its filter works
+    if engine.is_podman:  # Podman's list omits health, but filtering by health works
         unhealthy_ids = {entry["Id"] for entry in host.get_json(engine.socket, LIST_UNHEALTHY)}
     entries = host.get_json(engine.socket, LIST_ALL)
     return [parse_container(entry, unhealthy_ids) for entry in entries]
@@ -176,7 +176,7 @@ def _list_containers(host: Host, engine: Engine) -> list[Container]:
 def _check_engine(
     host: Host, engine: Engine, previous: Reading
 ) -> tuple[dict[str, Verdict], Reading]:
-    """Return the verdicts and restart counters of an engine's containers, both by name."""
+    """Return the health and the restart counters of an engine's containers, keyed by name."""
     deadline = host.monotonic_time() + ENGINE_TIMEOUT_SECONDS
     verdicts = {}
     reading = {}

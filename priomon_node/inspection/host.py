@@ -153,7 +153,7 @@ class Host:
 
 
 def _abandon(process: subprocess.Popen[str]) -> None:
-    """Kill a process, but wait only briefly: one that is blocked on a dead disk never exits."""
+    """Kill a process and wait only briefly, because it never exits if blocked on a dead disk."""
     process.kill()
     for pipe in (process.stdout, process.stderr):
         if pipe is not None:

@@ -35,7 +35,7 @@ class Item(NamedTuple):
 
 
 class Report(NamedTuple):
-    """A collector's items, and the reading to pass to its next run."""
+    """A collector's results, and the counters to pass to its next run."""
 
     items: list[Item]
     reading: Reading
@@ -48,7 +48,7 @@ def make_item(kind: str, name: str, verdict: Verdict) -> Item:
 
 
 def unreadable(cause: object) -> Verdict:
-    """Return the verdict for an item or a source that cannot be read."""
+    """Return the `UNKNOWN` state and its reason for an item or source that cannot be read."""
     return State.UNKNOWN, f"cannot be read: {cause}"
 
 

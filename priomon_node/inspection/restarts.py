@@ -15,7 +15,8 @@ from priomon_node.inspection.items import State, Verdict
 MIN_LOOP_RESTARTS = 2
 MAX_LOOP_INTERVAL_SECONDS = 600.0
 
-# A loop has ended when the program has stayed up for this many intervals, and at least this long.
+# A crash loop has ended when the program has stayed up for STABLE_INTERVALS mean restart intervals,
+# and for at least MIN_STABLE_SECONDS.
 STABLE_INTERVALS = 3
 MIN_STABLE_SECONDS = 60.0
 
@@ -31,7 +32,11 @@ class Restarts(NamedTuple):
 def track_restarts(
     previous: Restarts | None, total: int, started: float, created: float
 ) -> Restarts:
-    """Return the new reading of a counter that was 0 at the Unix time `created`."""
+    """Return the updated restart statistics of a container or service.
+
+    `total` is its restart counter, which was 0 at `created`. `started` is its last start. Both
+    times are Unix seconds.
+    """
     if previous is None or total < previous.total or previous.started < created:
         previous = Restarts(0, created)
     if total == 0:
@@ -43,7 +48,7 @@ def track_restarts(
 
 
 def judge_restarts(restarts: Restarts, now: float) -> Verdict | None:
-    """Return a verdict if the program is or may be in a crash loop, and otherwise None."""
+    """Return a state and a reason if the program is or may be in a crash loop, or None."""
     total, started, interval = restarts
     if total < MIN_LOOP_RESTARTS or interval is None:
         return None
@@ -53,6 +58,6 @@ def judge_restarts(restarts: Restarts, now: float) -> Verdict | None:
         rate = f"about every {format_duration(max(interval, 1))}"
         return State.FAILING, f"is in a crash loop: {total:,} restarts, {rate}"
     if uptime < MIN_STABLE_SECONDS:
-        # The mean hides a loop that began recently. The next restart will reveal it.
+        # The mean interval hides a crash loop that began recently. The next restart will reveal it.
         return State.WARNING, f"restarted {format_duration(uptime)} ago, {total:,} times in total"
     return None

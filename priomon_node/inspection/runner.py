@@ -12,11 +12,11 @@ from priomon_node.state import Stored, unchanged
 
 
 class Source(NamedTuple):
-    """A collector. `name` names the item that is reported if the whole source cannot be read."""
+    """A data source and its collector. `name` is shown if the whole source cannot be read."""
 
     kind: str
     name: str
-    noun: str  # for counting its items
+    noun: str  # the word for one item, as in "3 containers"
     collect: Callable[[Host, Reading], Report]
 
 
@@ -60,5 +60,5 @@ def _run_collector(source: Source, host: Host, previous: Reading) -> Report:
         cause = f"{error.filename}: {error.strerror}"
     except Exception as error:
         cause = f"unexpected data ({type(error).__name__}: {error})"
-        previous = {}  # a damaged reading must not break every later run
+        previous = {}  # corrupt saved counters must not break every later run
     return Report([make_item(source.kind, source.name, unreadable(cause))], previous)

@@ -2,7 +2,7 @@
 
 `smartctl -n standby` skips a sleeping disk, but USB bridges and runtime power management wake the
 disk anyway, and frequent queries can keep it from spinning down. A spinning disk is therefore
-queried when it has just done I/O. Otherwise its last verdict is reported, with its age.
+queried when it has just done I/O. Otherwise its last known health is reported, with its age.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ KIND = "disk"
 RECENT_IO_SECONDS = 300.0
 IDLE_QUERY_INTERVAL_SECONDS = 24 * 3600.0
 
-# smartctl's exit statuses. The last two are chosen with the option -n, and are not bit masks.
+# smartctl's exit statuses. 3 and 5 are values that we pass to the option -n, not bit masks.
 _USAGE_ERROR = 1
 _ASLEEP = 3
 _POWER_MODE_UNKNOWN = 5
@@ -110,7 +110,7 @@ def may_query(disk: Disk, is_awake: bool, verdict_age: float | None) -> bool:
         return False
     if is_awake:
         return True
-    # `-n standby` is reliable for directly attached ATA disks, so an idle one is tried rarely.
+    # `-n standby` is reliable for directly attached ATA disks, so query an idle one once a day.
     is_due = verdict_age is None or verdict_age >= IDLE_QUERY_INTERVAL_SECONDS
     return disk.device_type == "sat" and is_due
 
@@ -133,7 +133,7 @@ def collect(host: Host, previous: Reading) -> Report:
 def _check_disk(
     host: Host, disk: Disk, is_awake: bool, saved: Reading, now: float
 ) -> tuple[Verdict, Reading]:
-    """Return a disk's verdict and its updated reading."""
+    """Return a disk's health, and the updated state to save for the next run."""
     if host.find_program("smartctl") is None:
         return unreadable("smartctl is not installed; install smartmontools"), saved
     age = now - saved["judged_at"] if "judged_at" in saved else None

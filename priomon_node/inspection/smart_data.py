@@ -1,9 +1,9 @@
-"""Judges the output of `smartctl --json` for ATA, NVMe and SCSI disks.
+"""Evaluates disk health from the output of `smartctl --json` for ATA, NVMe and SCSI disks.
 
-A disk's own verdict is too lenient, and treating every counter above 0 as a fault is too strict.
-These are ignored because healthy disks have them too: error log entries, attributes that failed in
-the past, command timeouts (attribute 188), and CRC errors (attribute 199), which indicate a bad
-cable.
+A disk's own health assessment is too lenient, and treating every counter above 0 as a fault is too
+strict. The following are ignored because healthy disks have them too: error log entries, attributes
+that failed in the past, command timeouts (attribute 188), and CRC errors (attribute 199), which
+indicate a bad cable.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class Baseline(NamedTuple):
 
 
 def parse_counters(data: SmartData) -> dict[str, int]:
-    """Return a disk's defect counters, by the name of what they count."""
+    """Return a disk's defect counters, keyed by a name such as "reallocated sector"."""
     counters = {}
     for attribute in _ata_attributes(data):
         # The raw value may pack several numbers. smartctl's string starts with the count.

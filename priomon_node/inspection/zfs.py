@@ -1,7 +1,7 @@
 """Checks ZFS pools.
 
-The kernel's state files never block, so they are read first. `zpool status` adds the errors that an
-ONLINE pool can have, but a suspended pool can block it so that it cannot even be killed.
+The kernel's state files never block, so they are read first. `zpool status` also reports the errors
+that an ONLINE pool can have, but with a suspended pool that command can hang and become unkillable.
 """
 
 from __future__ import annotations
@@ -146,7 +146,7 @@ def _read_states(host: Host) -> dict[str, str]:
 
 
 def _read_confirmed_states(host: Host) -> dict[str, str]:
-    """Return the pools' states. The kernel can briefly report a wrong one, so recheck bad ones."""
+    """Return the pools' states. Unhealthy states are read twice, as they can be transient."""
     first = _read_states(host)
     if all(state == "ONLINE" for state in first.values()):
         return first

@@ -1,8 +1,9 @@
-"""The screen of `priomon top`, which is a pure function of the latest data, the view and the size.
+"""Renders the screen of `priomon top` as a pure function of the data, the UI state and the size.
 
-It shows the headline, the current problems, the table of machines and the available keys. If there
-is room below the table, it also shows the selected machine: one panel per metric with the value,
-error bound, age and history, followed by notes on the machine's state.
+The screen shows a one-line cluster status, the current problems, the table of machines and the key
+bindings. If there is room below the table, it also shows the selected machine: one panel per metric
+with the value, error bound, age and history, followed by text about the machine's state, recent
+events and file systems.
 """
 
 from __future__ import annotations
@@ -55,12 +56,12 @@ Keys = Sequence[tuple[str, str]]  # keys and their actions, for the footer
 
 MIN_PANEL_COLUMNS = 36
 MIN_PANELS = 4
-ROWS_PER_PANEL = 8  # needed for each row of panels beyond the minimum
+ROWS_PER_PANEL = 8  # screen rows needed for each row of panels beyond MIN_PANELS
 PANEL_TEXT_ROWS = 4  # all of a panel's rows except its chart, including the blank line below it
 MIN_CHART_ROWS = 2
 MAX_CHART_ROWS = 8
 MIN_TRAFFIC_SCALE = 1e5  # B/s; on a smaller scale an idle machine would look busy
-DETAIL_ROWS = 16  # needed below the table to show the selected machine
+DETAIL_ROWS = 16  # screen rows needed below the table to show the selected machine
 
 KEYS = (
     ("↑↓", "select"),
@@ -188,7 +189,7 @@ def _render_keys(keys: Keys, width: int, position: str = "") -> Line:
 
 
 def _render_details(snapshot: Snapshot, node: Json, width: int, rows: int) -> list[Line]:
-    """Render one machine under a title line."""
+    """Render a machine's name, address and state as a title, followed by its details."""
     subtitle = f"  {describe_address(node)}  {describe_state(node)}"
     title = justify([(node["name"], BOLD), (subtitle, DIM)], [], width)
     return [title, [], *render_machine(snapshot, node, width, rows - 2)]
@@ -205,9 +206,12 @@ def _panels_per_row(overview: Json, columns: int) -> int:
 
 
 def render_machine(snapshot: Snapshot, node: Json, columns: int, rows: int) -> list[Line]:
-    """Render one machine in at most `rows` lines. For a dead machine, the notes come first."""
+    """Render one machine's metric panels and status text in at most `rows` lines.
+
+    For a dead machine, the status text comes first.
+    """
     if snapshot.details.name != node["name"]:
-        # Its details have not arrived yet. Empty charts keep the layout from jumping.
+        # This machine's details have not arrived yet. Empty charts keep the layout from jumping.
         placeholder = Details(history=RecentHistory(snapshot.details.history.seconds))
         snapshot = replace(snapshot, details=placeholder)
     overview = snapshot.overview
@@ -224,7 +228,8 @@ def render_machine(snapshot: Snapshot, node: Json, columns: int, rows: int) -> l
     with_panel = measured[:max_panels]
     compact = _render_compact(measured[max_panels:], alert_styles(overview), node["name"], columns)
 
-    # Notes get the rows that the smallest panels leave, and charts grow into what remains.
+    # Reserve rows for panels of minimum height, then for the status text. Charts grow into the
+    # rest.
     free_rows = rows - len(compact)
     panel_rows = ceil(len(with_panel) / per_row)
     max_notes = max(free_rows - panel_rows * (PANEL_TEXT_ROWS + MIN_CHART_ROWS), 0)
@@ -283,7 +288,7 @@ def _render_panels(
 def _render_value(
     metric: Json, reading: Sequence[Any] | None, details: Details, columns: int, style: str
 ) -> list[Line]:
-    """Render the first two lines of a panel: the value and its age, then its bar and interval."""
+    """Render a panel's first two lines: the value and its age, then its bar and error range."""
     unit = metric["unit"]
     timing = details.readings.get(metric["name"], {})
     caption = ""
@@ -332,7 +337,7 @@ def _render_history(history: RecentHistory, metric: Json, columns: int, rows: in
 
 
 def _notes(snapshot: Snapshot) -> list[str]:
-    """Return the explanation of the machine's state, its recent events, and its file systems."""
+    """Return text lines about the selected machine's state, recent events and file systems."""
     details = snapshot.details
     notes = [*details.explanation]
     for event in reversed(details.history.events):

@@ -1,6 +1,6 @@
 """Fetches the data that `priomon top` shows.
 
-A background thread polls the agent, so that the keys keep working if the agent hangs.
+A background thread polls the agent, so that keyboard input keeps working if the agent hangs.
 """
 
 from __future__ import annotations
@@ -37,17 +37,20 @@ class Details:
 
     name: str = ""
     readings: Mapping[str, Json] = field(default_factory=dict)
-    """By metric, as returned by `priomon_node.machines.describe_reading`."""
+    """Each metric's reading, as returned by `priomon_node.machines.describe_reading`."""
     explanation: Sequence[str] = ()
     """Sentences on why the machine is considered alive or dead."""
     history: RecentHistory = field(default_factory=RecentHistory)
     disks: Sequence[Json] = ()
-    """The `storage` of `priomon_node.machines.describe_capacity`."""
+    """The file systems, as in the `storage` field of `priomon_node.machines.describe_capacity`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """The latest data. While polling fails, `problem` has the error and `stale_seconds` the age."""
+    """The latest data that was fetched.
+
+    While polling fails, `problem` is the error message and `stale_seconds` is the age of the data.
+    """
 
     overview: Json
     details: Details = field(default_factory=Details)
@@ -85,7 +88,7 @@ class Poller:
         return self._latest
 
     def follow(self, machine: tuple[str, int] | None) -> None:
-        """Also poll the details of one machine, given as its name and the points of history."""
+        """Also poll the details of `machine`, a (name, history points) pair, or stop if None."""
         if machine != self._followed:
             self._followed = machine
             self._poll_now.set()
@@ -165,7 +168,7 @@ class AgentSource:
 
 
 class AgentOrThisMachine:
-    """A source that uses the result of `measure_locally` until the agent first responds."""
+    """A source that measures this machine directly until the agent first responds."""
 
     def __init__(self, agent: AgentSource, measure_locally: Callable[[], Source]) -> None:
         self._agent = agent

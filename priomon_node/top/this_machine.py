@@ -1,6 +1,6 @@
-"""Measures this machine directly, for `priomon` without an agent.
+"""Measures this machine directly, so that `priomon` can show it when no agent is running.
 
-It uses no network or disk writes.
+This module neither uses the network nor writes to disk.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class _Sample(NamedTuple):
 
 
 class ThisMachine:
-    """A source for the screen that shows this machine as a cluster of one."""
+    """A data source for `priomon top` that shows this machine as a single-node cluster."""
 
     def __init__(self) -> None:
         self._name = socket.gethostname()

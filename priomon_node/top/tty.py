@@ -19,7 +19,7 @@ from typing import NoReturn
 
 ENTER_FULL_SCREEN = "\x1b[?1049h\x1b[?25l\x1b[?7l"  # alternate screen, no cursor, no wrapping
 LEAVE_FULL_SCREEN = "\x1b[?7h\x1b[?25h\x1b[?1049l"
-ESCAPE_TIMEOUT_SECONDS = 0.05  # an Esc that nothing follows within this time is the Esc key
+ESCAPE_TIMEOUT_SECONDS = 0.05  # the wait that tells the Esc key from an escape sequence
 DEFAULT_SIZE = (80, 24)  # for terminals that report no size, such as serial lines
 READ_BYTES = 4096
 

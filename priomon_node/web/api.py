@@ -259,7 +259,7 @@ class Api:
 
     @endpoint("GET /v1/reach/{name:machine}")
     async def probe_node(self, request: Request) -> Json:
-        """Check whether a node accepts unsolicited traffic, by pinging it from a new source port."""
+        """Check whether a node accepts unsolicited traffic by pinging it from a new port."""
         name = request.path_params["name"]
         target = self._agent.replica.latest.current(name)
         if target is None:
