@@ -45,7 +45,7 @@ from priomon_results.store import Store
 Group = list[Run]
 
 MAX_SUGGESTED_SEEDS = 200
-# Durations may differ by this share, because a live run ends a moment late.
+# Durations may differ by this fraction, because a live run ends slightly late.
 DURATION_TOLERANCE = 0.02
 # Scenarios that differ in more settings than this are labelled by their hashes.
 MAX_SETTINGS_IN_LABEL = 2
@@ -64,13 +64,13 @@ class CompareError(PriomonError):
 class ComparisonRow:
     """The comparison of one measure between groups A and B.
 
-    `difference` is B's median minus A's, as a share of A's, or None if that is undefined.
+    `difference` is B's median minus A's, divided by A's median, or None if undefined.
     `intervals` are the confidence intervals of the two medians. `p_value` is None if a group has
     only one run.
 
     `inside` is whether the medians are within the tolerance. It is None if the measure has no
     tolerance. It is also None if the difference exceeds the tolerance but is not significant;
-    `seeds_needed` then estimates how many seeds per group would settle the question.
+    `seeds_needed` then estimates how many seeds per group would give a conclusive result.
     """
 
     measure: Measure
@@ -84,7 +84,7 @@ class ComparisonRow:
 
     @property
     def verdict(self) -> str:
-        """The result in a few words, for a table cell."""
+        """The result for this measure in a few words, for display in a table cell."""
         if self.seeds_needed is not None:
             return f"unsure: needs {_format_seeds(self.seeds_needed)}"
         return {None: "", True: "inside", False: "OUTSIDE"}[self.inside]
@@ -104,7 +104,7 @@ class ComparisonRow:
         ]
 
     def document(self) -> dict[str, Any]:
-        """Return the row as JSON data. JSON has no infinity, so "never" becomes null."""
+        """Return the row as JSON data. Infinite values become null, as JSON has no infinity."""
         tolerance = None
         if self.measure.tolerance is not None:
             tolerance = asdict(self.measure.tolerance)
@@ -170,7 +170,7 @@ def group_chosen_runs(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
 
 
 def latest_group(runs: Sequence[Run], where: str) -> Group:
-    """Return the most recent group. Raises `CompareError` if no run is complete."""
+    """Return the group that contains the newest complete run, or raise `CompareError`."""
     return _group_runs(runs, where)[-1]
 
 
@@ -193,7 +193,10 @@ def check_comparable(a: Group, b: Group) -> None:
 
 
 def label_groups(a: Group, b: Group, stores: tuple[str, str]) -> tuple[str, str]:
-    """Return a short label for each group that names what differs, or `stores` if nothing does."""
+    """Return a short label for each group, made of the properties in which the groups differ.
+
+    If the groups do not differ, return the names of their `stores`.
+    """
     pairs = [
         (value_a, value_b)
         for value_a, value_b in zip(
@@ -234,7 +237,7 @@ class Comparison:
 
     @property
     def inconclusive(self) -> str | None:
-        """The reason why the live runs cannot be trusted, or None."""
+        """A message if the host was overloaded during a live run, and otherwise None."""
         return overload_reason(run.summary for group in self.groups for run in group)
 
     @property
@@ -344,7 +347,7 @@ def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary
     inside = None
     if measure.tolerance is not None:
         inside = measure.tolerance.accepts(estimate_a.median, estimate_b.median)
-    # The t test ignores runs without a value, so it cannot excuse a difference if there are any.
+    # The t-test ignores runs without a value, so use it only if every run has a value.
     all_known = None not in values_a + values_b
     could_be_noise = all_known and p_value is not None and p_value > SIGNIFICANCE_LEVEL
     seeds_needed = None
@@ -396,7 +399,7 @@ def _are_twins(a: Group, b: Group) -> bool:
 
 
 def _identifying_properties(run: Run) -> tuple[str, ...]:
-    """Return the properties that identify a run to a reader."""
+    """Return the run's scenario, strategy, mode and code version, for use in labels."""
     return run.scenario, run.strategy, MODE_LABELS[run.mode], run.code_version
 
 

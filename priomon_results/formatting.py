@@ -1,4 +1,4 @@
-"""Formats numbers for reports and terminals, and defines the tables that both display."""
+"""Formats numbers, and defines the table type that HTML reports and terminal output share."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ PLACEHOLDER = "-"
 
 
 def format_seconds(value: float | None) -> str:
-    """Format a time with three significant digits. None means "never"."""
+    """Format seconds with three significant digits. None is formatted as "never"."""
     return "never" if value is None else f"{value:.3g} s"
 
 
@@ -20,7 +20,7 @@ def format_number(value: float | None) -> str:
 
 
 def format_percent(share: float | None) -> str:
-    """Format a share, such as "20%" or "99.97%". It shows 0% and 100% only if they are exact."""
+    """Format a fraction as a percentage, such as "99.97%", without rounding to 0% or 100%."""
     if share is None:
         return PLACEHOLDER
     digits = 3
@@ -40,7 +40,7 @@ def format_bit_rate(value: float) -> str:
 
 
 def format_estimate(median: float | None, interval: tuple[float, float]) -> str:
-    """Format a median and its interval, such as "12 [10 14]". An empty interval is omitted."""
+    """Format a median and its interval, such as "12 [10 14]". Omit a zero-width interval."""
     middle, low, high = (
         "never" if value is None or math.isinf(value) else format_number(value)
         for value in (median, *interval)
@@ -96,7 +96,7 @@ def short_class_name(name: str) -> str:
 
 
 class Section(NamedTuple):
-    """A table with a title and a note, for a report or a terminal.
+    """A table with a title and a footnote, for an HTML report or for terminal output.
 
     The first `text_columns` columns are text, and the rest are mostly numbers. A terminal shows
     only the first `terminal_columns` columns, or all of them if that is None.
@@ -111,7 +111,7 @@ class Section(NamedTuple):
 
 
 class Findings(NamedTuple):
-    """A result in three forms: sentences, tables and a JSON document."""
+    """The result of an analysis in three output formats: sentences, tables and JSON."""
 
     sentences: Sequence[str]
     sections: Sequence[Section]

@@ -1,7 +1,7 @@
-"""Writes the short summary of a run: a few sentences and about ten rows.
+"""Builds the overview of a run: a few sentences and a table of about ten key measures.
 
-The terminal, the report and notebooks all show it. Runs of older releases lack some measures, and
-those rows are omitted.
+The overview is shown in the terminal, the HTML report and notebooks. Runs stored by older releases
+lack some measures, whose rows are omitted.
 """
 
 from __future__ import annotations
@@ -25,12 +25,12 @@ from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import BASELINE_DESCRIPTION, Saving, find_saving, variants_of
 from priomon_results.schema import Run
 
-# On a saturated link, a lower delivery rate means that even critical updates do not fit.
+# Below this delivery rate, a saturated link is reported as too slow even for critical updates.
 MIN_CRITICAL_DELIVERY_RATE = 0.9
 
 
 class OverviewRow(NamedTuple):
-    """A measure, its value, and what it means."""
+    """One row of the overview table: a measure's name, its value and an explanation."""
 
     name: str
     value: str
@@ -38,7 +38,7 @@ class OverviewRow(NamedTuple):
 
 
 def sentences(run: Run) -> list[str]:
-    """Describe the conditions of a run and its main results."""
+    """Return sentences that describe the conditions of a run and its main results."""
     result = [_conditions_sentence(run)]
     if run.status != "complete":
         result.append(f"The run is {run.status}: the figures cover only the part that ran.")
@@ -72,7 +72,7 @@ def sentences(run: Run) -> list[str]:
 
 
 def overview_rows(run: Run) -> list[OverviewRow]:
-    """Return the main measures of a run. A measure without a value has no row."""
+    """Return the overview table's rows for a run, omitting measures that have no value."""
     summary = run.summary
     if not summary:
         return []
@@ -92,7 +92,7 @@ def overview_rows(run: Run) -> list[OverviewRow]:
 
 
 def overview_footnotes(run: Run) -> list[str]:
-    """Return the notes below the rows, about the warm-up and about the `saving` command."""
+    """Return the overview table's footnotes, about the warm-up and the `saving` command."""
     notes = [describe_warmup(run.summary)]
     saving = find_saving(run.strategy, variants_of(run))
     if saving is not None and saving.by_filter is None and run.mode == "sim":
@@ -191,7 +191,7 @@ def _bottleneck_sentences(summary: Summary) -> list[str]:
 
 
 def _format_latency(latencies: Mapping[str, Any], name: str) -> str:
-    """Format a percentile of the latency, or its lower limit if too few deliveries completed."""
+    """Format a latency percentile, or a lower bound on it if too few deliveries completed."""
     if latencies[name] is None:
         return f"over {format_seconds(latencies['longest'])}"
     return format_seconds(latencies[name])

@@ -61,7 +61,7 @@ def write_report(
     command: str,
     film: Path | None = None,
 ) -> None:
-    """Write the report of the last of `runs` to `path`.
+    """Write the HTML report for the last run in `runs` to `path`.
 
     `pictures` are the files that `draw_all` wrote for the same runs, `command` reproduces the run,
     and `film` is the player page in the same folder. Raises `StoreError` if a run is missing, and
@@ -149,12 +149,12 @@ def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]
 
 
 def _format_precisely(value: float | None) -> str:
-    """Format six digits, because 0.9999 is within a bound and 1 is not."""
+    """Format an error with six digits, so that 0.9999 (within the bound) is not shown as 1."""
     return PLACEHOLDER if value is None else f"{value:.6g}"
 
 
 def _metric_rows(run: Run) -> list[dict[str, str]]:
-    """Return one table row per metric, with its published samples and its error."""
+    """Return one table row per metric, with its count of published samples and its error."""
     rows = []
     for name, published in run.summary.get("published", {}).items():
         total = published + run.summary["filtered"][name]

@@ -177,7 +177,7 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
         "UPDATE OR REPLACE measure SET name = 'bytes over every update once' WHERE name = 'bytes over the lower bound'",
     ),
     (
-        # What a user's protocol or process recorded between the previous probe and `t`.
+        # Custom measures that user code recorded between the previous measurement and `t`.
         """CREATE TABLE custom_sample (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             t REAL NOT NULL, measure TEXT NOT NULL, count INTEGER NOT NULL, total REAL NOT NULL, min REAL NOT NULL, max REAL NOT NULL,
@@ -236,7 +236,7 @@ TABLES = {
         "since the previous probe"
     ),
 }
-"""The tables that hold a run's data, with a description of one row."""
+"""Maps each table that holds a run's data to a description of what one row represents."""
 
 VIEWS = {
     "runs": "a run: its scenario, seed and main results",
@@ -256,12 +256,12 @@ VIEWS = {
         "a node that crashed or left: its name, and the seconds until it was suspected and detected"
     ),
 }
-"""Convenient views with node names and units, with a description of one row."""
+"""Maps each SQL view (which adds node names and units) to what one of its rows represents."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunHeader:
-    """The facts about a run that are known before it starts.
+    """The metadata of a run that is known before the run starts.
 
     `parameters` is the whole scenario. `machine` describes the host, and `notes` are shown in the
     report.
@@ -297,7 +297,7 @@ class Run(RunHeader):
 
 @dataclass(frozen=True, slots=True)
 class RunRows:
-    """A run and access to its tables, which is the input of every plot.
+    """A stored run with a function that reads its tables. Every plot takes this as input.
 
     `rows(table)` returns a dict of column arrays. `rows(table, *columns)` may omit the other
     columns, which is faster for large tables.

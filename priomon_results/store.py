@@ -81,7 +81,7 @@ class StoreError(PriomonError):
 
 
 class Store:
-    """The database at `path`, which is created if it is missing. Use it as a context manager.
+    """The SQLite results database at `path`, created if missing. Use it as a context manager.
 
     A writer upgrades the schema of a file from an older release. A reader sees an upgraded copy,
     and leaves the file unchanged.
@@ -288,7 +288,7 @@ class Store:
             cursor = self.db.execute(
                 f"SELECT {', '.join(columns)} FROM {table} WHERE run = ? ORDER BY {order}", (run,)
             )
-            # Row by row: a list of all tuples would take ten times the memory.
+            # Stream the rows, because a list of all tuples would take ten times the memory.
             records = np.fromiter(cursor, dtype)
         return {
             name: records[name].astype(np.str_) if kind == "TEXT" else records[name]
@@ -308,12 +308,12 @@ class Store:
         return self._schemas[table]
 
     def load(self, number: int | None = None) -> RunRows:
-        """Return the run that `run(number)` finds, with tables that are read on first use."""
+        """Return a run by id (default: the latest complete run), with lazily loaded tables."""
         run = self.run(number)
         return RunRows(run, cache(partial(self.rows, run.id)))
 
     def snapshot(self, path: Path | str) -> None:
-        """Write a compact copy to the new file `path`. This is safe while a run is writing."""
+        """Back up the database to the new file `path`. This is safe while a run is writing."""
         if Path(path).exists():
             raise StoreError(
                 f"{path}: the file exists already, and a snapshot never overwrites; "
@@ -374,7 +374,7 @@ class MemoryStore(Store):
 
 
 class RunWriter:
-    """A writer for the rows of one run, which commits them every second or every 20,000 rows.
+    """Buffers the rows of one run, and commits them every second or every 20,000 rows.
 
     Use it as a context manager. If the block ends before `finish`, the run keeps its rows and is
     marked `interrupted`, or `failed` after an error.
@@ -404,7 +404,7 @@ class RunWriter:
             self.flush()
 
     def keep(self, recording: bytes) -> None:
-        """Store the recording of the run. Raises `StoreError`."""
+        """Store the run's recording, which the HTML player replays. Raises `StoreError`."""
         with self._store.transaction():
             self._store.db.table("recording").insert(
                 {"run": self.run, "data": recording}, replace=True

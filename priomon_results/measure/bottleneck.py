@@ -26,7 +26,7 @@ class Bandwidth(NamedTuple):
 def find_bottleneck(
     bandwidths: Sequence[Bandwidth], traffic: Traffic, seconds: float, names: Sequence[str]
 ) -> dict[str, Any] | None:
-    """Describe the busiest link during `seconds` of `traffic`.
+    """Return the utilization of the busiest network link, given `traffic` over `seconds`.
 
     Return None if no link is limited and no queue dropped anything.
     """

@@ -32,7 +32,7 @@ SINGULAR_UNITS = {"bounds": "bound", "rounds": "round", "times": "time"}
 
 @dataclass(frozen=True, slots=True)
 class Tolerance:
-    """The allowed difference between two values: in `unit`, or else relative to the first."""
+    """The allowed difference between two values: absolute if `unit` is set, else relative."""
 
     limit: float
     unit: str = ""
@@ -48,7 +48,7 @@ class Tolerance:
 
 @dataclass(frozen=True, slots=True)
 class Measure:
-    """A single number that runs can be compared on.
+    """A named numeric result, such as the p99 lag, by which runs can be compared.
 
     `read` extracts the number from a run's summary. It returns None if the run has no value, such
     as the convergence time of a run that never converged.
@@ -134,7 +134,7 @@ def _published_percent(summary: Summary) -> float | None:
 
 
 def _worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
-    """Return a reader that gives the maximum of each error quantile over all metrics."""
+    """Return a function that reads each error quantile's maximum over all metrics."""
 
     def read(summary: Summary) -> dict[str, float | None]:
         metrics = summary[errors].values()
@@ -150,7 +150,10 @@ def _worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
 
 
 def _false_positive_reader(kind: str, accusation: str) -> Callable[[Summary], Any]:
-    """Return a reader for false positives: the total, by circumstance, and the nodes accused."""
+    """Return a function that reads the false-positive counts from a run's summary.
+
+    The counts are the total, one count per circumstance, and the number of wrongly accused nodes.
+    """
 
     def read(summary: Summary) -> dict[str, int]:
         counts = summary["detection"][f"false_{kind}"]
@@ -176,7 +179,7 @@ def _format_false_positives(counts: Mapping[str, int]) -> str:
 
 
 def _format_crashes(detection: Mapping[str, Any]) -> str:
-    """Format the number of crashes and the first names, such as "3: node07, node12, node31"."""
+    """Format the crash count and the first few node names, such as "2: node07, node12"."""
     names = detection.get("crashed", [])
     count = detection["crashes"]
     if not names:
@@ -198,7 +201,7 @@ def _alarm_delays(summary: Summary) -> Summary | None:
 
 
 def _format_alarms_in_time(alarms: Mapping[str, float | None]) -> str:
-    """Format the share of timely alarms, such as "94% of 57 within 5 s"."""
+    """Format the share of alarms that met the deadline, such as "94% of 57 within 5 s"."""
     share = alarms.get("in_time")
     if share is None:
         return PLACEHOLDER
@@ -207,7 +210,10 @@ def _format_alarms_in_time(alarms: Mapping[str, float | None]) -> str:
 
 
 def _every_update_once(summary: Summary) -> float | None:
-    """Read the traffic of sending every update once. PrioMon 0.1.0 stored it under another key."""
+    """Return the traffic (B/s per node) needed to send every update to every node exactly once.
+
+    PrioMon 0.1.0 stored this value under another summary key, which is used as a fallback.
+    """
     old_value = summary.get("lower_bound_bytes_per_node_per_second")
     value: float | None = summary.get("every_update_once_bytes_per_node_per_second", old_value)
     return value
@@ -353,7 +359,7 @@ COMMON_ENTRIES = (
         _worst_metric_reader("settled_error_in_bounds"), SETTLED_ERROR, "bounds", parts={"max": ""}
     ),
 )
-"""Entries for every run."""
+"""Catalog entries that apply to every run."""
 
 DETECTION_ENTRIES = (
     CatalogEntry(
@@ -540,7 +546,7 @@ OPTIONAL_ENTRIES = {
 
 
 def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """Return the entries that all of the runs have. Runs of older releases have fewer.
+    """Return the catalog entries that all of the runs have. Older releases recorded fewer.
 
     The alarm entries are omitted if no run had an alarm.
     """
@@ -592,7 +598,7 @@ def _custom_entry(name: str, kind: str, unit: str) -> CatalogEntry:
 
 
 def built_in_identifiers() -> set[str]:
-    """Return the identifiers that a custom measure cannot have."""
+    """Return the reserved identifiers, which custom measures must not use."""
     entries = [
         *COLD_START_ENTRIES,
         *WARMUP_ENTRIES,
@@ -610,7 +616,7 @@ def built_in_identifiers() -> set[str]:
 
 
 def priority_entries(priority: str) -> list[CatalogEntry]:
-    """Return the entries for the updates of one priority, such as "critical"."""
+    """Return the delivery rate and latency entries for one priority, such as "critical"."""
     key = f"delivery.by_priority.{priority}"
     return [
         CatalogEntry(
@@ -630,7 +636,7 @@ def priority_entries(priority: str) -> list[CatalogEntry]:
 
 
 def describe_warmup(summary: Summary) -> str:
-    """Describe how the warm-up affects a run's figures. Return "" if the run does not say."""
+    """Return text that says whether a run's figures include the warm-up, or "" if unknown."""
     warmup = summary.get("start_up")
     if warmup:
         text = (
@@ -664,17 +670,21 @@ def warmup_mismatch_warning(a: Iterable[Summary], b: Iterable[Summary]) -> str:
 
 
 def reported_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """Return the entries that a report of these runs shows."""
+    """Return the catalog entries to show in a report of these runs."""
     return [entry for entry in common_entries(summaries) if entry.meaning]
 
 
 def measures_in(entries: Iterable[CatalogEntry]) -> list[Measure]:
-    """Return the individual measures of some entries."""
+    """Expand catalog entries into a flat list of their individual measures."""
     return [measure for entry in entries for measure in entry.measures()]
 
 
 def metric_measures(metric: str) -> list[Measure]:
-    """Return the measures of one metric: its published share, and its error in bounds."""
+    """Return the measures of one metric.
+
+    They are the percentage of its samples that were published, and its error in multiples of its
+    error bound.
+    """
 
     def published(summary: Summary) -> float | None:
         return _published_percent(
@@ -716,7 +726,7 @@ class Goal:
         return min(-math.inf if value is None else value for value in values)
 
     def shortfall(self, value: float) -> float:
-        """Return how far a value misses the goal, as a share of the limit, or 0 if it does not."""
+        """Return how far `value` misses the goal, relative to the limit, or 0 if it is met."""
         beyond = value - self.limit if self.relation == "<=" else self.limit - value
         return max(0.0, beyond / (abs(self.limit) or 1.0))
 

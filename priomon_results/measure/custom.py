@@ -22,7 +22,7 @@ SampleRow = tuple[float, str, int, float, float, float]  # a row of the table cu
 
 @dataclass(slots=True)
 class Aggregate:
-    """The count, sum and range of some values."""
+    """The running count, sum, minimum and maximum of a series of values."""
 
     count: int = 0
     total: float = 0.0
@@ -30,7 +30,7 @@ class Aggregate:
     maximum: float = -math.inf
 
     def add(self, value: float) -> None:
-        """Include one more value."""
+        """Update the count, sum, minimum and maximum with `value`."""
         self.count += 1
         self.total += value
         self.minimum = min(self.minimum, value)
@@ -81,7 +81,7 @@ class CustomMeasures:
             )
 
     def take_rows(self, now: int) -> list[SampleRow]:
-        """Return the rows for the interval that ends at `now` (ns), and start a new interval."""
+        """Return the `custom_sample` rows for the interval ending at `now` (ns), and reset it."""
         rows = []
         for name, measure in self._measures.items():
             recent = measure.since_probe

@@ -1,8 +1,9 @@
-"""Follows updates to every node, to measure delivery latency and delivery rate by priority.
+"""Tracks updates to every node, to measure delivery latency and delivery rate by priority.
 
-One *delivery* is one update and one other node that is running when the update is published. It is
-complete when that node holds the update or a newer one. It stays *pending* if the run ends, the
-node stops or the origin restarts before that. latency.py turns both kinds into a distribution.
+A *delivery* is a pair of an update and a receiving node that is running when the update is
+published. The delivery is *complete* when that node holds the update or a newer one. It stays
+*pending* if the run ends, the node stops or the origin restarts first. latency.py combines both
+kinds into a latency distribution.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ Integers = NDArray[np.int64]
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Deliveries that are either all complete or all pending.
+    """A batch of update deliveries that are either all complete or all pending.
 
     The arrays give each delivery's publication time (ns), priority and duration (s).
     """
@@ -35,7 +36,7 @@ class Batch:
     complete: bool
 
     def add_to(self, totals: LatenciesByPriority, selected: NDArray[np.bool_]) -> None:
-        """Count the selected deliveries in `totals`."""
+        """Add the latencies of the `selected` deliveries to the per-priority `totals`."""
         priorities, seconds = self.priority[selected], self.seconds[selected]
         for priority in map(Priority, np.flatnonzero(np.bincount(priorities)).tolist()):
             if priority not in totals:
@@ -44,7 +45,7 @@ class Batch:
 
 
 class DeliveryTracker:
-    """Records the deliveries of all updates of some `origins`.
+    """Records how long each update from the given `origins` takes to reach each node.
 
     An update has the priority of its most urgent changed metric.
     """
@@ -85,7 +86,7 @@ class DeliveryTracker:
         stopped = self._live & ~live
         if stopped.any():
             self._batches.append(self._pending_batch(stopped[:, None]))
-        # A node that is down, or was until now, is owed nothing that was published so far.
+        # Expect no delivery of earlier updates to a node that is down or has just restarted.
         self._accounted_for[~(self._live & live)] = publications.newest[self._origins]
         self._live = live
 
@@ -98,12 +99,12 @@ class DeliveryTracker:
             self._accounted_for = self._accounted_for[:, ~dropped]
 
     def take(self) -> list[Batch]:
-        """Return and forget the deliveries that have ended since the last call."""
+        """Return and clear the deliveries that completed or were abandoned since the last call."""
         batches, self._batches = self._batches, []
         return batches
 
     def pending(self) -> Batch:
-        """Return the deliveries that were still under way at the last update."""
+        """Return the deliveries that were still incomplete at the last call to `update`."""
         return self._pending_batch(np.True_)
 
     def _record_arrivals(self, arrivals: Arrivals) -> None:

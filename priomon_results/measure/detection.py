@@ -1,15 +1,16 @@
-"""Measures failure detection: how soon a stop is detected, and how often live nodes are accused.
+"""Measures failure detection: the time to detect a stopped node, and the false positives.
 
-An *instance* is one generation of a node, from its start until it crashes or leaves. The caller
-numbers the instances, and reports all faults and verdicts in time order. Times are in nanoseconds.
+An *instance* is one generation of a node, from its start until it crashes or leaves (a *stop*). The
+caller numbers the instances, and reports all faults and verdicts in time order. Times are in
+nanoseconds.
 
 The *audience* of a stop is the set of instances that are expected to detect it: those that were
 running, knew the node, and were not partitioned from it. An instance leaves the audience if it
-stops too, or if it first hears of the node's next generation.
+stops too, or if it hears of the node's next generation before it detects the stop.
 
-An accusation (a suspicion or a death verdict) is a *false positive* if its subject was running, not
-paused, and not partitioned from the observer. A partition that healed recently still counts,
-because a suspicion from that time may still be spreading.
+An accusation (a suspicion or a death verdict) is a *false positive* if the accused node was
+running, not paused, and not partitioned from the observer. A partition that healed recently still
+counts as a partition, because a suspicion from that time may still be spreading.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ class FalsePositive(NamedTuple):
 
 
 class Detection(NamedTuple):
-    """A row of the table `detection`: how quickly a stop at `at` (ns) was detected.
+    """A row of the table `detection`: how quickly a crash or leave at `at` (ns) was detected.
 
     `audience` is the number of expected observers, of which `missed` never detected the stop. The
     remaining fields are the seconds until the first suspicion, and until one, 50%, 99% and all of
@@ -69,7 +70,7 @@ class Detection(NamedTuple):
 
 @dataclass(slots=True)
 class _Stop:
-    """A stop, with the observers that have not detected it yet and the times of those that have."""
+    """A node's crash or leave, with the observers yet to detect it and the detection times."""
 
     at: int
     node: int
@@ -107,11 +108,12 @@ class _Partition:
 
 
 class DetectionTracker:
-    """The record of detections and false positives in one run.
+    """Tracks failure detection times and false positives in one run.
 
     `nodes[instance]` is the node of each instance, and `first` lists the instances that run from
-    the start. `lately` (ns) is how long a suspicion can outlive its cause. The caller drains
-    `false_positives`, while `counts` keeps their totals by kind and circumstances.
+    the start. `lately` (ns) is how long a suspicion can persist after the pause or partition that
+    caused it. The caller drains `false_positives`, while `counts` keeps their totals by kind and
+    circumstances.
     """
 
     def __init__(self, nodes: Sequence[int], first: Sequence[int], lately: int) -> None:
@@ -133,11 +135,11 @@ class DetectionTracker:
         self._detections: list[Detection] = []
 
     def current_instance(self, node: int) -> int:
-        """Return the instance of a running node."""
+        """Return the number of a running node's current instance."""
         return self._current[node]
 
     def on_stop(self, node: int, at: int, *, announced: bool, knowing: Iterable[int]) -> None:
-        """Record that a node crashed or left. `knowing` are the instances that know it."""
+        """Record that a node crashed or left. `knowing` lists the instances that know the node."""
         instance = self._current.pop(node)
         self._running.discard(instance)
         self._paused.discard(instance)
@@ -158,7 +160,7 @@ class DetectionTracker:
         self._stops[instance] = _Stop(at, node, "leave" if announced else "crash", audience)
 
     def on_start(self, instance: int, at: int) -> None:
-        """Record that a stopped node starts a new instance."""
+        """Record that a stopped node has restarted as `instance`."""
         node = self._nodes[instance]
         self._current[node] = instance
         self._running.add(instance)
@@ -215,7 +217,7 @@ class DetectionTracker:
             self._stops[subject].waiting.discard(observer)
 
     def detections(self) -> list[Detection]:
-        """Return the detection of every stop so far, ordered by time and node."""
+        """Return the detection times of every crash and leave so far, ordered by time and node."""
         self._archive_detected_stops()
         unfinished = [stop.detection() for stop in self._stops.values()]
         return sorted(self._detections + unfinished, key=lambda stop: (stop.at, stop.node))
@@ -257,12 +259,12 @@ class DetectionTracker:
         return {circumstances: self.counts[kind, circumstances] for circumstances in CIRCUMSTANCES}
 
     def _archive_detected_stops(self) -> None:
-        """Replace each stop that its whole audience has detected by its final figures."""
+        """Finalize each crash or leave that all of its expected observers have detected."""
         for instance in [instance for instance, stop in self._stops.items() if not stop.waiting]:
             self._detections.append(self._stops.pop(instance).detection())
 
     def _record_if_false(self, kind: Accusation, at: int, observer: int, subject: int) -> None:
-        """Record an accusation of a running instance, unless a pause or partition justifies it."""
+        """Record a suspicion or death verdict as false, unless a pause or partition explains it."""
         nodes = self._nodes[observer], self._nodes[subject]
         recent = [
             partition
@@ -296,7 +298,7 @@ class DetectionTracker:
 
 
 def _describe_times(seconds: Sequence[float | None], unit: float) -> dict[str, float | None] | None:
-    """Return the mean, p50, p99 and maximum of some times in multiples of `unit` seconds."""
+    """Return the mean, p50, p99 and maximum of `seconds`, each divided by `unit`."""
     times = [None if time is None else time / unit for time in seconds]
     known = [time for time in times if time is not None]
     if not known:

@@ -31,9 +31,10 @@ Arrivals = NDArray[np.int64]
 
 @dataclass(slots=True)
 class TrackedUpdate:
-    """One update, published at `published_at` (ns).
+    """The dissemination times of one update, which was published at `published_at` (ns).
 
-    `reached` has the seconds until each of `SHARES` of the nodes had it, or NaN if they never did.
+    `reached[i]` is the number of seconds until the fraction `SHARES[i]` of the nodes had the
+    update, or NaN if that never happened.
     """
 
     origin: int
@@ -43,7 +44,7 @@ class TrackedUpdate:
 
 
 class DisseminationTracker:
-    """A tracker for every update of a sample of `origins`.
+    """Tracks how quickly each update from a sample of `origins` spreads through the cluster.
 
     If the caller supplies the arrivals between two snapshots, times are exact. Otherwise they are
     rounded up to the next snapshot.
@@ -108,7 +109,7 @@ class DisseminationTracker:
         if not len(origins) or not len(observers):
             return
 
-        # Anything that the arrivals did not account for gets the time of this snapshot.
+        # Deliveries without an exact arrival time are assigned the time of this snapshot.
         if origins[0] == self._first_origin and newest[self._first_origin]:
             is_new = (tracked_versions[observers, 0] > 0) & np.isnan(self.first_contact[observers])
             self.first_contact[observers[is_new]] = (now - int(times[self._first_origin, 1])) / 1e9
@@ -133,15 +134,13 @@ class DisseminationTracker:
             self.first_contact[self._first_origin] = 0.0  # an origin has its own update at once
 
     def _mark_reached(self, index: int, origin: int, version: int, now: int) -> None:
-        """Record that `SHARES[index]` of the nodes have had all versions up to `version` since
-        `now`.
-        """
+        """Record `now` as when versions up to `version` reached `SHARES[index]` of the nodes."""
         for update in self._updates[origin][self._reached[index, origin] : version]:
             update.reached[index] = (now - update.published_at) / 1e9
         self._reached[index, origin] = max(version, self._reached[index, origin])
 
     def _apply_arrivals(self, arrivals: Arrivals) -> None:
-        """Find the exact arrival that took each update to each share of the nodes."""
+        """Use arrival times to record exactly when updates reached 50%, 99% and all nodes."""
         columns = self._index_by_node(self._last_origins)[arrivals[:, 2]]
         useful = (columns >= 0) & (arrivals[:, 4] > arrivals[:, 3])
         if not useful.any():
@@ -178,7 +177,7 @@ class DisseminationTracker:
         had = (columns + 1) * live_count - np.searchsorted(last_keys, keys[group_starts])
         had -= self._last_own_versions[columns] >= versions
 
-        # If a share was n nodes short, the nth delivery of the group completes it.
+        # If an update needed n more nodes to reach a share, its nth delivery gives the time.
         missing = _nodes_needed(live_count - self._last_live[origins]) - had
         for share, group in np.argwhere((missing > 0) & (missing <= group_sizes)).tolist():
             time = delivery_times[group_starts[group] + missing[share, group] - 1]
@@ -241,7 +240,7 @@ class DisseminationTracker:
         )
 
     def take_lags(self) -> Histogram | None:
-        """Return `lags` and reset it."""
+        """Return the lag histogram collected since the last call, and reset it."""
         lags, self.lags = self.lags, None
         return lags
 
@@ -260,7 +259,10 @@ class DisseminationTracker:
         ]
 
     def histogram(self, share: float, since: int = 0) -> Histogram:
-        """Return the times that updates took to reach `share`, leaving out those that did not."""
+        """Return a histogram of the times that updates took to reach `share` of the nodes.
+
+        Updates that never reached that many nodes are omitted.
+        """
         times = self._times(share, since)
         times = times[~np.isnan(times)]
         result = Histogram()
@@ -268,11 +270,14 @@ class DisseminationTracker:
         return result
 
     def median(self, share: float, since: int = 0) -> float:
-        """Return the median time to reach `share`, or infinity if half of the updates did not."""
+        """Return the median time that updates took to reach `share` of the nodes.
+
+        The result is infinite if half of the updates never reached that many nodes.
+        """
         return median(self._times(share, since))
 
     def _times(self, share: float, since: int) -> NDArray[np.float64]:
-        """Return each update's time to reach `share`, or NaN if it has not."""
+        """Return each update's time to reach `share` of the nodes, or NaN if it has not yet."""
         index = SHARES.index(share)
         return np.array([update.reached[index] for update in self.updates(since)])
 
@@ -286,7 +291,7 @@ def _stable_order(numbers: NDArray[np.int64]) -> NDArray[np.intp]:
 
 
 def _nodes_needed(others: int | NDArray[np.int64]) -> NDArray[np.int64]:
-    """Return how many of `others` nodes make up each of `SHARES`, rounded up."""
+    """Return the node count, rounded up, for each fraction in `SHARES` of `others` nodes."""
     return np.ceil(np.round(np.multiply.outer(SHARES, others), 9)).astype(np.int64)
 
 
@@ -356,7 +361,7 @@ def alarm_delays(
 
 
 def alarm_crossings(publications: Publications, metrics: Sequence[Metric]) -> NDArray[np.bool_]:
-    """Return which updates crossed an alarm threshold in either direction: [origins, depth]."""
+    """Return a mask [origins, versions] of updates that crossed an alarm threshold either way."""
     crossed = np.zeros(publications.levels.shape[:2], np.bool_)
     for index, metric in enumerate(metrics):
         levels = publications.levels[:, :, index]

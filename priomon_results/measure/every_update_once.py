@@ -1,8 +1,8 @@
-"""Computes the traffic needed to send every update to every node once, as a yardstick.
+"""Computes the traffic needed to send every update to every node once, as a reference value.
 
 Every node except the origin receives each update once, as an entry of a push message, which is the
 smallest form on the wire. An entry has the origin, the version, an age code, a bit mask of the
-metrics, and the changed levels. All datagrams are full, and nothing is lost, repeated, requested or
+metrics, and the changed values. All datagrams are full, and nothing is lost, repeated, requested or
 acknowledged. The initial values and the updates of earlier generations are not counted.
 
 This is not a lower bound. A node does not need a version that has been superseded, so a slow
@@ -39,7 +39,10 @@ def every_update_once(
     seconds: float,
     since: int = 0,
 ) -> float:
-    """Return the bytes per node and second for the `seconds` that follow `since` (ns)."""
+    """Return the traffic (B/s per node) needed to send every update to every node exactly once.
+
+    The result covers the `seconds` that follow `since` (ns).
+    """
     newest = publications.newest
     depth = int(newest.max(initial=0)) + 1
     versions = np.arange(depth)
@@ -66,7 +69,7 @@ def mask_size(metrics: int) -> int:
 
 
 def level_sizes(levels: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Return the encoded size of each level, in bytes."""
+    """Return the encoded size of each quantized value, in bytes."""
     return varint_sizes(np.where(levels < 0, NEGATIVE_FLAG, levels))
 
 

@@ -23,27 +23,27 @@ EPSILON = 1e-9
 
 @dataclass(slots=True)
 class Latencies:
-    """The durations of `complete` deliveries, and the time that `pending` ones have waited (s)."""
+    """Histograms of the latency of completed deliveries and the age of pending ones (seconds)."""
 
     complete: Histogram = field(default_factory=Histogram)
     pending: Histogram = field(default_factory=Histogram)
 
     def add(self, seconds: Floats, complete: bool) -> None:
-        """Count deliveries that are all complete or all pending."""
+        """Add durations to the `complete` histogram, or to `pending` if `complete` is false."""
         histogram = self.complete if complete else self.pending
         histogram.add(seconds, np.ones(len(seconds), np.int64))
 
     def merge(self, other: Latencies) -> None:
-        """Count all deliveries of `other`."""
+        """Merge the histograms of `other` into this latency distribution."""
         self.complete.merge(other.complete)
         self.pending.merge(other.pending)
 
     def summary(self, deadline: float) -> dict[str, Any]:
-        """Return the number of deliveries, the share completed within `deadline` seconds, and
-        latency percentiles.
+        """Return the delivery count, the delivery rate and the latency percentiles.
 
-        A percentile is None if too few deliveries completed; it then exceeds `longest`, the longest
-        time that was observed.
+        The rate is the share of deliveries completed within `deadline` seconds. A percentile is
+        None if too few deliveries completed. Its true value then exceeds `longest`, the longest
+        observed time.
         """
         bins = [(high, count, True) for _, high, count in self.complete.bins()]
         bins += [(high, count, False) for _, high, count in self.pending.bins()]
@@ -72,7 +72,7 @@ LatenciesByPriority = dict[Priority, Latencies]
 def delivery_curve(
     seconds: Floats, counts: NDArray[np.int64], complete: NDArray[np.bool_]
 ) -> tuple[Floats, Floats]:
-    """Return increasing times and the share of the deliveries that are complete by each time.
+    """Return the Kaplan-Meier CDF of delivery latency, as times and completed fractions.
 
     The arguments describe histogram bins of complete and pending deliveries.
     """
@@ -83,7 +83,7 @@ def delivery_curve(
 
 
 def combine_latencies(parts: Iterable[Latencies]) -> Latencies:
-    """Return all deliveries of several parts as one distribution."""
+    """Merge several latency distributions into one."""
     total = Latencies()
     for part in parts:
         total.merge(part)
@@ -96,7 +96,7 @@ def series_name(priority: Priority, complete: bool) -> str:
 
 
 def named_histograms(latencies: LatenciesByPriority) -> Iterator[tuple[str, Histogram]]:
-    """Yield every histogram with its `series_name`."""
+    """Yield (series name, histogram) for each priority's complete and pending deliveries."""
     for priority, histograms in sorted(latencies.items()):
         yield series_name(priority, True), histograms.complete
         yield series_name(priority, False), histograms.pending

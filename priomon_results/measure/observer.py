@@ -71,14 +71,15 @@ class ClusterSnapshot:
 
 
 class Observer:
-    """The measuring side of a run. It never affects the nodes.
+    """Measures a run from snapshots of the cluster, without affecting the nodes.
 
-    It tracks the updates of `followed` origins, spaced evenly among the `nodes`, until they
-    restart. The caller reports failure detection events to the `detection` attribute.
+    The observer tracks the updates of a sample of origins until they restart. `followed` is the
+    size of the sample, which is spaced evenly among the `nodes`. The caller reports failure
+    detection events to the `detection` attribute.
 
-    `publications` comes from the latest snapshot and `coverage` from the latest probe. `windows`
-    holds the distributions of all probes. `converged_at` is the first time (ns) at which at least
-    two nodes were live and all of them knew each other.
+    `publications` comes from the latest snapshot and `coverage` from the latest call to `probe`.
+    `windows` holds the distributions from all such calls. `converged_at` is the first time (ns) at
+    which at least two nodes were live and all of them knew each other.
     """
 
     def __init__(
@@ -110,7 +111,7 @@ class Observer:
         self._had_exact_lags = False
 
     def track_updates(self, snapshot: ClusterSnapshot, arrivals: Arrivals | None = None) -> None:
-        """Track updates, given a snapshot and the `arrivals` since the previous one.
+        """Record how far updates have spread, from a snapshot and the `arrivals` since the last.
 
         The interval between two calls is the resolution of the convergence time. Without
         `arrivals`, it is also the resolution of dissemination times.
@@ -141,7 +142,7 @@ class Observer:
         live = np.flatnonzero(snapshot.live)
         if len(live) < 2:
             return False
-        # The node that was behind last time usually still is, which saves checking all pairs.
+        # Check the last unconverged node first, which usually avoids checking all pairs.
         suspect = self.unconverged_node
         if snapshot.live[suspect] and not snapshot.versions[suspect, live].all():
             return False
@@ -152,7 +153,7 @@ class Observer:
     def probe(
         self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
     ) -> None:
-        """Measure a snapshot and store the results.
+        """Measure the coverage, lag, age and error in a snapshot, and store the results.
 
         `truth` [nodes, metrics] has each node's latest samples, or NaN where there are none.
         """
@@ -222,7 +223,7 @@ class Observer:
         self._writer.add("metric_sample", rows)
 
     def split(self) -> WarmupSplit:
-        """Return the measurements so far, split at the end of the warm-up."""
+        """Return the measurements so far, split into the warm-up and the steady state."""
         self._collect_deliveries()
         split = self.windows.split(self.converged_at)
         pending = self._deliveries.pending()
@@ -249,13 +250,13 @@ class Observer:
                 exact.add(np.array([probed.maximum]), np.ones(1, np.int64))
             return exact
         if self._had_exact_lags:
-            # A restart has ended the exact lags, which count once per microsecond. Give the probe
+            # Exact lags (one count per microsecond) ended at a restart. Give the sampled lags
             # the same weight, or the rest of the run would hardly count.
             probed.counts *= max(1, round(elapsed / 1000 * self._followed_share))
         return probed
 
     def record_queries(self, queries: Sequence[Query]) -> None:
-        """Record and store finished quorum reads."""
+        """Write finished quorum reads to the store, and keep them for the run's summary."""
         first = len(self.queries)
         self._writer.add(
             "query", [(number, *query.row()) for number, query in enumerate(queries, first)]

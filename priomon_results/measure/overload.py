@@ -17,9 +17,9 @@ MAX_DELAY_SECONDS = 0.5  # the default probe timeout: one such delay can cause a
 
 
 def is_overloaded(timers: Mapping[str, Any] | None) -> bool:
-    """Return whether the `timers` of a run's summary show an overloaded host.
+    """Return whether the timer delays in a run's summary indicate an overloaded host.
 
-    Simulated runs have none.
+    Simulated runs have no timer statistics, so they are never overloaded.
     """
     if not timers:
         return False

@@ -1,20 +1,22 @@
-"""Splits a run's bandwidth saving into the shares of encoding, protocol and priority filter.
+"""Attributes a run's bandwidth saving to the encoding, the protocol and the priority filter.
 
 The baseline is the original prototype (the strategy `demon`): in every round, each node exchanges
 every node's record as JSON with three others, whether or not anything changed. Three steps lead
-from there to the run, and their factors multiply to the total:
+from the baseline to the run. Each step divides the traffic by a factor, and the product of the
+factors is the total saving:
 
 1. encoding: the same exchange in PrioMon's binary format;
 2. protocol: the run's strategy, with every sample published;
 3. filter: the run itself.
 
-The baseline and the first step are computed, assuming that all nodes run and nothing is
-retransmitted. Separating the other two takes a run without the filter, which the command `saving`
-makes. The factors depend on the order of the steps, so that command also measures a second order
-(the "rungs" of its JSON), in which the filter comes before the change from digests to pushing.
+The traffic of the baseline and of step 1 is calculated, assuming that all nodes run and nothing is
+retransmitted. Separating steps 2 and 3 requires a run without the filter, which the `saving`
+command performs. The factors depend on the order of the steps, so that command also measures an
+alternative order ("rungs" in its JSON output), in which the filter is added before digest exchange
+is replaced by push gossip.
 
-Less traffic can cost accuracy, so every saving is reported with the lag and the share of values
-within their bound.
+Less traffic can cost accuracy, so every bandwidth saving is reported with the lag and the share of
+values within their error bound.
 """
 
 from __future__ import annotations
@@ -53,7 +55,7 @@ from priomon_results.store import Store
 
 PROTOTYPE_STRATEGY = "demon"
 DIGEST_STRATEGY = "scuttlebutt"
-# The values of "ideas" in the JSON document, which name what each rung adds.
+# The values of "ideas" in the JSON document, which name the optimization that each step adds.
 CODEC_IDEA = "binary codec"
 NO_RESEND_IDEA = "nothing sent twice"
 FILTER_IDEA = "filter"
@@ -77,14 +79,14 @@ KEY_BYTES = 4  # identifies an origin in a delta
 DIGEST_HEADER_BYTES = 12
 COUNT_BYTES = 2  # the number of entries
 Variant = tuple[str, bool]
-"""A strategy, and whether samples are filtered."""
+"""A strategy name, and whether the priority filter is on."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """The traffic per node after one step from the baseline to the run.
+    """One row of the bandwidth saving breakdown: the traffic per node after one optimization.
 
-    `summary` is empty if the traffic was computed.
+    `summary` is the summary of the run that measured the traffic, or empty if it was calculated.
     """
 
     name: str
@@ -99,9 +101,9 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Saving:
-    """The steps from the baseline to a run.
+    """A run's bandwidth saving over the baseline, broken down into successive optimizations.
 
-    `by_filter` is None if no run without the filter was measured.
+    `by_filter` is the factor due to the priority filter, or None if no unfiltered run was measured.
     """
 
     steps: Sequence[Step]
@@ -109,12 +111,12 @@ class Saving:
 
     @property
     def total(self) -> float:
-        """The baseline's traffic divided by the run's."""
+        """The total saving factor: the baseline's traffic divided by the run's traffic."""
         return self.steps[0].bytes_per_second / self.steps[-1].bytes_per_second
 
     @property
     def by_encoding(self) -> float:
-        """The part of the total that the binary format gives."""
+        """The factor by which the binary encoding alone reduces the baseline's traffic."""
         return self.steps[0].bytes_per_second / self.steps[1].bytes_per_second
 
     def breakdown(self) -> str:
@@ -131,7 +133,7 @@ class Saving:
 
 
 def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | None:
-    """Return the saving of `strategy`, given the summaries of the `measured` variants.
+    """Return the bandwidth saving of `strategy`, given the summaries of the `measured` variants.
 
     Return None for the baseline itself, and for a run that sent nothing.
     """
@@ -158,7 +160,7 @@ def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | 
 
 
 def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findings | None:
-    """Return `find_saving` as a sentence, a table and a JSON document."""
+    """Return the bandwidth saving of `strategy` as a sentence, a table and a JSON document."""
     saving = find_saving(strategy, measured)
     if saving is None:
         return None
@@ -218,9 +220,10 @@ def _step_cells(step: Step, factor: float | None) -> list[str]:
 
 
 def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str, Any]]:
-    """Return the steps in the second order: encoding, digests, filter, pushing.
+    """Return the bandwidth saving steps in the alternative order, as JSON data.
 
-    An unmeasured step is merged into the next one.
+    The order is binary encoding, digest exchange, priority filter, push gossip. A step that was not
+    measured is merged into the next one.
     """
     is_filtered = (strategy, True) in measured
     own = (strategy, is_filtered)
@@ -254,7 +257,7 @@ def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str,
 
 
 def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
-    """Return one rung as JSON data. A computed rung has only its traffic."""
+    """Return one bandwidth saving step as JSON data. A calculated step has no lag or error."""
     errors = WORST_METRIC_ERROR.value(summary) if "error_in_bounds" in summary else {}
     figures = {"lag_seconds": summary.get("lag_seconds", {}), "error_in_bounds": errors}
     return {
@@ -295,7 +298,10 @@ def with_saving_runs(run: Run, store: Store) -> Run:
 
 
 def variants_of(run: Run) -> dict[Variant, Summary]:
-    """Return the run's own summary and those that `with_saving_runs` has added."""
+    """Return the summaries of a run and its variants, keyed by (strategy, whether filtered).
+
+    The variants are the runs that `with_saving_runs` has added.
+    """
     if not run.summary:
         return {}
     return {
@@ -305,7 +311,7 @@ def variants_of(run: Run) -> dict[Variant, Summary]:
 
 
 def run_saving_findings(run: Run, store: Store) -> Findings | None:
-    """Return the saving of a stored run, using what the command `saving` has measured."""
+    """Return a stored run's bandwidth saving, using any results of the `saving` command."""
     return saving_findings(run.strategy, variants_of(with_saving_runs(run, store)))
 
 
@@ -314,7 +320,7 @@ def _is_filtered(summary: Summary) -> bool:
 
 
 def prototype_json_traffic(nodes: int, period: int) -> float:
-    """Return the prototype's bytes per node and second, with one round per `period` (ns)."""
+    """Return the JSON baseline's traffic (B/s per node), with one round per `period` (ns)."""
     exchange_bytes = JSON_EXCHANGE_BYTES + JSON_RECORD_BYTES * nodes
     return min(PROTOTYPE_FANOUT, nodes - 1) * exchange_bytes * 1e9 / period
 
@@ -322,7 +328,7 @@ def prototype_json_traffic(nodes: int, period: int) -> float:
 def prototype_binary_traffic(
     publications: Publications, metrics: Sequence[Metric], nodes: int, period: int
 ) -> float:
-    """Return the prototype's bytes per node and second if it used the binary format."""
+    """Return the traffic (B/s per node) that the baseline would have with binary encoding."""
     newest = publications.newest
     versions = varint_sizes(newest)
     levels = publications.levels[np.arange(len(newest)), newest]

@@ -24,7 +24,7 @@ SAMPLED_OBSERVERS = 9  # observers sampled to guess the most common version of a
 
 @dataclass(frozen=True, slots=True)
 class Publications:
-    """Everything that the origins have published, indexed by origin and version.
+    """The history of all published updates, indexed by origin node and version.
 
     - `newest` [origins]: each origin's newest version.
     - `times` [origins, depth]: the publication time (ns) of each version.
@@ -51,7 +51,7 @@ class Publications:
 
 @dataclass(slots=True)
 class Distributions:
-    """Distributions over (observer, origin) pairs. Times are in seconds, and lists are per metric.
+    """Lag, age (in seconds) and per-metric error distributions over (observer, origin) pairs.
 
     - `lag_by_priority`: the lag if only the updates of one priority count.
     - `settled_error`: the error in bounds of the pairs that are up to date, which is the error
@@ -98,7 +98,7 @@ class Distributions:
             latencies.pending.compact()
 
     def add(self, later: Distributions) -> None:
-        """Merge later distributions into these. The coverage becomes that of `later`."""
+        """Merge the distributions of a later interval into these, and adopt its coverage."""
         self.coverage = later.coverage
         self.lag.merge(later.lag)
         for priority, lag in later.lag_by_priority.items():
@@ -152,7 +152,7 @@ def count_holders(
     # `cell_base[o] - version` is the flat index of that version in `lags` and `counts`.
     cell_base = np.arange(nodes) * width + newest
     typical_lags = lags.take(cell_base - typical)
-    lags -= typical_lags[:, None]  # now the correction for an exception
+    lags -= typical_lags[:, None]  # now relative to the lag of the typical version
     counts = np.zeros(nodes * width, np.int64)
     lag_sums = np.full(nodes, typical_lags.sum())
 
@@ -176,7 +176,7 @@ def measure_staleness(
     metrics: Sequence[Metric],
     now: int,
 ) -> Distributions:
-    """Return the distributions of a snapshot taken at `now` (ns).
+    """Return the coverage and the lag, age and error distributions of a snapshot at `now` (ns).
 
     `truth` [nodes, metrics] has each node's latest samples, or NaN where there are none. If an
     observer does not know an origin, its lag counts from the origin's first publication, and it has
@@ -239,9 +239,9 @@ def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.floa
 
 
 def _to_values(metric: Metric, levels: NDArray[np.int64]) -> NDArray[np.float64]:
-    """Convert levels to values, like a vectorized `Metric.value`.
+    """Convert quantized values back to the metric's unit, like a vectorized `Metric.value`.
 
-    Level 0 of a log scale is its floor.
+    On a log scale, the quantized value 0 maps to the metric's floor.
     """
     positions = levels / STEPS_PER_BOUND
     if metric.scale == "log":

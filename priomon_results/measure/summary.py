@@ -32,7 +32,7 @@ Summary = dict[str, Any]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunFacts:
-    """The facts about a run that its observer lacks: its settings and its final counters."""
+    """A run's settings and final counters, which the summary needs but `Observer` does not have."""
 
     scenario: str
     seed: int
@@ -206,7 +206,7 @@ def _prototype_in_our_codec(observer: Observer, facts: RunFacts) -> float | None
 def _priority_and_alarm_summary(
     observer: Observer, facts: RunFacts, steady: Distributions, since: int
 ) -> Summary:
-    """Return the measures that apply only with several priorities or with alarm thresholds."""
+    """Return the per-priority lag and dissemination times and the alarm delays, if applicable."""
     publications = observer.publications
     metrics = observer.metrics
     updates = observer.dissemination.updates(since)

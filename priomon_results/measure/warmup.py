@@ -2,9 +2,9 @@
 
 During the warm-up, nodes discover each other and build their protocol state. That takes many times
 the usual traffic, so an average over the whole run would depend on the run's length. The warm-up
-ends when the cluster has converged and the traffic has settled.
+ends when the cluster has converged and the traffic is stable.
 
-The MSER rule decides when traffic has settled: cut where the rest of the series has the smallest
+The MSER rule decides when traffic is stable: truncate where the rest of the series has the smallest
 standard error (White, An Effective Truncation Heuristic for Bias Reduction in Simulation Output,
 Simulation 69(6), 1997). It is applied to a running median, because some rounds always cost more
 than others.
@@ -29,7 +29,7 @@ from priomon_results.stats.quantiles import median, quantiles
 MIN_HALF_RUN_ROUNDS = 4  # a run needs twice this many rounds for its warm-up to be detected
 MAX_DRIFT = 0.2  # the share by which traffic may still change in the steady state
 EPSILON = 1e-12
-RECENT_WINDOWS = 8  # compacted again, because late deliveries may have expanded them
+RECENT_WINDOWS = 8  # these windows are compacted again, as late deliveries can expand them
 MAX_WINDOWS = 64  # beyond this, neighbouring windows are merged
 
 SampleCounts = tuple[int, int]  # published and filtered samples
@@ -79,7 +79,7 @@ class Traffic:
 
 @dataclass(slots=True)
 class Window:
-    """A time interval of a run, which lasts until `end` (ns).
+    """The measurements of one time interval of a run, which ends at `end` (ns).
 
     `distributions` covers only this interval. `traffic` and `downtime` (ns, summed over all nodes)
     are cumulative since the start of the run.
@@ -116,7 +116,7 @@ class WarmupSplit(NamedTuple):
 
 
 class Windows:
-    """A run's measurements as a bounded list of time windows, so the warm-up can be cut off later.
+    """A run's measurements as a bounded list of time windows, so the warm-up can be excluded later.
 
     `start` is the length of the warm-up (ns), or None to detect it. `disturbed` is the time of the
     first fault (ns), if there is one.
@@ -132,22 +132,22 @@ class Windows:
         self._bytes_sent = array("q")  # alternating times and cumulative bytes of all nodes
 
     def note_fault(self, now: int) -> None:
-        """Note a fault at `now` (ns) that was not known in advance.
+        """Record an unscheduled fault at `now` (ns).
 
-        The warm-up ends before the first fault.
+        The detected warm-up always ends before the first fault.
         """
         if self._first_fault is None or now < self._first_fault:
             self._first_fault = now
 
     def record_bytes_sent(self, now: int, sent: int) -> None:
-        """Record the cumulative bytes of all nodes, once per round.
+        """Record the total bytes sent so far by all nodes. Call this once per gossip round.
 
         If this is never called, the end of the warm-up is detected from the coarser windows.
         """
         self._bytes_sent.extend((now, sent))
 
     def add(self, window: Window) -> None:
-        """Append the next window. When there are too many, merge them in pairs."""
+        """Append the next time window. Above `MAX_WINDOWS`, merge adjacent windows in pairs."""
         windows = self._windows
         if (
             self._fixed_warmup is not None

@@ -22,7 +22,7 @@ LAG_COLOURS = (
     (30.0, "#C8432B"),
     (math.inf, "#5B1A2E"),
 )
-# The size of the lag map. With more nodes or probes, a cell shows the worst of several.
+# The lag heat map's size limit. With more nodes or samples, a cell shows the worst of several.
 MAX_ROWS = 120
 MAX_COLUMNS = 240
 MAX_NODE_LABELS = 10
@@ -86,7 +86,7 @@ def plot_lag_by_node(run: RunRows) -> Chart:
 
 
 def _draw_cells(panel: Panel, cells: Floats, edges: Floats) -> None:
-    """Draw each cell of the lag map as a short thick line, with one shape per colour."""
+    """Draw each cell of the lag heat map as a short thick line, with one shape per colour."""
     low = 0.0
     for high, colour in LAG_COLOURS:
         in_range = cells <= high
@@ -103,7 +103,7 @@ def _draw_cells(panel: Panel, cells: Floats, edges: Floats) -> None:
 
 
 def _send_rates(run: RunRows) -> Floats:
-    """Return each node's bytes per second after the warm-up."""
+    """Return the bytes per second that each node sent after the warm-up."""
     # Ask for the same columns as `plot_traffic`, so that the cached rows are reused.
     samples = run.rows("node_sample", "t", "bytes_sent", "lag")
     totals = totals_after_warmup(run, samples, "t", "bytes_sent")

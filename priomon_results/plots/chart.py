@@ -43,7 +43,7 @@ def format_percent_tick(share: float) -> str:
 
 
 class Shape(NamedTuple):
-    """A line through points, or the area that it encloses if `width` is 0.
+    """A polyline of the given stroke `width`, or a filled polygon if `width` is 0.
 
     If `x` and `y` are two-dimensional, each row is a separate line.
     """
@@ -70,7 +70,7 @@ class Text(NamedTuple):
 
 
 Mark = tuple[Shape, Box] | Text
-"""One element of a picture, in pixels from the top left corner. A shape is clipped to its box."""
+"""A text, or a shape with its clipping box, positioned in pixels from the top left corner."""
 
 
 @dataclass(slots=True)
@@ -89,7 +89,7 @@ class Axis:
     names: Mapping[float, str] | None = None
 
     def normalize(self, values: ArrayLike) -> Floats:
-        """Map values to positions, with `low` at 0 and `high` at 1. Infinity becomes finite."""
+        """Scale values so that `low` maps to 0 and `high` to 1. Infinite values are clipped."""
         positions = np.asarray(values, np.float64)
         low = self.low
         high = self.high or 1.0
@@ -105,7 +105,7 @@ class Axis:
         return replace(self, low=middle - span / 2, high=middle + span / 2)
 
     def ticks(self, max_count: float) -> list[tuple[float, str]]:
-        """Return round values and their labels, up to about `max_count` of them."""
+        """Return up to about `max_count` tick marks at round values, as (value, label) pairs."""
         if self.names is not None:
             return [*self.names.items()]
         low, high = self.low, self.high or 1.0
@@ -191,7 +191,7 @@ class Panel:
         )
 
     def marks(self, left: float, top: float, width: float, height: float) -> Iterator[Mark]:
-        """Lay out the panel in a rectangle, and yield its marks."""
+        """Lay out the panel in a rectangle, and yield its shapes and text in pixel coordinates."""
         if self.x.high is None:
             self.x.high = _finite_maximum(shape.x for shape in self.shapes) or 1.0
         if self.y.high is None:
@@ -241,14 +241,14 @@ class Panel:
             x, y = to_pixels(note_x, note_y)
             if x + 5 + 0.9 * CHARACTER_WIDTH_PX * len(text) < left + width:
                 yield Text(float(x) + 5, float(y) - 4, text, "start", MUTED)
-            else:  # the note would overflow, so align it with the right border
+            else:  # the annotation would overflow, so align it with the right border
                 yield Text(area_left + area_width, float(y) - 4, text, "end", MUTED)
         yield Text(area_left, top + 13, self.title)
         yield Text(area_left + area_width / 2, top + height - 3, self.x.label, "middle")
         yield Text(left + 11, area_top + area_height / 2, self.y.label, "middle", vertical=True)
 
     def _axes_for(self, width: float, height: float) -> tuple[Axis, Axis]:
-        """Return the axes for a plot area. A map's axes are widened until they have one scale."""
+        """Return the axes for a plot area, widened to an equal scale if `is_map` is set."""
         if not self.is_map:
             return self.x, self.y
         x_scale = ((self.x.high or 1.0) - self.x.low) / width
@@ -268,9 +268,9 @@ def _finite_maximum(arrays: Iterable[Floats]) -> float:
 class Chart:
     """A grid of panels with a title, a legend and a caption.
 
-    `width` is that of the whole chart and `height` that of one panel, in pixels. `reason` is shown
-    when there are no panels. The font size is fixed, so a narrow chart has fewer columns and wraps
-    its text.
+    `width` is the width of the whole chart, and `height` is the height of one panel, both in
+    pixels. `reason` is the message shown when there are no panels. The font size is fixed, so a
+    narrow chart has fewer columns and wraps its text.
     """
 
     title: str
@@ -282,7 +282,7 @@ class Chart:
     width: float = WIDTH_PX
 
     def marks(self) -> tuple[float, list[Mark]]:
-        """Lay out the chart, and return its height in pixels and its marks."""
+        """Lay out the chart, and return its height in pixels and the shapes and text to draw."""
         marks: list[Mark] = []
         top = 2.0
         for line in self._wrap(self.title, 15):
@@ -311,7 +311,7 @@ class Chart:
         return top + 6, marks
 
     def _legend(self, top: float) -> tuple[float, list[Mark]]:
-        """Lay out one legend entry per distinct label. Return the legend's bottom and its marks."""
+        """Lay out one legend entry per label. Return the bottom y and the elements to draw."""
         examples: dict[str, Shape] = {}
         for panel in self.panels:
             for shape in panel.shapes:

@@ -21,7 +21,7 @@ def has_custom_measures(runs: Sequence[RunRows]) -> bool:
 def plot_custom_measures(groups: Groups, only: str | None = None) -> Chart:
     """Plot each custom measure over time, or just the one named `only`.
 
-    A counter shows its running total, and a value shows its mean between two probes.
+    A counter shows its running total, and a recorded value shows its mean per sampling interval.
     """
     runs = [run for members in groups.values() for run in members]
     described = {
@@ -60,7 +60,7 @@ def _curve(run: RunRows, name: str, is_counter: bool) -> Curve:
     chosen = rows["measure"] == name
     times, totals = rows["t"][chosen], rows["total"][chosen]
     if not is_counter:
-        # Doubled, so that a single point shows as a dot.
+        # Repeat each point, so that a curve with a single point is drawn as a dot.
         return np.repeat(times, 2), np.repeat(totals / rows["count"][chosen], 2)
     probes = np.concatenate([[0.0], run.rows("sample")["t"]])
     running_total = np.concatenate([[0.0], totals.cumsum()])

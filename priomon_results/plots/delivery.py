@@ -21,7 +21,7 @@ NO_DATA = "No delivery of an update was stored."
 
 
 def plot_delivery(groups: Groups) -> Chart:
-    """Plot the delivery rate for every deadline, with one curve per group of runs."""
+    """Plot the share of updates delivered against time, with one curve per group of runs."""
     title = "Delivery rate: the share of updates that have reached a node"
     curves = {}
     for label, runs in groups.items():

@@ -71,7 +71,10 @@ def plot_distribution(groups: Groups, measure: Literal["lag", "age"]) -> Chart:
 
 
 def plot_errors_in_bounds(run: RunRows) -> Chart:
-    """Plot the error of each metric in multiples of its bound, and the settled error of all."""
+    """Plot each metric's error distribution, in multiples of the metric's error bound.
+
+    An extra curve combines all metrics, but counts only nodes that had received every update.
+    """
     title = "Error of the nodes' values, in multiples of the error bound"
     metrics = _stored_metrics(run, "error_in_bounds")
     if not metrics:
@@ -152,7 +155,8 @@ def plot_alarms(groups: Groups) -> Chart:
             curves[label] = [curve for curve in found if curve is not None]
         for run in members:
             if alarms := run.run.summary.get("alarm_seconds"):
-                deadline = max(deadline, alarms.get("within", 0.0))  # missing in early runs
+                # Older releases did not store this.
+                deadline = max(deadline, alarms.get("within", 0.0))
     if not curves:
         return make_chart(title, groups, reason="No alarm was tracked in this run.")
     longest = max(float(times[-1]) for times, _ in chain(*curves.values()))
@@ -206,9 +210,9 @@ def _stored_metrics(run: RunRows, measure: str) -> list[str]:
 
 
 def _tail_curve(run: RunRows, measure: str, metric: str | None = "") -> Curve | None:
-    """Return the share of a stored distribution above each bin edge, or None if it is empty.
+    """Return the complementary CDF of a stored histogram, or None if the histogram is empty.
 
-    If `metric` is None, the distributions of all metrics are combined.
+    If `metric` is None, the histograms of all metrics are combined.
     """
     rows = run.rows("distribution")
     selected = (rows["measure"] == measure) & (rows["count"] > 0)
@@ -224,7 +228,7 @@ def _tail_curve(run: RunRows, measure: str, metric: str | None = "") -> Curve | 
 
 
 def _add_tail_axis(panel: Panel) -> None:
-    """Give a panel a logarithmic y axis of shares, and mark the median and the 99th percentile."""
+    """Give a panel a logarithmic percentage y axis, with lines at the median and the p99."""
     lowest = min((float(shape.y[shape.y > 0].min()) for shape in panel.shapes), default=1.0)
     low = max(MIN_SHARE, 10 ** math.floor(math.log10(min(lowest, 0.01) / 2)))
     panel.y = Axis("pairs above the value", low, 1.1, log=True, formatter=format_percent_tick)
@@ -234,7 +238,7 @@ def _add_tail_axis(panel: Panel) -> None:
 
 
 def _alarm_curve(run: RunRows) -> Curve | None:
-    """Return the share of a run's alarms delivered by each time, or None if it had none."""
+    """Return the CDF of a run's alarm delivery times, or None if the run had no alarms."""
     rows = rows_after_warmup(run, "update_spread", "published_t")
     is_alarm = rows["alarm"] == 1
     if not is_alarm.any():

@@ -1,4 +1,4 @@
-"""Plots failure detection, and marks faults in plots over time."""
+"""Plots failure detection times, and marks injected faults on time-series plots."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from priomon_results.plots.groups import cumulative_curve, make_chart
 from priomon_results.schema import RunRows
 from priomon_results.stats.quantiles import median
 
-MAX_STOP_LINES = 12  # more stops than this are drawn as dots on the x axis
+MAX_STOP_LINES = 12  # more crashes or leaves than this are drawn as dots on the x axis
 SPAN_COLOURS = {
     "partition": PALETTE[3],
     "pause": PALETTE[4],
@@ -33,7 +33,7 @@ DETECTION_CURVES = (
 
 
 def plot_detection(run: RunRows) -> Chart:
-    """Plot the share of the crashes that were detected by each time after the crash."""
+    """Plot the cumulative share of crashes detected against the time since the crash."""
     title = "Crash detection time"
     rows = run.rows("detection")
     crashes = (rows["kind"] == "crash") & (rows["audience"] > 0)
@@ -80,7 +80,10 @@ def plot_alive(run: RunRows) -> Chart:
 
 
 def mark_faults(panel: Panel, runs: Sequence[RunRows]) -> None:
-    """Mark the faults that all runs share: stops as lines or dots, other faults as shading."""
+    """Mark the faults that are common to all runs on a time-series panel.
+
+    Crashes and leaves are drawn as vertical lines or dots, and other faults as shaded time spans.
+    """
     common = set.intersection(*(_fault_spans(run) for run in runs))
     last = max(float(run.rows("sample")["t"][-1]) for run in runs)
     for kind, colour in SPAN_COLOURS.items():

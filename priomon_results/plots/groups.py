@@ -49,7 +49,10 @@ def make_chart(
     seeds_note: str = "line: median of the seeds, band: quartiles",
     **layout: Any,
 ) -> Chart:
-    """Return a chart whose caption describes the runs. `seeds_note` is added for several seeds."""
+    """Return a chart whose caption describes the runs.
+
+    `note` is appended to the caption, and so is `seeds_note` if a group has several seeds.
+    """
     runs = [run.run for members in groups.values() for run in members]
     seeds = max(map(len, groups.values()), default=0)
     return Chart(
@@ -61,7 +64,7 @@ def make_chart(
 
 
 def _warmup_seconds(run: RunRows) -> float:
-    """Return the length of the warm-up that the run's figures exclude."""
+    """Return the length in seconds of the warm-up that the run's statistics exclude."""
     return float((run.run.summary.get("start_up") or {"seconds": 0.0})["seconds"])
 
 
@@ -72,7 +75,7 @@ def rows_after_warmup(run: RunRows, table: str, time: str = "t") -> Rows:
 
 
 def totals_after_warmup(run: RunRows, rows: Rows, *counters: str) -> Rows:
-    """Return the rows of the last probe, with the warm-up subtracted from the `counters`."""
+    """Return the last-sampled rows, with the warm-up's totals subtracted from the `counters`."""
 
     def rows_at(time: float) -> Rows:
         return {name: column[rows["t"] == time] for name, column in rows.items()}
@@ -119,7 +122,7 @@ def groups_with_rows(groups: Groups, table: str) -> Groups:
 def filter_groups(
     groups: Mapping[str, Sequence[T]], keep: Callable[[T], bool]
 ) -> dict[str, list[T]]:
-    """Keep the members that pass a test, and drop the groups that become empty."""
+    """Keep the group members for which `keep` is true, and drop groups that become empty."""
     filtered = {label: list(filter(keep, members)) for label, members in groups.items()}
     return {label: members for label, members in filtered.items() if members}
 
@@ -143,7 +146,7 @@ def draw_bands(panel: Panel, groups: Mapping[str, Sequence[Curve]]) -> None:
 
 
 def quartile_curves(curves: Sequence[Curve]) -> Curve:
-    """Return x values [k] and the three quartiles [3, k] of the curves, up to the shortest end."""
+    """Return x values [k] and the curves' quartiles [3, k], up to where the shortest one ends."""
     if len(curves) == 1:
         return curves[0][0], np.tile(curves[0][1], (3, 1))
     end = min(x[-1] for x, _ in curves)
@@ -155,7 +158,7 @@ def quartile_curves(curves: Sequence[Curve]) -> Curve:
 
 
 def cumulative_curve(times: Floats, end: float) -> Curve:
-    """Return the share of events that had happened by each time up to `end`. NaN means never."""
+    """Return the empirical CDF of event `times` up to `end`. NaN means "never happened"."""
     happened = np.sort(times[~np.isnan(times)])
     shares = np.arange(len(happened) + 1) / len(times)
     return np.repeat([0.0, *happened, end], 2)[1:-1], np.repeat(shares, 2)

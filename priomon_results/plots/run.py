@@ -1,4 +1,4 @@
-"""Lists the plots of a report and of a comparison, and draws the topology."""
+"""Defines which plots appear in run reports and comparisons, and plots the topology."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Plot:
 
 
 def plot_topology(run: RunRows) -> Chart:
-    """Plot the topology, with each node coloured by the time that one update took to reach it."""
+    """Plot the topology graph, colouring each node by when it received one tracked update."""
     title = "Topology, with the arrival times of one update"
     nodes = run.rows("node")
     edges = run.rows("edge")
@@ -103,7 +103,7 @@ def plot_topology(run: RunRows) -> Chart:
 
 
 def _has_visible_structure(run: RunRows) -> bool:
-    """Return whether the topology is worth drawing, which a large complete graph is not."""
+    """Return whether the topology is worth plotting: it has edges and is not a large clique."""
     nodes, edges = run.run.nodes, len(run.rows("edge")["a"])
     return edges > 0 and (nodes <= MAX_COMPLETE_GRAPH_NODES or edges < nodes * (nodes - 1) // 2)
 
@@ -292,7 +292,7 @@ PLOTS = (
 def draw_all(store: Store, runs: Sequence[int], folder: Path, **options: Any) -> list[Path]:
     """Save the plots that apply to the runs with these ids in `folder`, and return the files.
 
-    Plots of a single run show the last one. `options` are passed to `save_chart`.
+    Plots that can show only one run use the last run. `options` are passed to `save_chart`.
     """
     loaded = [
         replace(rows, run=with_saving_runs(rows.run, store)) for rows in map(store.load, runs)

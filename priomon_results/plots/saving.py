@@ -1,4 +1,4 @@
-"""Plots the bandwidth saving, with one bar for the baseline and one for each step from it."""
+"""Plots the bandwidth saving, with one bar for the baseline and one for each optimization."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from priomon_results.schema import RunRows
 
 
 def plot_saving(run: RunRows) -> Chart:
-    """Plot the saving of a run."""
+    """Plot a run's bandwidth saving over the baseline as a bar chart."""
     saving = find_saving(run.run.strategy, variants_of(run.run))
     if saving is None:
         return make_chart(
@@ -25,7 +25,7 @@ def plot_saving(run: RunRows) -> Chart:
 
 
 def saving_chart(saving: Saving, caption: str) -> Chart:
-    """Plot the traffic after each step on a logarithmic axis, labelled with its factor."""
+    """Plot the traffic after each optimization as log-scale bars, with the reduction factors."""
     traffic = [step.bytes_per_second for step in saving.steps]
     low = 10.0 ** math.floor(math.log10(min(traffic) / 2))
     x_axis = Axis(

@@ -166,7 +166,7 @@ def plot_traffic(groups: Groups) -> Chart:
 
 
 def plot_published_over_time(run: RunRows) -> Chart:
-    """Plot the published share of each metric's samples over time.
+    """Plot the share of each metric's samples that the filter published, over time.
 
     The overall share in each panel's title excludes the warm-up.
     """
@@ -207,9 +207,10 @@ def plot_published_over_time(run: RunRows) -> Chart:
 
 
 def _coverage_curve(run: RunRows) -> Curve:
-    """Return the coverage at each probe and at the convergence time.
+    """Return the coverage (the share of node pairs that know each other) over time.
 
-    Before the first probe, the coverage is estimated from the first updates of the tracked origins.
+    The curve has a point at each measurement and at the convergence time. Before the first
+    measurement, the coverage is estimated from the first updates of the tracked origins.
     """
     sample = run.rows("sample")
     updates = run.rows("update_spread")
@@ -231,7 +232,7 @@ def _coverage_curve(run: RunRows) -> Curve:
 
 
 def _traffic_curve(run: RunRows) -> Curve:
-    """Return the mean bytes per second of the running nodes, over time."""
+    """Return the mean bytes per second sent by a running node, over time."""
     sample = run.rows("sample")
     ends = _step_ends(sample["t"])
     return _rate_curve(
@@ -257,9 +258,9 @@ def _draw_node_range(panel: Panel, run: RunRows) -> None:
 
 
 def _step_ends(times: Floats) -> NDArray[np.intp]:
-    """Return the indexes of the probes at which a step of a rate curve ends.
+    """Return the indexes of the sample times at which the steps of a rate curve end.
 
-    The final probe can come just after the previous one. Such a short step would look like a spike
+    The final sample can come just after the previous one. Such a short step would look like a spike
     or a dip, so it is merged with the step before.
     """
     spans = np.diff(times, prepend=0.0)
@@ -268,7 +269,7 @@ def _step_ends(times: Floats) -> NDArray[np.intp]:
 
 
 def _rate_curve(times: Floats, amounts: Floats) -> Curve:
-    """Convert the amounts in the intervals that end at `times` to a step curve of rates."""
+    """Convert per-interval totals to a step curve of rates. The intervals end at `times`."""
     spans = np.diff(times, prepend=0.0)
     nonempty = spans > 0
     edges = np.append(0.0, times[nonempty])

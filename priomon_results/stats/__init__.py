@@ -1,1 +1,1 @@
-"""Statistics that know nothing about gossip: quantiles, histograms and significance tests."""
+"""General-purpose statistics: quantiles, histograms and significance tests."""

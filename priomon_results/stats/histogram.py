@@ -60,9 +60,11 @@ class Histogram:
         self.maximum = float(np.fmax(self.maximum, values.max()))
 
     def add_spans(self, low: NDArray[np.float64], high: NDArray[np.float64], whole: float) -> None:
-        """Add values that grow with time from `low` to `high` seconds, once per microsecond.
+        """Add time-weighted values that each rise in real time from `low` to `high` seconds.
 
-        The part of `whole` seconds that the spans do not cover is added as zeros.
+        Each span, such as a lag that grows until an update arrives, adds one count per microsecond.
+        `whole` is the total observed time in seconds. Time that the spans do not cover is counted
+        as the value 0.
         """
 
         def clipped_sums(ends: NDArray[np.float64]) -> NDArray[np.float64]:
@@ -85,9 +87,9 @@ class Histogram:
             self.maximum = float(np.fmax(self.maximum, 0.0))
 
     def merge(self, other: Histogram) -> None:
-        """Add all values of another histogram."""
+        """Merge the counts of another histogram into this one."""
         if math.isnan(other.maximum):
-            # `other` is empty. Adding its zeros would force the OS to allocate pages for ours.
+            # `other` is empty. Adding its zeros would make the OS allocate pages for our counts.
             return
         self.counts[slice(None) if other._bins is None else other._bins] += other._counts
         self.maximum = float(np.fmax(self.maximum, other.maximum))
@@ -107,7 +109,7 @@ class Histogram:
         return float(np.average(values, weights=self.counts[filled]))
 
     def quantile(self, share: float) -> float:
-        """Return a quantile, up to 2% too high but never above the maximum. NaN if empty."""
+        """Return a quantile (up to 2% too high, capped at the maximum), or NaN if empty."""
         return self.quantiles(share)[0]
 
     def quantiles(self, *shares: float) -> list[float]:

@@ -1,4 +1,4 @@
-"""Defines quantiles once, for summaries, comparisons, sweeps and plots.
+"""Provides the quantile functions that summaries, comparisons, sweeps and plots all use.
 
 The quantile q of n sorted values is at index q * (n - 1), with linear interpolation. That is the
 default in numpy and R, and makes the median of 1 and 3 equal 2.
@@ -76,7 +76,7 @@ def quartiles(values: Values) -> Estimate:
 
 
 def percentiles(values: Values, counts: ArrayLike | None = None) -> dict[str, float | None]:
-    """Return `p50`, `p99` and `max` for a summary, with None for "never"."""
+    """Return the `p50`, `p99` and `max` of the values, with None for non-finite results."""
     results = quantiles(values, list(PERCENTILES.values()), counts)
     return dict(zip(PERCENTILES, map(finite_or_none, results), strict=True))
 
@@ -84,7 +84,7 @@ def percentiles(values: Values, counts: ArrayLike | None = None) -> dict[str, fl
 def kaplan_meier_weights(
     delays: Values, waited: Values
 ) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
-    """Return sorted delays and their weights, allowing for delays that have not ended yet.
+    """Return sorted delays and their Kaplan-Meier weights, which account for censored delays.
 
     An unfinished delay is None or NaN, and `waited` says how long it has lasted. Its weight moves
     to the delays that are longer than that, or to infinity if there are none (Kaplan and Meier,
@@ -121,7 +121,7 @@ def median_interval(values: Values) -> tuple[float, float]:
     ordered = sorted(math.inf if math.isnan(number) else number for number in numbers)
     count = len(ordered)
     rank = 0
-    tail_probability = 0.5**count  # that at most `rank` values are below the median
+    tail_probability = 0.5**count  # P(at most `rank` values are below the median)
     while 2 * tail_probability <= 0.05 and rank < count:
         rank += 1
         tail_probability += math.comb(count, rank) * 0.5**count
@@ -130,5 +130,5 @@ def median_interval(values: Values) -> tuple[float, float]:
 
 
 def interval_name(count: int) -> str:
-    """Return the label for the result of `median_interval` with `count` values."""
+    """Return what `median_interval` gives for `count` values: "95% interval" or "range"."""
     return "95% interval" if count >= MIN_VALUES_FOR_INTERVAL else "range"

@@ -1,4 +1,4 @@
-"""Significance tests, which decide whether a difference between runs is more than seed noise."""
+"""Significance tests, which tell real differences between runs from random variation."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Compares two sweeps of the same points, and finds the measures that differ significantly.
+"""Compares two sweeps over the same parameter points, and finds significant differences.
 
-Runs are paired by point and seed, because both had the same network and workload. Each pair's
+Runs are paired by point and seed, because such runs had the same network and workload. Each pair's
 difference is relative to the pair's mean, and a paired t test is applied to these differences: once
 over all points, and once at each point. A single point has few seeds, so its variance is blended
 with the pooled variance of all points. The pooled variance counts only as much as `POOLED_WEIGHT`
@@ -32,7 +32,7 @@ from priomon_results.sweep.store import Sweep, find_sweep
 POOLED_WEIGHT = 3
 MIN_RELATIVE_DIFFERENCE = 1e-9  # smaller differences are rounding errors
 ALL_POINTS = "all points"
-MAX_LISTED = 20  # differences at single points in the table
+MAX_LISTED = 20  # the maximum number of per-point differences in the table
 
 # One measure in a pair of runs. None means that the run has no value.
 Pair = tuple[float | None, float | None]
@@ -40,11 +40,12 @@ Pair = tuple[float | None, float | None]
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """The difference in one measure, at one point or at `ALL_POINTS`. The fields are JSON keys.
+    """How one measure differs between two sweeps, at one parameter point or over `ALL_POINTS`.
 
-    `a` and `b` are the means of the two sweeps, and `relative` is the mean relative difference of
-    the `pairs` of runs. `chance` is the adjusted p-value, or None if it is unknown. `never` counts
-    the pairs in which only one run has a value; those count as a difference of 200%.
+    The field names are also JSON keys. `a` and `b` are the means of the two sweeps, and `relative`
+    is the mean relative difference of the `pairs` of runs. `chance` is the adjusted p-value, or
+    None if it is unknown. `never` counts the pairs in which only one run has a value; each such
+    pair counts as a difference of 200%.
     """
 
     measure: str
@@ -58,7 +59,7 @@ class Difference:
 
     @property
     def is_significant(self) -> bool:
-        """Whether the difference is statistically significant, or nonzero and untestable."""
+        """Whether the difference is significant. Without a p-value, any nonzero one counts."""
         if self.chance is None:
             return self.relative != 0
         return self.chance <= SIGNIFICANCE_LEVEL
@@ -167,7 +168,10 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
 
 
 def find_differences(pairs: Mapping[str, Mapping[str, Sequence[Pair]]]) -> list[Difference]:
-    """Test the `pairs`, given by measure and point. The results over all points come first."""
+    """Run paired t-tests on `pairs[measure][point]`, and return Holm-adjusted results.
+
+    The results over all points come before the results at single points.
+    """
     differences: list[Difference] = []
     for measure, points in pairs.items():
         differences += _measure_differences(measure, points)
@@ -204,7 +208,7 @@ def _load_summaries(store: Store, sweep: int) -> list[Summary]:
 def _measure_differences(
     measure: str, points: Mapping[str, Sequence[Pair]]
 ) -> Iterator[Difference]:
-    """Yield the difference over all points, then at each point, with unadjusted p-values."""
+    """Yield one measure's difference overall and at each point, with unadjusted p-values."""
     relative = [[_relative_difference(*pair) for pair in pairs] for pairs in points.values()]
     freedom = sum(len(point_differences) - 1 for point_differences in relative)
     pooled_variance = sum(map(_sum_of_squares, relative)) / freedom if freedom else None
@@ -250,7 +254,7 @@ def _test_difference(
 
 
 def _relative_difference(a: float | None, b: float | None) -> float:
-    """Return the difference as a share of the mean, from -2 to 2. None counts as infinite."""
+    """Return `b - a` over their mean magnitude, from -2 to 2. None counts as infinite."""
     if a is None and b is None:
         return 0.0
     if a is None or b is None:

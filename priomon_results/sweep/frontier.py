@@ -1,4 +1,4 @@
-"""Plots the trade-off between two measures, for a tournament or a tuning search."""
+"""Plots the trade-off between two measures, to compare strategies or tuned settings."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ BACKGROUND = "#ffffff"
 
 
 class ScatterPoint(NamedTuple):
-    """A point with error bars, coloured by `group`.
+    """A scatter plot point with error bars, coloured by `group`.
 
-    If `ring` is set, it labels a ring around it.
+    If `ring` is not empty, the point is circled, and `ring` is the circle's label in the legend.
     """
 
     x: Estimate
@@ -43,7 +43,7 @@ def plot_scatter(
     y: str,
     columns: int = 1,
 ) -> Chart:
-    """Plot points in panels, which are keyed by title. `x` and `y` are the axis labels."""
+    """Draw one scatter panel per title in `panels`. `x` and `y` are the axis labels."""
     points = [point for point in chain(*panels.values()) if _is_finite(point)]
     if not points:
         return Chart(title, caption, reason="No point has a value for both measures.")
@@ -114,7 +114,7 @@ def plot_frontier(tournament: Tournament) -> Chart:
 
 
 def plot_growth(tournament: Tournament) -> Chart:
-    """Plot each strategy's traffic against the cluster size, with a panel per other setting."""
+    """Plot traffic against cluster size, with a panel per combination of the other settings."""
     table = tournament.table
     by_title: dict[str, list[PointRows]] = {}
     for entry in tournament.entries:
@@ -160,7 +160,10 @@ def _once_traffic(figures: PointRows) -> float | None:
 
 
 def _baseline_points(table: SweepTable, values: Mapping[str, Value]) -> list[ScatterPoint]:
-    """Return the baselines that match a configuration. A baseline may not vary every setting."""
+    """Return scatter points for the baseline runs whose settings match `values`.
+
+    A setting that a baseline does not vary matches any value.
+    """
     points = []
     for figures in table.points():
         row = next(iter(figures.values()))

@@ -77,7 +77,7 @@ def describe_points(table: SweepTable) -> str:
 
 
 def line_panel(table: SweepTable, rows: Sequence[SweepRow], x: str, by: str | None) -> Panel:
-    """Plot one measure's rows against the setting `x`, with a colour for each value of `by`.
+    """Plot one measure against the setting `x`, with a colour for each value of the setting `by`.
 
     The points are joined by lines only if `x` is numeric.
     """
@@ -176,7 +176,7 @@ def fit_axis(
     log_factor: float = MEASURE_LOG_FACTOR,
     names: dict[float, str] | None = None,
 ) -> Axis:
-    """Return an axis that fits the values. It is logarithmic if they span over `log_factor`."""
+    """Return an axis that fits the values, with a log scale if max / min exceeds `log_factor`."""
     known = [value for value in values if math.isfinite(value)]
     low, high = min(known, default=0.0), max(known, default=1.0)
     if low > 0 and high > log_factor * low:
@@ -188,7 +188,7 @@ def fit_axis(
 
 
 def _category_axis(table: SweepTable, path: str, levels: Sequence[Value]) -> Axis:
-    """Return an axis on which every value of a setting gets the same space."""
+    """Return a categorical axis, with the values of a setting evenly spaced."""
     step = math.ceil(len(levels) / MAX_TICKS)
     names = {
         float(index): table.label(path, levels[index]) for index in range(0, len(levels), step)

@@ -103,7 +103,7 @@ def _summary_sentences(
 
 
 def _sensitivity_section(table: SweepTable, effects: Sequence[Sensitivity]) -> Section:
-    """Return a table with a row per measure and a column per setting."""
+    """Return the table of how much each setting (column) affects each measure (row)."""
     cells = {(effect.measure, effect.path): str(effect) for effect in effects}
     paths = table.dimensions()
     rows = [

@@ -70,7 +70,7 @@ class Point:
 
 
 class Outcome(NamedTuple):
-    """The result of the point with the id `point`: a JSON summary, or an error."""
+    """The result of one run of a sweep: a JSON summary or an error. `point` is the run's id."""
 
     point: int
     status: PointStatus
@@ -80,9 +80,10 @@ class Outcome(NamedTuple):
 
 
 def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
-    """Store the plan of a sweep and return its id. Raises `StoreError`.
+    """Store a sweep and its planned points, and return the sweep's id. Raises `StoreError`.
 
-    If a sweep with the same key exists, its results are kept.
+    If a sweep with the same scenario, varied settings and code version exists, its results are
+    kept.
     """
     entries = [*COLD_START_ENTRIES, *COMMON_ENTRIES, *chain(*OPTIONAL_ENTRIES.values())]
     for priority in PRIORITIES:
@@ -105,7 +106,7 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
         "started": datetime.now(UTC).isoformat(timespec="microseconds"),
     }
     with store.transaction() as connection:
-        # A view computes the saving.
+        # The bandwidth saving is computed by an SQL view, but it still needs a unit.
         _add_units(
             store, {measure.name: measure.unit for measure in measures} | {"saving": "times"}
         )

@@ -47,7 +47,7 @@ MAX_LEVELS = 8  # for sensitivities, a setting with more values is grouped into 
 
 @dataclass(frozen=True, slots=True)
 class SweepRow:
-    """One measure at one point, summarised over the seeds.
+    """One measure at one parameter combination (point) of a sweep, summarised over the seeds.
 
     `axes` has the point's settings, as text or as numbers in the sweep's units. `low`, `median` and
     `high` are the quartiles, or None if too many runs had no value. `interval` is the confidence
@@ -70,7 +70,7 @@ class SweepRow:
 
 
 PointRows = Mapping[str, SweepRow]
-"""The rows of a point, by measure."""
+"""The results of one sweep point, keyed by measure name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,7 @@ class SweepTable:
 
     @property
     def paths(self) -> list[str]:
-        """The settings that vary, in the order of the sweep."""
+        """The dotted paths of the settings that vary, in the order that the sweep lists them."""
         return [*self.sweep.units]
 
     @property
@@ -108,7 +108,7 @@ class SweepTable:
         return [*by_point.values()]
 
     def levels(self, path: str) -> list[Value]:
-        """Return the distinct values of a setting: numbers in order, then the others."""
+        """Return a setting's distinct values: numbers in ascending order, then other values."""
         values = dict.fromkeys(
             row.axes[path] for row in self.rows if not row.is_baseline and path in row.axes
         )
@@ -175,7 +175,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
 
 
 def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:
-    """Return columns with one row per complete run: its settings, seed and measures."""
+    """Return a sweep's complete runs as a dict of columns: settings, seed and measures."""
     sweep = find_sweep(store, number)
     runs: dict[tuple[int, int], dict[str, Any]] = {}
     for point, is_baseline, text, seed, measure, value in store.each(
@@ -258,10 +258,10 @@ def format_setting(path: str, value: Value, unit: str = "") -> str:
 
 
 def main_measures(table: SweepTable) -> list[str]:
-    """Return the main measures that vary in a sweep.
+    """Return the names of the default measures whose values vary within a sweep.
 
-    The error is normally in bounds. If the sweep varies a metric's bound, that would be
-    meaningless, so the error of that metric in its own unit is used.
+    The error is normally given in multiples of the error bound. That is meaningless if the sweep
+    varies a metric's bound, so the error of that metric in its own unit is used instead.
     """
     names = list(MAIN_MEASURES)
     for path in table.paths:
@@ -314,10 +314,10 @@ def point_section(table: SweepTable, limit: int | None = None) -> Section:
 
 
 def group_estimates(rows: Iterable[SweepRow], paths: Sequence[str]) -> dict[Key, Estimate]:
-    """Group the rows of one measure by their values of `paths`, and summarise each group.
+    """Group the rows of one measure by the settings in `paths`, and summarise each group.
 
-    A single point gives its median and confidence interval. Several points give the quartiles of
-    their medians.
+    A group with a single point gives that point's median and confidence interval. A group with
+    several points gives the quartiles of their medians.
     """
     members: dict[Key, list[SweepRow]] = defaultdict(list)
     for row in rows:
@@ -380,7 +380,10 @@ def sensitivities(table: SweepTable) -> list[Sensitivity]:
 def _encode_levels(
     values: Sequence[Value | None],
 ) -> tuple[NDArray[np.int64], NDArray[np.int64] | None]:
-    """Return a level number for each value of a setting, and its rank if the setting is numeric."""
+    """Encode the values of a setting as category numbers, for the analysis of variance.
+
+    Also return the rank of each value, or None if the setting is not numeric.
+    """
     if not all(map(is_number, values)):
         return np.unique(np.array(values, dtype=str), return_inverse=True)[1], None
     distinct, ranks = np.unique(np.array(values, dtype=float), return_inverse=True)

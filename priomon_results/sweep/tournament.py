@@ -1,6 +1,6 @@
 """Ranks the strategies of a tournament, which is a sweep that varies the gossip strategy.
 
-A *configuration* is a point without its strategy, such as a cluster size, a loss rate and a
+A *configuration* is a combination of the other settings, such as a cluster size, a loss rate and a
 workload. The code and the JSON call it a `setting`. In each configuration, the winner is the
 strategy that meets the goals with the least traffic.
 
@@ -86,10 +86,11 @@ class Entry:
 
 
 class Standing(NamedTuple):
-    """The overall result of a strategy. The fields are JSON keys.
+    """The result of one strategy over all configurations. The field names are also JSON keys.
 
-    `held` counts the configurations in which it meets the goals, and `won` those that it wins.
-    `excess` covers the former, and is infinite if there are none.
+    `held` counts the configurations in which the strategy meets the goals, and `won` counts those
+    that it wins. `excess` is the geometric mean of its traffic relative to the winner's, over the
+    configurations in which it meets the goals, or infinity if there are none.
     """
 
     strategy: str
@@ -100,7 +101,7 @@ class Standing(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Tournament:
-    """The entries of a tournament, sorted by configuration and strategy.
+    """A ranking of gossip strategies, with one entry per configuration and strategy, in that order.
 
     `paths` are the settings that make up a configuration.
     """
@@ -112,7 +113,7 @@ class Tournament:
 
     @property
     def settings(self) -> list[Key]:
-        """The distinct configurations."""
+        """The distinct configurations, each as a tuple of the values of `paths`."""
         return list(dict.fromkeys(entry.setting for entry in self.entries))
 
     def winner(self, setting: Key) -> Entry | None:
@@ -123,7 +124,7 @@ class Tournament:
         return min(qualified, key=lambda entry: entry.bytes, default=None)
 
     def standings(self) -> list[Standing]:
-        """Return the standing of each strategy, best first."""
+        """Return each strategy's result over all configurations, best strategy first."""
         winners = {setting: winner for setting in self.settings if (winner := self.winner(setting))}
         results = []
         for strategy in dict.fromkeys(entry.strategy for entry in self.entries):
@@ -224,7 +225,7 @@ class Tournament:
 
 
 def rank_strategies(table: SweepTable, goals: Sequence[Goal]) -> Tournament:
-    """Evaluate a sweep as a tournament. Raises `SweepError` if it has fewer than two strategies."""
+    """Rank a sweep's strategies against `goals`. Raises `SweepError` for fewer than two."""
     if len(table.levels(STRATEGY_PATH)) < 2:
         raise SweepError(
             f"{table.sweep.scenario}: a tournament needs results for at least two strategies; "
