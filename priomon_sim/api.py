@@ -170,9 +170,10 @@ class Run:
 class Sweep:
     """The results of a sweep.
 
-    `table` has one row per point and measure, with the median, the quartiles and the 95% confidence
-    interval over the seeds. `runs` has one row per point and seed, and one column per measure. `db`
-    is an in-memory copy of the database, as a `sqlite_utils.Database`.
+    A point is one combination of the swept settings. `table` has one row per point and measure,
+    with the median, the quartiles and the 95% confidence interval over the seeds. `runs` has one
+    row per point and seed, and one column per measure. `db` is an in-memory copy of the database,
+    as a `sqlite_utils.Database`.
     """
 
     def __init__(self, store: Store) -> None:
@@ -320,7 +321,7 @@ def _load_run(store: Store, run_id: int) -> Run:
 
 @contextmanager
 def _open_store(folder: str | Path | None, name: str) -> Iterator[Store]:
-    """Open the database `name` in `folder`, or in a temporary folder if that is None."""
+    """Open the database `name` in `folder`, or in a temporary folder if `folder` is None."""
     with ExitStack() as stack:
         if folder is None:
             folder = stack.enter_context(TemporaryDirectory())
@@ -394,7 +395,7 @@ def _flatten(path: tuple[str, ...], value: Any) -> Iterator[tuple[tuple[str, ...
 
 
 def _to_yaml_value(value: Any) -> Any:
-    """Convert classes, paths, numpy scalars and sequences to the types that a YAML file gives."""
+    """Convert classes, paths, numpy scalars and sequences to plain YAML types."""
     if isclass(value):
         module, name = value.__module__, value.__qualname__
         if getattr(sys.modules[module], name, None) is not value:

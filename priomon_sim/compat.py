@@ -35,7 +35,10 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
         raise NotImplementedError
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Ask the node `key` at `peer` for its newer versions of the origins in `slots`."""
+        """Request newer versions of the origins in `slots` from another node.
+
+        `key` identifies that node, and `peer` is its address.
+        """
         raise NotImplementedError
 
 
@@ -52,7 +55,7 @@ def takes_deltas(send: Callable[..., Any]) -> bool:
 
 @cache
 def is_join_hook(join: Callable[..., Any]) -> bool:
-    """Return whether a `join` method overrides `Protocol.join`.
+    """Return whether a method named `join` has the signature of the hook `Protocol.join`.
 
     In 0.1.0, subclasses were free to use the name for something else.
     """

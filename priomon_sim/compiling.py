@@ -35,7 +35,7 @@ def extensions() -> list[Extension]:
     """Return the modules to compile, from the packages in the current directory."""
     modules = []
     for pxd in sorted(Path().glob("priomon_*/**/*.pxd")):
-        if pxd.stem == "arrays":  # its .pxd is inline C, and its .py only the fallback
+        if pxd.stem == "arrays":  # its .pxd has inline C; its .py is only a fallback
             continue
         name = ".".join(pxd.with_suffix("").parts)
         flags = VECTOR_FLAGS if pxd.stem in VECTORISED_MODULES else ["-O1"]
@@ -97,7 +97,7 @@ def compile_in_place(root: Path) -> int:
         built = sorted(path.relative_to(output) for path in output.rglob("priomon_*/**/*.*"))
         for path in built:
             shutil.copy(output / path, path)
-        if not Path("setup.py").exists():  # an installed package, and not a checkout
+        if not Path("setup.py").exists():  # an installed package rather than a source checkout
             _add_to_record(built)
     return len(built)
 

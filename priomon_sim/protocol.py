@@ -44,7 +44,7 @@ class ProtocolMessage(Message):
 
 
 class ValuesMessage(ProtocolMessage):
-    """A message from `Protocol.push`: the versions in `row` of the origins in `slots`."""
+    """A message from `Protocol.push`. `row` holds the version of each origin in `slots`."""
 
     def __init__(
         self, sender: int, size: int, content: Any, slots: Sequence[int], row: Row
@@ -133,24 +133,26 @@ class Protocol(Scuttlebutt):
     # Hooks for subclasses
 
     def begin(self, peers: Sequence[int]) -> None:
-        """Start a round. This is called once per `gossip.period`, with `gossip.fanout` random
-        peers.
+        """Start a gossip round with `peers`, which are `gossip.fanout` randomly chosen nodes.
 
-        If failure detection is on, call `ask` for each peer, because that message serves as the
-        probe.
+        This is called once per `gossip.period`. If failure detection is on, call `ask` for each
+        peer, because that message serves as the probe.
         """
         raise NotImplementedError
 
     def asked(self, peer: int, known: Digest) -> None:
-        """Handle a peer's `ask`. `known` has the peer's versions, for `tell` and `fetch`."""
+        """Handle the digest that a peer sent with `ask`.
+
+        `known` lists the versions that the peer has. Pass it to `tell` or `fetch` to respond.
+        """
 
     def received(self, peer: int, message: Any) -> None:
         """Handle a message that a peer sent with `send`."""
 
     def pushed(self, peer: int, nodes: Sequence[int], news: Sequence[int], note: Any) -> None:
-        """Handle a peer's `push` of the values of `nodes`, which are already stored.
+        """Handle the values of `nodes` that a peer sent with `push`. They are already stored.
 
-        `news` lists the nodes whose values were newer than this node's.
+        `news` lists the nodes whose pushed values were newer than this node's copies.
         """
 
     # Services for subclasses
@@ -218,11 +220,11 @@ class Protocol(Scuttlebutt):
             ) from None
 
     def ask(self, peer: int) -> None:
-        """Send a peer this node's version of every node. The peer's `asked` is then called."""
+        """Send a peer a digest of the versions that this node has, for the peer's `asked` hook."""
         self.send_digest((peer,))
 
     def tell(self, peer: int, known: Digest) -> None:
-        """Send a peer the values that are newer than its versions in `known`."""
+        """Send a peer the updates that it lacks, according to its digest `known`."""
         assert known.versions is not None
         _, newest = self.__merge_versions(known)
         row = zero_row(known.count)
@@ -231,7 +233,7 @@ class Protocol(Scuttlebutt):
             self.__reply(peer, known, row, size, introductions, news=count - introductions)
 
     def fetch(self, peer: int, known: Digest) -> None:
-        """Request the values of which the peer has newer versions, according to `known`."""
+        """Request the updates that this node lacks, according to the peer's digest `known`."""
         own, newest = self.__merge_versions(known)
         row = zero_row(known.count)
         _, _, count, size = answer_digest(own, newest, row)
@@ -239,7 +241,10 @@ class Protocol(Scuttlebutt):
             self.__reply(peer, known, row, size, requests=count)
 
     def __merge_versions(self, digest: Digest) -> tuple[Row, Row]:
-        """Return this node's versions in a digest's range, and the maximum of both sides'."""
+        """Return this node's versions of the origins in a digest, and the merged versions.
+
+        The merged version of an origin is the higher of this node's and the digest's.
+        """
         assert digest.versions is not None
         own = self.replica.interval(digest.start, digest.count)
         newest = zero_row(digest.count)
@@ -321,8 +326,8 @@ class Protocol(Scuttlebutt):
         elif isinstance(message, Digest) and self.__can_read(message):
             self.asked(source, message)
         else:
-            # The base class handles deltas. It answers a digest that this node cannot read with one
-            # that names its origins.
+            # The base class handles deltas. If this node cannot interpret a digest, the base class
+            # replies with a digest that names its origins explicitly.
             super().receive(message, source, now)
 
     def __receive_push(self, message: ValuesMessage, source: Peer, now: int) -> None:
@@ -335,7 +340,11 @@ class Protocol(Scuttlebutt):
         self.pushed(source, nodes, updated, message.content)
 
     def __can_read(self, digest: Digest) -> bool:
-        """Return whether a digest names its origins, or lists the same ones as this node knows."""
+        """Return whether this node can tell which origin each version in a digest belongs to.
+
+        It can if the digest names its origins, or if the sender knows the same origins as this
+        node.
+        """
         if digest.versions is None:
             return False
         if digest.roster is None:

@@ -18,7 +18,7 @@ from priomon_core import ROOT
 
 
 class SimulatorGroup(click.Group):
-    """A group of subcommands that need the optional dependencies of the extra `sim`."""
+    """A group of subcommands that need the optional dependencies in the `sim` extra."""
 
     def invoke(self, context: click.Context) -> Any:
         """Run a subcommand, and turn a missing module into an error with install advice."""
@@ -31,7 +31,10 @@ class SimulatorGroup(click.Group):
 
 
 def _install_command() -> str:
-    """Return the command that installs the extra `sim` from PrioMon's own source (PEP 610)."""
+    """Return the command that installs the `sim` extra from where PrioMon was installed from.
+
+    The installer records that location in direct_url.json (PEP 610).
+    """
     try:
         source = json.loads(distribution("priomon").read_text("direct_url.json") or "{}")
     except PackageNotFoundError:

@@ -111,7 +111,7 @@ class MainGroup(SimulatorGroup):
 
     def invoke(self, context: click.Context) -> Any:
         """Run a subcommand, and report expected errors without a traceback unless debugging."""
-        # numpy takes longer to start more threads than they would save.
+        # Starting numpy's worker threads would take more time than they save.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
         warnings.showwarning = lambda message, *_: click.echo(f"warning: {message}", err=True)
         try:

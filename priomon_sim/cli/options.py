@@ -103,7 +103,7 @@ def count_workers(on: str, jobs: int | None) -> int:
 
 
 def start_workers(on: str) -> None:
-    """Start the fork server early, so that it imports the simulator while this process does."""
+    """Start the fork server early, so that its imports overlap with those of this process."""
     if on == "processes":
         from priomon_sim.runner.pools import start_fork_server
 

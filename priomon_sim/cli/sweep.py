@@ -202,7 +202,10 @@ def _run_and_report(
 def _analyse(
     subcommand: str | None, plan: Plan, store: Store, table: SweepTable
 ) -> tuple[Findings, dict[str, Chart]]:
-    """Return the findings and charts of a saving breakdown or a tournament, if the sweep is one."""
+    """Return the findings and charts of a bandwidth saving breakdown or a strategy tournament.
+
+    Both are empty for any other kind of sweep.
+    """
     from priomon_results.formatting import NO_FINDINGS
     from priomon_results.measure.saving import find_saving, load_saving_runs, saving_findings
     from priomon_results.plots.saving import saving_chart

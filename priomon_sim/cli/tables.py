@@ -77,7 +77,7 @@ def _print_notes(summaries: Sequence[dict[str, Any]]) -> None:
 
 
 def _details_section(title: str, summary: dict[str, Any]) -> Section:
-    """Return a table of the report's measures, the filter's effect and the wall time."""
+    """Return a table of a run's measures, the priority filter's effect and the wall time."""
     rows = [[entry.name, entry.format(summary)] for entry in reported_entries([summary])]
     for metric in summary["published"]:
         rows.append([f"{metric}: published", _format_published(summary, metric)])
@@ -107,7 +107,7 @@ def _format_error(summary: dict[str, Any], metric: str) -> str:
 
 
 def print_runs(runs: Sequence[Run]) -> None:
-    """Print one line per run, including the settings in which the runs differ."""
+    """Print one table row per run, including the settings in which the runs differ."""
     headings = (
         "run",
         "scenario",

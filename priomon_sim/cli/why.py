@@ -101,7 +101,7 @@ def why(
 def _parse_time(text: str | None, scenario: Scenario) -> int:
     """Return the value of `--at` in nanoseconds.
 
-    Raises `SettingError` if it is not within the run.
+    Raises `SettingError` if the value is invalid or later than the end of the run.
     """
     from priomon_sim.scenario.units import DURATION
 

@@ -140,7 +140,10 @@ class EventQueue:
         return first
 
     def run(self, until: int, before: int) -> None:
-        """Fire all events up to the time `until`, and at that time up to the number `before`."""
+        """Fire all events up to and including the time `until` (ns).
+
+        An event at exactly `until` fires only if its sequence number is at most `before`.
+        """
         self._until = until
         self._before = before
         while self._count:
@@ -153,7 +156,7 @@ class EventQueue:
             first.fire(at)
 
     def stop_before(self, until: int, before: int) -> None:
-        """Make the current `run` stop earlier, so that a SimPy event can fire in its turn."""
+        """Make the current `run` call stop earlier, so that a SimPy event can fire in order."""
         if until < self._until or (until == self._until and before < self._before):
             self._until = until
             self._before = before
@@ -201,7 +204,7 @@ class Clock(simpy.Environment):
             at, before = self._next_simpy_event()
             self.event_queue.run(min(at, horizon), before if at <= horizon else AFTER_ALL_EVENTS)
             if self._next_simpy_event() != (at, before):
-                # One of those events scheduled an earlier SimPy event.
+                # An event in the fast queue has just scheduled an earlier SimPy event.
                 continue
             if at > horizon:
                 break

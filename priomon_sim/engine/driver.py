@@ -63,7 +63,7 @@ class Arrival(Scheduled):
 
 
 class Datagram(Arrival):
-    """An arrival that is reused after delivery, which is faster than allocating a new one."""
+    """A message in flight whose object is reused after delivery, to save an allocation."""
 
     def fire(self, now: int) -> None:
         """Deliver the message and return this object to the driver's pool."""
@@ -102,9 +102,9 @@ class RelayArrival(Arrival):
 
 
 class Crossing(Scheduled):
-    """A datagram that moves along a link step by step; see `Links.cross`.
+    """A datagram that travels to its target one step at a time; see `Links.cross`.
 
-    `arrival` fires once `position` is the target.
+    `position` is the node that the datagram has reached. `arrival` fires when that is the target.
     """
 
     def __init__(
@@ -118,7 +118,7 @@ class Crossing(Scheduled):
         self.arrival = arrival
 
     def fire(self, now: int) -> None:
-        """Take the next step, or arrive."""
+        """Deliver the datagram if it has reached its target, or else schedule its next step."""
         if self.position == self.target:
             self.arrival.fire(now)
         else:
@@ -144,7 +144,7 @@ class Timer(Scheduled):
 def _describe_nodes(
     metrics: Sequence[Metric], budgets: Sequence[int], legacy_nodes: Collection[int]
 ) -> list[str]:
-    """Return the description that each node publishes. Equal descriptions share one string."""
+    """Return each node's published metadata string. Equal strings share one object."""
     cache: dict[tuple[bool, int], str] = {}
     descriptions = []
     for index, budget in enumerate(budgets):
@@ -164,7 +164,7 @@ class Driver:
     - `peers[i]`: the nodes that node i gossips with.
     - `series[i]`: the true values of node i, float64 [samples, metrics]. A sample is due every
       `sample_every` ns, and the series repeats if the run is longer.
-    - `together`: start all rounds in step, as in the synchronous models of the literature. By
+    - `together`: synchronize all gossip rounds, as in the synchronous models of the literature. By
       default each node has a random phase.
     - `overhead`: the bytes that each datagram adds to its message on the wire.
     - `generations[i]`: how many times node i starts during the run; see generations.py.
@@ -175,7 +175,7 @@ class Driver:
 
     Attributes:
 
-    - `versions`: int32 [observers, origins], the version that each generation has of every other.
+    - `versions`: int32 [observers, origins], each observer's version of each origin.
     - `nodes[i]`, `slots[i]`: the latest generation of node i, and its slot.
     - `running[i]`: whether node i is up. A paused node counts as running.
     - `on_send`: if set, it is called with (node, message, now) before each message is sent.
@@ -225,10 +225,10 @@ class Driver:
         self._overhead = overhead
         self._nat_groups = nat_groups
         self._legacy_nodes = legacy_nodes
-        # One int object per index, so that the nodes' dict lookups succeed on identity.
+        # Keep one int object per node index, so that dict lookups match by identity, which is fast.
         self._indexes = list(range(count))
 
-        # All series live in one array. `series` holds views of it.
+        # All workload series are stored in one array, and `self.series` holds views of that array.
         self._all_series = np.ascontiguousarray(np.concatenate(series), np.float64)
         self._flat_series = self._all_series.reshape(-1).data
         self._series_starts = long_row_of(accumulate(map(len, series), initial=0))
@@ -254,7 +254,7 @@ class Driver:
         self._paused: dict[int, Backlog] = {}
         self._membership_events: list[MembershipEvent] = []
 
-        # The counts of generations that have stopped.
+        # Counters carried over from generations that have stopped.
         self._past_deliveries = 0
         self._past_sample_counts: NDArray[np.int64] = np.zeros((count, len(metrics), 2), np.int64)
 
@@ -262,9 +262,9 @@ class Driver:
             self._start_timer(index)
 
     def _create_node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
-        """Create the generation in `slot` of a node, with an empty replica.
+        """Create the generation of node `index` that occupies `slot`, with an empty replica.
 
-        Its first round starts after `phase` ns, or at a random phase if that is None.
+        Its first gossip round starts after `phase` ns, or at a random time if `phase` is None.
         """
         versions = Row(len(self.generations.origins), self.versions[slot])
         replica = Replica(self.publications, versions, slot)
@@ -273,8 +273,8 @@ class Driver:
         if identity.generation > 1:
             name = f"{identity.name} {identity.generation}"
             if self.publications.older is not None:
-                # Otherwise it would accept updates about its own previous generation until its
-                # first publication.
+                # Without this, the node would accept updates about its own previous generation
+                # until it publishes for the first time.
                 replica.forget(self.publications.keys[self.publications.older[slot]])
         nat_groups = None if index in self._legacy_nodes else self._nat_groups
         node = GossipNode(
@@ -318,7 +318,10 @@ class Driver:
         self.clock.call_at(max(due, self.now), fire)
 
     def measured(self, index: int) -> dict[str, float]:
-        """Return a node's latest sample by metric, or its first if it has not sampled yet."""
+        """Return a node's latest sample as a mapping from metric name to value.
+
+        If the node has not taken a sample yet, return the first row of its series.
+        """
         series = self.series[index]
         row = series[max(0, self.samples[index] - 1) % len(series)].tolist()
         return {metric.name: value for metric, value in zip(self._metrics, row, strict=True)}
@@ -355,7 +358,7 @@ class Driver:
         self._awake[index] = None
 
     def start(self, index: int, generation: int) -> None:
-        """Start a new generation of a stopped node. Its workload kept running while it was down."""
+        """Start a new generation of a stopped node, skipping the samples missed while down."""
         self.slots[index] = self.generations.slots[index][generation - 1]
         self.samples[index] = self.now // self.sample_every
         self.clocks.resync(index, self.now)
@@ -407,7 +410,7 @@ class Driver:
         self._event_queue.put(timer, due if skew is None else skew.to_global(due))
 
     def _sample(self, index: int, now: int) -> None:
-        """Give a node the next row of its series."""
+        """Pass the next row of a node's workload series to the node as a sample."""
         taken = self.samples[index]
         self.samples[index] = taken + 1
         start = self._series_starts.cells[index]
@@ -489,7 +492,10 @@ class Driver:
         self.cross(Crossing(self, source, target, number, source, arrival), now)
 
     def cross(self, crossing: Crossing, now: int) -> None:
-        """Schedule the next step of a datagram: none if it is lost, two if it is duplicated."""
+        """Schedule the next step of a datagram through the network.
+
+        A lost datagram has no next step, and a duplicated datagram has two.
+        """
         source, target = crossing.source, crossing.target
         number = crossing.number
         arrival = crossing.arrival
@@ -550,7 +556,7 @@ class Driver:
         return self._event_queue.now
 
     def introduce_all(self) -> None:
-        """Start warm: every node publishes its first sample and already has all the others'."""
+        """Warm-start the cluster: publish every node's first sample and give it to all nodes."""
         for index in range(len(self.nodes)):
             self._sample(index, self.clocks.to_local(index, self.now))
         self.versions[self.slots] = self.versions.diagonal()

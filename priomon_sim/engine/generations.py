@@ -1,8 +1,9 @@
 """The nodes of a run and their generations.
 
 A *node* is an address that datagrams are sent to. A *generation* is one process at that address,
-from a start to the next stop. Each generation is an origin of its own and has a slot in every
-version row. If no node restarts, slots and node indexes are the same.
+from a start to the next stop. Each generation is a separate *origin* (a publisher of updates) and
+has its own *slot* (an index into every version vector). If no node restarts, slots and node indexes
+are the same.
 """
 
 from __future__ import annotations
@@ -24,13 +25,13 @@ SOCKET_BUFFER_BYTES = 212_992  # the default of net.core.rmem_default on Linux
 
 @dataclass(frozen=True, slots=True)
 class Generations:
-    """All generations of a run. They are known in advance, so that slots never move."""
+    """All node generations of a run. They are known in advance, so their slots never change."""
 
     origins: list[Identity]  # by slot, sorted by key
     node: list[int]  # by slot: the index of the node
     slots: list[list[int]]  # by node: its slots, oldest generation first
     younger: list[int]  # by slot: the slot of the next generation, or -1
-    # The topology's names for the nodes. Identities keep their own names, which determine keys.
+    # The node names from the topology. Keys are derived from the names in `origins`, not these.
     labels: Sequence[str] = ()
 
     @staticmethod
@@ -74,11 +75,10 @@ class Generations:
 
 
 class Addresses:
-    """A simulated node's `Directory`. It maps each address to the newest generation that the node
-    knows.
+    """The `Directory` of a simulated node: maps each address to its newest known generation.
 
-    `nat_groups[i]` is the NAT router that node i is behind, or 0. It is None in a network without
-    NAT.
+    `nat_groups[i]` is the NAT router that node i is behind, or 0 for a public node. `nat_groups` is
+    None in a network without NAT.
     """
 
     def __init__(
@@ -117,7 +117,7 @@ class Addresses:
 
 
 class Backlog(Receiver):
-    """The timers and messages that wait for a paused node."""
+    """The timers and messages that are queued until a paused node resumes."""
 
     def __init__(self) -> None:
         self.messages: list[tuple[Message, Any]] = []

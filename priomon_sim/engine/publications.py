@@ -1,8 +1,9 @@
-"""Every publication of a simulated cluster, stored once and shared by all observers.
+"""A log of all values published in a simulated cluster, stored once and shared by all nodes.
 
-An observer that has version v of an origin has all earlier changes too, so the version alone
-determines its values. The log keeps them in tables indexed by [origin, version, metric], where
-version 0 means "nothing known". numpy and the core's compiled loops share this memory.
+A node that has version v of an origin also has all of the origin's earlier changes, so the version
+number alone determines the values that the node sees. The log keeps the values in tables indexed by
+[origin, version, metric], where version 0 means "nothing known". numpy and the core's compiled
+loops share this memory.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ INITIAL_VERSIONS = 32
 
 
 class PublicationLog(Values):
-    """The publications of `identities`, which must be sorted by key.
+    """Every version published by the origins in `identities`, which must be sorted by key.
 
     `younger` links the generations of a node, as in `Values`. If `clock` is given, it supplies
     all timestamps, because a node's own clock may be skewed.
@@ -150,7 +151,7 @@ class PublicationLog(Values):
         """Do nothing, because the origin has already put this publication in the log."""
 
     def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """Return (metric, level) for each metric that changed after `since`, up to `version`."""
+        """Return (metric, quantised value) for each metric changed in (`since`, `version`]."""
         changed = self.last_change[slot, version].tolist()
         levels = self.levels[slot, version].tolist()
         return tuple(

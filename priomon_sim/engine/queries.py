@@ -1,9 +1,9 @@
-"""Runs a scenario's `queries`: reads of one node's values by another, at a consistency level.
+"""Runs a scenario's `queries`, in which a node reads another's values at a consistency level.
 
-Each read is a SimPy process that starts the read and wakes the reader while answers are overdue.
-The publication log supplies the ground truth: how old the answer is, and how many versions it is
-behind. Reads that are in progress when their reader crashes are not counted, because no caller is
-left to see them fail.
+Each read is a SimPy process that starts the read and wakes the reading node whenever responses are
+overdue. The publication log supplies the ground truth: how old the result is, and how many versions
+it is behind. Reads that are in progress when the reading node crashes are not counted, because no
+caller is left to see them fail.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class QueryLoad:
         self._driver = driver
         self._level: Level = parse_level(settings.level)
         self._settings = settings
-        self._last_start = end - settings.deadline  # or the slowest reads would go uncounted
+        self._last_start = end - settings.deadline  # so that slow reads finish and are counted
         self._random = Random(f"{seed} queries")
         self._readers = self._choose_nodes(str(settings.readers))
         self._targets = self._choose_nodes(str(settings.targets))
@@ -102,7 +102,7 @@ class QueryLoad:
                 driver.clock.process(self._read(random.choice(readers), random.choice(targets)))
 
     def _read(self, reader: int, target: int) -> Generator[simpy.Event, Any, None]:
-        """Start one read, and wake the reader until it has no read in progress."""
+        """Start one read, and run the reading node's timers until all of its reads finish."""
         driver = self._driver
         node = driver.nodes[reader]
         try:
@@ -119,7 +119,7 @@ class QueryLoad:
                 due = driver.clocks.to_global(reader, node.read_due)
                 yield driver.clock.timeout(max(0, due - driver.now))
             else:
-                yield driver.clock.timeout(driver.settings.period)  # poll until it resumes
+                yield driver.clock.timeout(driver.settings.period)  # poll until the reader resumes
             if not self._is_reader_up(pending):
                 return
             if driver.is_awake(reader):
@@ -127,7 +127,11 @@ class QueryLoad:
                 driver.flush(reader)
 
     def _start_read(self, reader: int, target: int) -> _PendingRead:
-        """Start a read. Raises `QueryError` if the target is unknown or too few nodes are."""
+        """Start a read.
+
+        Raises `QueryError` if the reading node does not know the target, or knows too few nodes for
+        the consistency level.
+        """
         driver = self._driver
         node = driver.nodes[reader]
         key = Addresses(driver.generations, node.replica).key_at(target)
@@ -140,7 +144,7 @@ class QueryLoad:
         return _PendingRead(driver.now, reader, slot, node.reads, number)
 
     def _make_query(self, pending: _PendingRead, outcome: Outcome) -> Query:
-        """Compare the outcome of a read with what its target had published by then."""
+        """Build the record of a finished read, including how stale its result was."""
         driver = self._driver
         log = driver.publications
         latency = round((outcome.ended - outcome.began) / driver.clocks.rate(pending.reader))

@@ -54,7 +54,7 @@ class Traffic:
         self._frames.cells[node] += 1
 
     def trace_delivery(self, now: int, source: int, target: int, size: int) -> None:
-        """Add a delivery to the trace hash."""
+        """Add a delivered message to the hash that identifies this run; see `trace_hash`."""
         self._trace.cells[self._trace_length] = now
         self._trace.cells[self._trace_length + 1] = source << 48 | target << 32 | size
         self._trace_length += 2
@@ -109,11 +109,12 @@ class Traffic:
 
 
 class DeliveryLog:
-    """A log of which message gave which node a new version of one of the tracked origins.
+    """A log of the messages that gave a node a new version of a tracked origin.
 
-    `tracks` are the slots of those origins. `held`, int32 [nodes, tracks], has the versions that
-    the nodes have, and the log keeps it up to date. When the buffer is full or flushed, `consume`
-    receives its rows in time order: (at, observer, source, version, track, previous version).
+    `tracks` lists the slots of the tracked origins. `held`, int32 [nodes, tracks], contains each
+    node's current version of each tracked origin, and the log keeps it up to date. When the buffer
+    is full or flushed, `consume` receives the buffered rows in time order: (at, observer, source,
+    version, track, previous version).
     """
 
     def __init__(
@@ -130,7 +131,7 @@ class DeliveryLog:
         self._count = 0
 
     def record(self, now: int, observer: int, source: int, versions: Row) -> None:
-        """Log the tracked entries of `versions` that a message from `source` has changed."""
+        """Log each tracked origin whose version at `observer` was changed by a message."""
         tracks, held, cells = self._tracks.cells, self._held.cells, self._cells.cells
         first = observer * self._tracks.length
         for track in range(self._tracks.length):

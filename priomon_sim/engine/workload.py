@@ -33,7 +33,7 @@ LARGE_FILE_MAX_LINES = 100_000
 def true_values(
     scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
 ) -> tuple[list[Series], str]:
-    """Return every node's series, and a note about them for readers of the results.
+    """Return every node's metric values, and a remark on their source to show with the results.
 
     Each series is float64 [samples, metrics], with one sample per `every` ns. Raises `TraceError`.
     """
@@ -107,9 +107,9 @@ def synthetic_series(
 def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Series]:
     """Return `steps` recorded rows for each node. The recording repeats if it is too short.
 
-    Each recorded machine is replayed from its start by one node. If there are more nodes than
-    machines, the others replay it from random offsets, which differ as long as there are enough
-    rows.
+    For each recorded machine, one node replays its rows from the start. If there are more nodes
+    than machines, the extra nodes start at random offsets, which are distinct as long as there are
+    enough rows.
     """
     # Offset 0 is left out, because the machine's first node uses it.
     offsets = [

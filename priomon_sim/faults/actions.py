@@ -49,7 +49,7 @@ class ResumeNode:
 
 @dataclass(frozen=True, slots=True)
 class CutLinks:
-    """Drop all traffic from `sources` to `targets`. `cut` is an ID for `HealLinks`."""
+    """Drop all traffic from `sources` to `targets` until a `HealLinks` with the ID `cut`."""
 
     json_type: ClassVar[str] = "Cuts"
     cut: int
@@ -67,7 +67,7 @@ class HealLinks:
 
 @dataclass(frozen=True, slots=True)
 class DegradeLinks:
-    """Apply `model` to all links of `nodes`. `change` is an ID for `RestoreLinks`."""
+    """Apply `model` to the links of `nodes` until a `RestoreLinks` with the ID `change`."""
 
     json_type: ClassVar[str] = "Alters"
     change: int

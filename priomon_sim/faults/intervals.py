@@ -25,7 +25,10 @@ _Key = tuple[type, int]  # the class of the starting action, and its node or ID
 
 @dataclass(slots=True)
 class FaultInterval:
-    """A fault that `action` started. Times are in seconds; `end` is None if it has not ended."""
+    """The time span of the fault that `action` started.
+
+    Times are in seconds. `end` is None if the fault has not ended.
+    """
 
     action: StartingAction
     start: float

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 
 class SkewedClock:
-    """A clock that reads `local` at the simulation time `now` (ns), and runs `rate` times as fast.
+    """A node's clock that runs `rate` times as fast as simulation time.
 
-    Skew affects only a node's timers. The protocol never compares timestamps of different nodes,
-    and sends ages as durations.
+    The clock reads `local` at the simulation time `now` (ns). Skew affects only a node's timers:
+    the protocol never compares timestamps of different nodes, and sends ages as durations.
     """
 
     def __init__(self, rate: float, now: int, local: int) -> None:
@@ -26,7 +26,7 @@ class SkewedClock:
 
 
 class NodeClocks:
-    """The clocks of all nodes. `skews[i]` is None while node i's clock is exact."""
+    """The clocks of all nodes. `skews[i]` is None while node i's clock has no skew."""
 
     def __init__(self, count: int) -> None:
         self.skews: list[SkewedClock | None] = [None] * count
@@ -42,7 +42,7 @@ class NodeClocks:
         return local if skew is None else skew.to_global(local)
 
     def rate(self, node: int) -> float:
-        """Return the rate of a node's clock; 1.0 is exact."""
+        """Return the rate of a node's clock, where 1.0 means no skew."""
         skew = self.skews[node]
         return 1.0 if skew is None else skew.rate
 

@@ -1,4 +1,4 @@
-"""Node selectors, with which a scenario says which nodes a fault or a setting applies to.
+"""Node selectors, which specify the nodes that a fault or a setting applies to.
 
 Examples: `node3`, `node1*, node2*`, `3`, `20%`, `3 of node1*`, `20% of not node3`, `all`, `down`.
 """
@@ -24,10 +24,10 @@ class Targets:
     """A parsed node selector."""
 
     patterns: tuple[str, ...] = ("*",)  # a node's name must match one of these
-    excluded: bool = False  # if true, it must match none of them
+    excluded: bool = False  # if true, the name must match none of the patterns
     down: bool = False  # select among the stopped nodes
     count: int | None = None  # pick this many at random, among the running nodes unless `down`
-    share: float | None = None  # or pick this fraction of them
+    share: float | None = None  # pick this fraction instead of a fixed count
 
     def choose(self, names: Sequence[str], running: Sequence[bool], random: Random) -> list[int]:
         """Return the indexes of the selected nodes, in ascending order.
@@ -100,7 +100,7 @@ def parse_targets(text: str) -> Targets:
 
 
 def _parse_group(text: str) -> Targets:
-    """Parse a selector without an amount: patterns, `not` and patterns, `all` or `down`."""
+    """Parse a selector that has no count or percentage: `[not] PATTERNS`, `all` or `down`."""
     excluded = text.startswith("not ")
     patterns = tuple(part.strip() for part in text.removeprefix("not ").split(","))
     if not all(re.fullmatch(r"[^\s,%]+", pattern) for pattern in patterns):

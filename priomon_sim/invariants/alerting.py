@@ -47,22 +47,22 @@ FIRST_FAULT_SECONDS = 15.0
 FAULT_INTERVAL_SECONDS = 15.0
 FAULT_COUNT = 20
 MAX_CRASHES_PER_NODE = 2  # after more crashes, a node stays down until the power returns
-GENERATIONS_PER_NODE = MAX_CRASHES_PER_NODE + 3  # the first start, the upgrade, the power outage
-PARTITION_SHARE = 0.15  # of the faults
-MULTI_CRASH_SHARE = 0.15  # of the faults
-# The minimum time between partitions. Nodes must meet again to know which side is the majority.
+GENERATIONS_PER_NODE = MAX_CRASHES_PER_NODE + 3  # plus first start, upgrade and power outage
+PARTITION_SHARE = 0.15  # the fraction of faults that are partitions
+MULTI_CRASH_SHARE = 0.15  # the fraction of faults that crash several nodes at once
+# The minimum time between partitions. Nodes must reconnect to know which side is the majority.
 PARTITION_GAP_NS = 10 * SECOND
-SEND_FAILURE_SHARE = 0.05  # of the notifications
-NOTIFIER_CRASH_SHARE = 0.04  # of the faults also make the next sender crash, at a crash point
+SEND_FAILURE_SHARE = 0.05  # the fraction of notification attempts that fail
+NOTIFIER_CRASH_SHARE = 0.04  # the fraction of faults that also crash the next sender
 CRASH_POINTS = ("claimed", "sent", "arrived", "noted")
 
 # The rolling upgrade and the power outage
 UPGRADE_INTERVAL_SECONDS = 3.0
 RESTART_SECONDS = 2.0
-OUTAGE_SECONDS = (10.0, 600.0)  # the range of its length
+OUTAGE_SECONDS = (10.0, 600.0)  # the shortest and the longest outage
 MAX_BOOT_SECONDS = 60.0
-MAX_LOST_NODES = 4  # that stay down after the outage
-AFTER_OUTAGE_SECONDS = 250.0  # until the run ends
+MAX_LOST_NODES = 4  # the most nodes that stay down after the outage
+AFTER_OUTAGE_SECONDS = 250.0  # how long the run continues after the power returns
 START_UNIX_TIME = 1_800_000_000
 
 # Expectations
@@ -85,9 +85,9 @@ FALSE_DEATHS = "buried alive"
 class AlertingResult:
     """The outcome of one or more runs. Delays are seconds from an incident to its notification."""
 
-    delays: list[float] = field(default_factory=list)  # without those of the power outage
-    first_try_delays: list[float] = field(default_factory=list)  # where no attempt failed
-    outage_delays: list[float] = field(default_factory=list)  # of nodes that stayed down
+    delays: list[float] = field(default_factory=list)  # excluding incidents from the power outage
+    first_try_delays: list[float] = field(default_factory=list)  # sent on the first attempt
+    outage_delays: list[float] = field(default_factory=list)  # for nodes lost in the outage
     # The longest time for which a node showed the cluster as healthy while a node was missing.
     max_false_ok_seconds: float = 0.0
     # Counts of "messages", of `FALSE_DEATHS`, and of each key of `FLAWS`. For "resolved"
@@ -127,8 +127,9 @@ class Recipients:
     ) -> None:
         """Record that a node has become unreachable.
 
-        `in_outage` means that the power has just returned without it. `graceful` means that the
-        cluster last saw it leave on purpose, in which case a notification is optional.
+        `in_outage` means that the node did not come back after the power outage. `graceful` means
+        that the cluster last saw the node leave gracefully, in which case a notification is
+        optional.
         """
         if in_outage and name not in self._unreachable_since:
             self._lost_in_outage.add(name)
@@ -137,7 +138,7 @@ class Recipients:
         self._unreachable_since.setdefault(name, now)
 
     def power_failed(self) -> None:
-        """Excuse the incidents that are not reported yet, because no node is left to do so."""
+        """Stop expecting notifications for unreported incidents, because all nodes are down."""
         for name in self._unreachable_since.keys() - self._reported_down:
             del self._unreachable_since[name]
 
@@ -154,7 +155,7 @@ class Recipients:
 
     def finish(self, now: int) -> None:
         """Check for notifications that are still missing at the end of the run."""
-        # A sender that restarts begins the resolve delay again, so count from the last restart.
+        # A sender's resolve delay starts over when it restarts, so count from the last restart.
         quiet_for = now - max(self._returned_at.values(), default=0)
         for name in sorted(self._reported_down - self._unreachable_since.keys()):
             resolve_delay = RESOLVE_DELAY_NS << (self._down_reports[name] - 1)  # doubles each time
@@ -223,7 +224,7 @@ class SavedState(NamedTuple):
 
 
 class ChaosRun:
-    """One cluster with its random faults. `log` lists what happened, for debugging."""
+    """One simulated cluster with random faults. `log` lists what happened, for debugging."""
 
     def __init__(self, seed: int) -> None:
         self.recipients = Recipients(seed)
@@ -235,7 +236,7 @@ class ChaosRun:
 
         self._minority: frozenset[int] = frozenset()  # the nodes that are cut off
         self._healed_at = 0
-        self._next_crash_point = ""  # for the next sender, if any
+        self._next_crash_point = ""  # where the next sender will crash, if anywhere
         self._power_changes = 0
 
         # By node.
@@ -243,8 +244,8 @@ class ChaosRun:
         self._saved = [SavedState()] * NODES
         self._registries: dict[int, MemberRegistry] = {}
         self._crashes = [0] * NODES
-        self._left_gracefully: set[int] = set()  # at their latest stop
-        self._lost_at = [0] * NODES  # when it last stopped or was cut off
+        self._left_gracefully: set[int] = set()  # nodes whose latest stop was graceful
+        self._lost_at = [0] * NODES  # when each node last stopped or was cut off
         self._healthy_since = [-SETTLE_NS] * NODES
 
         for node in range(NODES):
@@ -284,7 +285,7 @@ class ChaosRun:
         for number in range(FAULT_COUNT):
             start = FIRST_FAULT_SECONDS + number * FAULT_INTERVAL_SECONDS + random.random()
             self._call_after(start, self._inject_fault)
-        # The upgrade takes four intervals, and must be over before the power fails.
+        # The rolling upgrade takes four fault intervals, and must finish before the power fails.
         start = FIRST_FAULT_SECONDS + FAULT_INTERVAL_SECONDS * random.randrange(FAULT_COUNT - 4)
         for position, node in enumerate(random.sample(range(NODES), NODES)):
             delay = start + position * UPGRADE_INTERVAL_SECONDS
@@ -438,7 +439,7 @@ class ChaosRun:
         self._call_after(self._channel_random.random(), evaluate)
 
     def _check_all_clear(self, node: int, started: int) -> None:
-        """Measure for how long a node that shows the cluster as healthy has been wrong."""
+        """Record how long `node` has shown the cluster as healthy while a node is missing."""
         result = self.recipients.result
         is_cut_off = node in self._minority
         for other in range(NODES):

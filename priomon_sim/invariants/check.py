@@ -53,8 +53,8 @@ CHECKERS = (
     DatagramsFit,
     MemoryBounded,
 )
-ADAPTIVE_STRATEGIES = ("tree", "scuttlebutt")  # the ones with congestion control
-PERIODS_AFTER_CONVERGENCE = 20  # for which checking continues
+ADAPTIVE_STRATEGIES = ("tree", "scuttlebutt")  # the strategies with congestion control
+PERIODS_AFTER_CONVERGENCE = 20  # gossip periods to keep checking after convergence
 MAX_LOSS = 0.99  # with more loss, no time limit would be long enough
 
 
@@ -96,12 +96,12 @@ class CheckResult:
         return f"ok: {self.messages:,} messages; {outcome}"
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the fields as plain values, and the text as `verdict`."""
+        """Return the fields as a dict, with the one-line summary under the key `verdict`."""
         return {**asdict(self), "verdict": str(self)}
 
 
 class InvariantMonitor:
-    """A set of checkers that see the same history. `violation` is the first one found, or None."""
+    """Passes a run's history to all checkers. `violation` is the first violation, or None."""
 
     def __init__(self, cluster: ClusterInfo, kinds: Sequence[type[Checker]] = CHECKERS) -> None:
         self.violation: Violation | None = None
@@ -154,7 +154,7 @@ def cluster_info(
 
 
 def _has_only_slow_lines(plan: ClusterPlan) -> bool:
-    """Return whether bandwidth is limited at some time, and crashes are the only other faults."""
+    """Return whether the run has bandwidth limits and no other faults except crashes."""
     if plan.gossip.strategy not in ADAPTIVE_STRATEGIES or any(plan.nat_groups or ()):
         return False
     is_limited = plan.link.bandwidth is not None
@@ -170,9 +170,9 @@ def _has_only_slow_lines(plan: ClusterPlan) -> bool:
 
 
 def baseline_loss(plan: ClusterPlan) -> float:
-    """Return the packet loss without faults over the longest path, at most `MAX_LOSS`.
+    """Return the packet loss over the longest path when no fault is active.
 
-    Links with their own settings may be worse.
+    The result is capped at `MAX_LOSS`. Links that have their own settings may lose more.
     """
     hops = 1
     if plan.hops is not None:

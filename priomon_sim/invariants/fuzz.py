@@ -3,7 +3,7 @@
 A scenario has a random topology, network, settings and faults within what the protocol is meant to
 survive, followed by a fault-free phase. The settings are drawn from compatible ranges: a probe has
 time to be answered, and detectors without indirect probes get a network with little loss. A tenth
-of the seeds instead combine the default settings with slow lines.
+of the seeds instead combine the default settings with low-bandwidth links.
 
 Shrinking removes faults, nodes, time and settings for as long as the same checker reports a
 violation.
@@ -30,8 +30,8 @@ from priomon_sim.scenario.units import DURATION
 ScenarioData = dict[str, Any]
 WARMUP_SECONDS = 5.0  # before the first fault
 UNPLUGGED_SECONDS = 90.0  # the length of the partition in scenarios that have no other fault
-MARGIN_SECONDS = 10.0  # that a run continues after the deadline for convergence
-SLOW_LINE_SHARE = 0.1  # of the seeds
+MARGIN_SECONDS = 10.0  # how long a run continues after the convergence deadline
+SLOW_LINE_SHARE = 0.1  # the fraction of seeds that test low-bandwidth links
 SLOW_LINE_SECONDS = 60.0
 FAULT_KINDS = (
     "crash",
@@ -47,7 +47,7 @@ FAULT_KINDS = (
     "flap",
 )
 MAX_SHRINK_RUNS = 100
-MAX_SHRINK_MESSAGES = 1_000_000  # in all those runs together, which takes a few minutes
+MAX_SHRINK_MESSAGES = 1_000_000  # total over all shrinking runs; takes a few minutes
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ class SeedResult:
 
 
 def check_seed(seed: int) -> SeedResult:
-    """Check the scenario of a seed, and shrink it if it fails."""
+    """Generate and check the scenario for a seed, and shrink the scenario if it fails."""
     data = random_scenario(seed)
     result = check_scenario(parse_scenario(data))
     if result.finding is None:
@@ -104,7 +104,7 @@ def _smaller_scenarios(data: ScenarioData, violation: Violation) -> Iterator[Sce
     """Yield scenarios that are one step smaller, starting with the largest steps."""
     faults = data["faults"]
     nodes = data["nodes"]
-    # Remove all faults, then half of them, then each one.
+    # Try removing all faults, then half of them, then one at a time.
     for size in dict.fromkeys(max(1, len(faults) // parts) for parts in (1, 2, MAX_SHRINK_RUNS)):
         for begin in range(0, len(faults), size):
             yield {**data, "faults": faults[:begin] + faults[begin + size :]}
@@ -149,7 +149,7 @@ def runnable_scenario(data: Mapping[str, Any]) -> Scenario | None:
 
 
 def random_scenario(seed: int) -> ScenarioData:
-    """Return the scenario of a seed, as plain values that can be written as YAML."""
+    """Generate the scenario for a seed, as plain values that can be written as YAML."""
     if Random(f"{seed} kind").random() < SLOW_LINE_SHARE:
         return _slow_line_scenario(seed)
     random = Random(f"{seed} fuzz")
@@ -183,14 +183,14 @@ def random_scenario(seed: int) -> ScenarioData:
         "measure": {"every": _duration(min(1.0, period))},
         "faults": [{**fault, "at": _duration(fault["at"])} for fault in faults],
     }
-    # The prototype sends up to 3 Mbit/s and has no congestion control.
+    # The prototype's strategy (demon) sends up to 3 Mbit/s and has no congestion control.
     if data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]:
         data["network"]["bandwidth"] = "100 Mbit/s"
     if overlay or random.random() < 0.5:  # otherwise the overlay may stay disconnected
         data["faults"].append(
             {"kind": "restart", "at": _duration(WARMUP_SECONDS + fault_seconds), "nodes": "down"}
         )
-    # Each of the following features has its own generator, so that it does not change other seeds.
+    # Each feature below has its own random generator, so that it does not shift the other draws.
     is_swim_mesh = detector == "swim" and data["topology"] == {"kind": "complete"}
     if is_swim_mesh and data["gossip"]["strategy"] != "demon":
         data["network"] |= _random_routers(Random(f"{seed} routers"))
@@ -220,10 +220,11 @@ def random_scenario(seed: int) -> ScenarioData:
 
 
 def _slow_line_scenario(seed: int) -> ScenarioData:
-    """Return a scenario with default protocol settings and lines of 4 to 64 kbit/s.
+    """Return a scenario with default protocol settings and network links of 4 to 64 kbit/s.
 
-    The lines are slow for all nodes or for some, and from the start or for a while. A node may
-    crash meanwhile. No metric is critical, so the critical traffic always fits.
+    The bandwidth limit applies to all nodes or to some, either permanently or temporarily. A node
+    may crash in the meantime. No metric is critical, so critical traffic always fits within the
+    limit.
     """
     random = Random(f"{seed} slow lines")
     line = {
@@ -278,9 +279,9 @@ def recovery_seconds(scenario: Scenario) -> float:
 
 
 def _make_runnable(data: ScenarioData) -> ScenarioData:
-    """Remove what cannot be run: a disconnected graph, and impossible faults.
+    """Replace a disconnected graph with a complete one, and remove impossible faults.
 
-    An example is a crash of three nodes while only two are running.
+    An example of an impossible fault is a crash of three nodes while only two are running.
     """
     if runnable_scenario({**data, "faults": []}) is None:
         data = {**data, "topology": {"kind": "complete"}}
@@ -372,14 +373,17 @@ def _random_network(random: Random, max_latency: float, max_loss: float) -> Scen
 
 
 def _random_routers(random: Random) -> ScenarioData:
-    """Put nodes behind NAT in some clusters. At least a third of the nodes stay public."""
+    """Return network settings that put nodes behind NAT, for 40% of the seeds.
+
+    At least a third of the nodes stay public.
+    """
     if random.random() < 0.6:
         return {}
     return {"routers": random.choice([["50%"], ["30%", "30%"], ["1", "20%", "20%"]])}
 
 
 def _random_fault(random: Random, fault_seconds: float) -> ScenarioData:
-    """Return a fault that ends within the fault phase. Its `at` is a number of seconds."""
+    """Return a random fault that ends within the fault phase. Its `at` key is in seconds."""
     kind = random.choice(FAULT_KINDS)
     at = WARMUP_SECONDS + random.random() * fault_seconds * 0.9
     remaining = WARMUP_SECONDS + fault_seconds - at

@@ -3,7 +3,7 @@
 Simulations and live runs both produce such a history. Its rows and columns are *slots*, one for
 each generation of each node, sorted by key (see engine/generations.py). A checker sees all
 snapshots and messages in order, and yields a description of each violation. `FaultState` tracks the
-injected faults, which excuse some behaviour.
+injected faults, during which some invariants need not hold.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ class ClusterInfo:
     """The properties of a cluster that do not change during a run.
 
     `peers[i]` are the gossip peers of node i, `loss` is the packet loss without faults, and
-    `overhead` is the bytes that a datagram adds to its message. `is_only_slow` means that slow
-    lines and crashes are the only problems, and that the strategy has congestion control.
+    `overhead` is the header bytes that a datagram adds to its message. `is_only_slow` means that
+    low bandwidth and crashes are the only problems, and that the strategy has congestion control.
     """
 
     generations: Generations
@@ -62,7 +62,7 @@ class ClusterInfo:
         return self.detection.detector != "none"
 
     def name(self, slot: int) -> str:
-        """Return the name of a slot for use in a message."""
+        """Return the name of the node generation in `slot`, for violation messages."""
         identity = self.generations.origins[slot]
         name = self.generations.names[self.generations.node[slot]]
         return name if identity.generation == 1 else f"{name} (generation {identity.generation})"
@@ -72,7 +72,7 @@ class ClusterInfo:
 class TableSizes:
     """The number of entries that a node stores for failure detection.
 
-    `unknown_members` counts membership states of nodes of which it has no data.
+    `unknown_members` counts the members for which the node has a membership state but no data.
     """
 
     unknown_members: int
@@ -92,7 +92,7 @@ class Snapshot:
         versions: By observer and origin, the stored version. Only running observers count.
         states: By observer and origin, the membership state, or `UNKNOWN`.
         healthy_since: By pair of nodes, since when both have run and communicated normally.
-        fault_free_since: Since when the only problem has been stopped nodes, or None.
+        fault_free_since: Since when no fault but stopped nodes has been active, or None.
         bytes_sent: By node, its traffic counter.
         table_sizes: By slot, the sizes of its tables, or None if they are not known.
     """
@@ -128,8 +128,8 @@ def member_states(
 ) -> tuple[NDArray[np.int8], int]:
     """Return an observer's row of `Snapshot.states`, and its number of unknown members.
 
-    `known` says for each slot whether the observer has data of it. `states` are its stored
-    (slot or None, state) pairs. Every other known node is alive.
+    `known` says for each slot whether the observer has data from that origin. `states` are the
+    observer's stored (slot or None, state) pairs. A known node without a stored state is alive.
     """
     row = np.where(known, State.ALIVE, UNKNOWN).astype(np.int8)
     unknown_members = 0
@@ -157,7 +157,7 @@ class Checker:
 
 
 class FaultState:
-    """The effect of a fault timeline up to some time. The attributes are as in `Snapshot`.
+    """Tracks which faults of a timeline are active. The attributes are as in `Snapshot`.
 
     `nat_groups` gives each node's NAT group, or 0 for a public node. Nodes in different groups
     reach each other only through public nodes.
@@ -206,7 +206,7 @@ class FaultState:
         self.healthy_since[self._affected_pairs()] = now
 
     def mark_missing(self, nodes: Sequence[int], now: int) -> None:
-        """Treat nodes that should be running, but are not, as faulty until `now` (ns)."""
+        """Treat `nodes` as faulty until `now` (ns) if the timeline expects them to be running."""
         missing = [node for node in nodes if self._running[node]]
         if missing:
             self.healthy_since[missing] = self.healthy_since[:, missing] = now

@@ -54,7 +54,7 @@ class VersionsGrow(Checker):
 
 
 class HeldWasPublished(Checker):
-    """A node stores only versions that were published, and all of its own."""
+    """A node stores only versions that were published, and has its own latest version."""
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
         name = self.cluster.name
@@ -74,14 +74,14 @@ class HeldWasPublished(Checker):
 
 
 class NoResurrection(Checker):
-    """An observer that has known a generation of a node never stores an older one again."""
+    """Once an observer has seen a generation of a node, it never stores an older generation."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
         self._generations = np.array(
             [identity.generation for identity in cluster.generations.origins], np.int64
         )
-        # The newest generation of each node that each slot has known.
+        # By observer slot and node: the newest generation that the observer has seen.
         self._youngest: NDArray[np.int64] = np.zeros(
             (len(self._generations), cluster.nodes), np.int64
         )
@@ -137,7 +137,7 @@ def convergence_time(
 
 
 class DeathsRefuted(Checker):
-    """A live, reachable node refutes its death in time, and is never marked as having left."""
+    """A live, reachable node refutes a false death in time, and is never marked as left."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
@@ -169,10 +169,11 @@ class DeathsRefuted(Checker):
 
 
 class NobodyBuriedAlive(Checker):
-    """A node that returns from a partition does not get unaffected nodes declared dead.
+    """When a node returns from a partition, it does not cause healthy nodes to be declared dead.
 
     Random packet loss can cause a false death, and so can a fault that ends before all nodes have
-    reached a verdict. So this checks only clusters without loss, and pauses after a short fault.
+    reached a verdict. The check therefore runs only on clusters without packet loss, and is
+    suspended for a while after a short fault.
     """
 
     def __init__(self, cluster: ClusterInfo) -> None:
@@ -215,7 +216,7 @@ class NobodyBuriedAlive(Checker):
 
 
 class SlowIsNotDead(Checker):
-    """No running node is ever declared dead if slow lines are the network's only problem.
+    """No running node is ever declared dead if low bandwidth is the network's only problem.
 
     Crashes may happen as well. Recovery is checked by `Converges`.
     """
@@ -234,8 +235,9 @@ class SlowIsNotDead(Checker):
 class Converges(Checker):
     """After the last fault, all connected live nodes get a correct view in time.
 
-    They know each other's updates, consider each other alive, and consider no dead node alive.
-    `converged_at` (ns) is when that first held since the last fault, or None.
+    In a correct view, the live nodes have each other's updates, consider each other alive, and
+    consider no dead node alive. `converged_at` is the first time (ns) since the last fault at which
+    all views were correct, or None.
     """
 
     def __init__(self, cluster: ClusterInfo) -> None:
@@ -274,7 +276,7 @@ class Converges(Checker):
             yield f"{seconds:.1f} s after the last fault, {self._describe(snapshot, wrong)}"
 
     def _describe(self, snapshot: Snapshot, wrong: NDArray[np.bool_]) -> str:
-        """Describe the first wrong pair, and say how many there are."""
+        """Describe the first (observer, origin) pair with a wrong view, and count such pairs."""
         name = self.cluster.name
         pairs = np.argwhere(wrong).tolist()
         observer, origin = pairs[0]
@@ -289,7 +291,10 @@ class Converges(Checker):
         return f"{name(observer)} {view}, but {truth} ({len(pairs)} wrong pairs)"
 
     def _wrong_pairs(self, snapshot: Snapshot) -> NDArray[np.bool_]:
-        """Return the pairs in which the observer's view is wrong although it could be right."""
+        """Return a mask of the (observer, origin) pairs in which the observer's view is wrong.
+
+        Pairs are left out if the topology gives the observer no way to learn the truth.
+        """
         node = self._node
         running = snapshot.running
         states = snapshot.states
@@ -357,7 +362,7 @@ class DatagramsFit(Checker):
 
 
 class MemoryBounded(Checker):
-    """The tables of failure detection are bounded by the known nodes and by fixed limits."""
+    """The failure detector's table sizes are bounded by the node count and by fixed limits."""
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
         known_counts = np.count_nonzero(snapshot.versions, axis=1).tolist()

@@ -17,8 +17,8 @@ CONSTANT, UNIFORM, NORMAL, LOGNORMAL, EMPIRICAL = range(5)
 Distribution = tuple[float, ...]
 
 _PARAMETER_COUNTS: dict[float, int] = {CONSTANT: 1, UNIFORM: 2, NORMAL: 3, LOGNORMAL: 2}
-# With a sigma of 2, the largest of 2**52 draws is e**16 times the median. Much larger values would
-# overflow 64 bits.
+# With a sigma of 2, the largest of 2**52 draws is e**16 times the median. With a much larger sigma,
+# delays would overflow 64 bits.
 _MAX_SIGMA = 2
 
 

@@ -1,9 +1,10 @@
-"""The network model: it decides whether and when each datagram arrives.
+"""The network model, which decides whether and when each datagram arrives.
 
-A *link* is one direction between two nodes, and has latency and packet loss. A *line* has a
-bandwidth and a drop-tail FIFO queue, shared by all traffic that crosses it. In an overlay, each
-node has one uplink and one downlink. In an underlay, the lines are the edges of the graph (cables),
-and a datagram follows a shortest path with store-and-forward at each hop.
+A *link* is one direction between two nodes, and has latency and packet loss. Bandwidth is modelled
+separately, by drop-tail FIFO transmit queues (`line` in the code), each shared by all traffic that
+crosses it. In an overlay, each node has one such queue for its uplink and one for its downlink. In
+an underlay, each edge of the graph (a *cable*) has one, and a datagram follows a shortest path with
+store-and-forward at each hop.
 
 The simulator applies this model to messages in flight, and real agents in an experiment apply it to
 the messages that they send. Both use the same random numbers (see rng.py), so the nth datagram on a
@@ -39,20 +40,20 @@ from priomon_sim.network.rng import (
 
 MAX_NODES = 1 << 16
 UNREACHABLE = 65535  # the hop count of two nodes without a path between them
-# How long a NAT router lets replies in. Linux uses this for a new UDP flow, and more for an
-# established one.
+# How long a NAT router lets replies in. Linux uses this timeout for a new UDP flow, and a longer
+# one for an established flow.
 NAT_TIMEOUT_NS = 30_000_000_000
 MTU = 1500  # bytes of a TCP message that a cable forwards at a time
-NS_PER_DATAGRAM = 1_000_000_000  # the time that one datagram stands for; see `Loss.counted`
+NS_PER_DATAGRAM = 1_000_000_000  # burst clock advance per datagram; see `Loss.counted`
 MIN_TABLE_ENTRIES = 1 << 10  # a power of 2
 _HASH_MULTIPLIER = 0x2545F491  # odd, and small enough that its product with a link ID fits 63 bits
 STREAM = -1  # the sequence number of a TCP message in `Links.cross`
-# The ID of a link is `source << 16 | target`. These flags keep the IDs of cables, links and groups
-# apart from each other and from node indexes.
+# The ID of a link is `source << 16 | target`. These flag bits keep the IDs of cables, links and
+# groups from colliding with each other or with node indexes.
 CABLE, LINK, GROUP, ALL = (1 << bit for bit in range(32, 36))
 
 Step = tuple[int, int]
-"""A time (ns) and a datagram's position then: a node, or `~node` for the queue of its downlink."""
+"""A time (ns) and a datagram's position at that time: a node, or `~node` for its downlink queue."""
 
 
 def _check_fraction(name: str, value: float) -> None:
@@ -64,16 +65,16 @@ def _check_fraction(name: str, value: float) -> None:
 class Loss:
     """Packet loss: independent loss on every hop, plus bursts in the Gilbert-Elliott model.
 
-    See Gilbert (1960) and Elliott (1963). A *channel* is anything that has bursts of its own: a
-    node's line, a link, or a group of nodes.
+    See Gilbert (1960) and Elliott (1963). A *channel* is the scope of a burst: all traffic of one
+    node, of one link, or of a group of nodes.
     """
 
     usual: float = 0.0  # the probability of loss on each hop
     heavy: float = 1.0  # the probability of loss on a channel during a burst
     lasts: int = 0  # the mean length of a burst (ns)
     apart: int = 0  # the mean time between bursts (ns); 0 for no bursts
-    of: Literal["node", "link"] = "node"  # what the channels are, unless there are `groups`
-    groups: tuple[frozenset[int], ...] = ()  # each is one channel for all traffic of its nodes
+    of: Literal["node", "link"] = "node"  # the scope of a burst, unless `groups` is set
+    groups: tuple[frozenset[int], ...] = ()  # groups of nodes that share their bursts
     together: bool = False  # whether all channels have their bursts at the same time
     counted: bool = False  # whether time is counted in datagrams, each `NS_PER_DATAGRAM` long
 
@@ -87,7 +88,10 @@ class Loss:
         return self.lasts / (self.lasts + self.apart) if self.apart else 0.0
 
     def channels(self, source: int, target: int) -> list[int]:
-        """Return the IDs of the channels that a datagram crosses. Equal IDs burst together."""
+        """Return the IDs of the channels that a datagram from `source` to `target` crosses.
+
+        Channels with the same ID have their bursts at the same time.
+        """
         if self.groups:
             crossed = [
                 GROUP | index
@@ -111,16 +115,16 @@ class Loss:
 
 
 class BurstSchedule:
-    """The bursts of one channel: good and bad periods alternate, with exponential lengths.
+    """The loss bursts of one channel: alternating good and bad periods of exponential length.
 
-    A period's length depends only on its number, so times can be queried in any order.
+    A period's length depends only on its index, so times can be queried in any order.
     """
 
     def __init__(self, state: int, loss: Loss) -> None:
         self._state = state
         self._loss = loss
         self._starts_in_burst = uniform(state, 0) < loss.burst_fraction
-        self._ends = array("q")  # of the periods drawn so far (ns)
+        self._ends = array("q")  # the end time (ns) of each period generated so far
 
     def in_burst(self, now: int) -> bool:
         """Return whether the channel is in a burst at the time `now` (ns)."""
@@ -188,8 +192,8 @@ class LinkModel:
 
     latency: Distribution
     loss: Loss = Loss()
-    bandwidth: int | None = None  # of the line, in bit/s; None for unlimited
-    queue: int = 65_536  # a busy line drops a datagram that would take its backlog above this (B)
+    bandwidth: int | None = None  # in bit/s; None for unlimited
+    queue: int = 65_536  # the size of the transmit queue (B); datagrams that do not fit are dropped
     duplicate: float = 0.0  # the fraction of delivered datagrams that arrive twice
     reorder: float = 0.0  # the fraction that arrive `reorder_delay` late
     reorder_delay: int = 0  # ns
@@ -212,25 +216,25 @@ class LinkModel:
 
 
 class Links:
-    """All links of a run. Raises `SettingError` for invalid arguments.
+    """The simulated network: all links of a run. Raises `SettingError` for invalid arguments.
 
     Arguments:
 
-    - `default`: the model of every link and line that has no model of its own.
-    - `overrides`: the models of single links, by (source, target). A link whose bandwidth differs
-      from the default gets a dedicated line and bypasses the lines of its nodes.
+    - `default`: the model of every link and transmit queue that has no model of its own.
+    - `overrides`: the models of individual links, by (source, target). A link whose bandwidth
+      differs from the default gets its own queue and bypasses its nodes' uplink and downlink.
     - `hops(source, target)`: the path length in an underlay. Each hop adds latency and loss.
     - `nat_groups[i]`: the NAT router that node i is behind, or 0. Nodes behind the same router
       reach each other, but from outside only replies get in.
-    - `lines`: the models of single lines, by `node` for an uplink and `~node` for a downlink.
+    - `lines`: the models of individual uplinks (key `node`) and downlinks (key `~node`).
     - `neighbours`: the graph of an underlay. It is needed only if a bandwidth is limited.
-    - `per_cable`: whether each hop uses the latency and loss of its cable in `overrides`.
+    - `per_cable`: whether each hop uses the latency and loss of its edge in `overrides`.
 
     Attributes:
 
     - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
     - `limited`: whether datagrams must be moved step by step with `cross`, because a bandwidth is
-      limited or cables differ.
+      limited or the edges of an underlay have different conditions.
     """
 
     def __init__(
@@ -274,8 +278,8 @@ class Links:
         self._changes: dict[int, tuple[Set[int], LinkModel, Sequence[float]]] = {}
         self._sent = MessageCounter()
         self._burst_schedules: dict[tuple[int, int, int], BurstSchedule] = {}
-        self._busy_until: dict[int, int] = {}  # by line: when its queue will be empty (ns)
-        self._dropped_bytes: dict[int, int] = {}  # by node: dropped by its own uplink
+        self._busy_until: dict[int, int] = {}  # by transmit queue: when it will be empty (ns)
+        self._dropped_bytes: dict[int, int] = {}  # by node: the bytes that its uplink dropped
         self._update_flags()
 
     def cut(self, number: int, sources: Set[int], targets: Set[int]) -> None:
@@ -289,9 +293,9 @@ class Links:
         self._update_flags()
 
     def degrade(self, number: int, nodes: Set[int], model: LinkModel) -> None:
-        """Apply `model` to all links and lines of `nodes` until `restore(number)` is called.
+        """Apply `model` to all traffic to and from `nodes` until `restore(number)` is called.
 
-        Where changes overlap, the latest one wins.
+        If several calls affect the same link, the latest one wins.
         """
         self._changes[number] = nodes, model, model.latency
         self._update_flags()
@@ -317,9 +321,10 @@ class Links:
         )
 
     def _is_blocked_by_nat(self, source: int, target: int, now: int) -> bool:
-        """Return whether the target's NAT drops a datagram. Otherwise, open the source's NAT.
+        """Return whether the target's NAT router drops a datagram from `source`.
 
-        The routers are symmetric NATs, so hole punching between two of them does not work.
+        If the datagram gets through, the source's NAT router starts to let replies in. The routers
+        are symmetric NATs, so hole punching between two of them does not work.
         """
         groups = self._nat_groups
         if groups is None or groups[source] == groups[target]:
@@ -371,8 +376,8 @@ class Links:
 
         Each message has its own connection. Segments are lost independently, at the link's mean
         loss rate, and are resent with exponential backoff. The time is -1 if the target is
-        unreachable or TCP gives up. If the links are `limited`, the message must still `cross` the
-        lines from that time on.
+        unreachable or TCP gives up. If `limited` is true, the caller must still move the message
+        through the transmit queues with `cross`, starting at the returned time.
         """
         link = source << 16 | target
         number = self.next_number(source, target)
@@ -391,11 +396,11 @@ class Links:
     def cross(
         self, source: int, target: int, number: int, position: int, size: int, now: int
     ) -> tuple[Step, ...]:
-        """Move a datagram on from `position`, and return when and where it will be next.
+        """Move a datagram one step from `position`, and return its next (time, position).
 
-        `number` is its sequence number on the link. It starts at `source` and has arrived when it
-        reaches `target`. The result is empty if it is lost, and has two steps if it is duplicated.
-        `now` must not decrease between calls.
+        `number` is the datagram's sequence number on the link. The datagram starts at `source` and
+        has arrived when its position is `target`. The result is empty if the datagram is lost, and
+        has two entries if it is duplicated. `now` must not decrease between calls.
         """
         if position < 0:  # only the target's downlink is left
             departure = self._transmit(
@@ -413,7 +418,7 @@ class Links:
             self.lost["unreachable"] += 1
             return ()
 
-        # Queueing and transmission on the next line.
+        # Queueing delay and transmission time on the next hop.
         departure = now
         next_position = target
         first_hop = 0
@@ -470,7 +475,7 @@ class Links:
         return 1 if self._hops is None else self._hops(source, target)
 
     def _burst_loss(self, source: int, target: int, loss: Loss, now: int) -> float:
-        """Return the probability that bursts on a datagram's channels drop it."""
+        """Return the probability that a datagram is dropped by a loss burst at the time `now`."""
         survival = 1.0
         for channel in loss.channels(source, target):
             address = channel, loss.lasts, loss.apart
@@ -484,7 +489,7 @@ class Links:
         return 1 - survival
 
     def _next_line(self, source: int, target: int, position: int) -> tuple[int, LinkModel, int]:
-        """Return the ID and model of the next line that a datagram crosses, and where it ends."""
+        """Return the ID and model of a datagram's next transmit queue, and its next position."""
         link = source << 16 | target
         if self._neighbours is not None:
             remaining = self._distance(position, target)
@@ -500,7 +505,7 @@ class Links:
 
         override = self._overrides.get(link, (self._default, self._latency))[0]
         if (override.bandwidth, override.queue) != (self._default.bandwidth, self._default.queue):
-            return CABLE | link, self._link_model(link)[0], target  # a dedicated line
+            return CABLE | link, self._link_model(link)[0], target  # the link has its own queue
 
         has_limited_downlink = self._line_model(~target).bandwidth is not None
         return source, self._line_model(source), ~target if has_limited_downlink else target
@@ -516,9 +521,9 @@ class Links:
     def _transmit(
         self, line: int, model: LinkModel, size: int, now: int, number: int, is_first_line: bool
     ) -> int:
-        """Queue a message on a line. Return when its last byte leaves (ns), or -1 if it is dropped.
+        """Add a message to a transmit queue, and return the time (ns) when its last byte leaves.
 
-        TCP messages are never dropped.
+        Return -1 if the queue is full and the message is dropped. TCP messages are never dropped.
         """
         if model.bandwidth is None:
             return now
@@ -543,6 +548,6 @@ def _transmission_time(size: int, bandwidth: int) -> int:
 
 
 def _overflows_queue(backlog_ns: int, size: int, model: LinkModel) -> bool:
-    """Return whether `size` more bytes would exceed the queue of a line that is this far behind."""
+    """Return whether `size` more bytes overflow a queue that takes `backlog_ns` to drain."""
     # Both sides are in bits times 1e9, which avoids rounding.
     return backlog_ns * (model.bandwidth or 0) > (model.queue - size) * 8_000_000_000

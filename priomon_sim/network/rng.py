@@ -33,9 +33,9 @@ MIN_RTO_NS = 200_000_000  # Linux's minimum retransmission timeout; RFC 6298 say
 MAX_RTO_NS = 120_000_000_000
 MAX_RETRIES = 15  # Linux then drops the connection (tcp_retries2)
 
-# The children of a datagram's state, one for each purpose.
+# Indexes for `child_state` on a datagram's state, one for each use of random numbers.
 LOSS, LATENCY, COPY, DUPLICATE, REORDER, BURST, SEGMENTS = range(7)
-# The children of the seed that are not links: burst schedules, and the choice of shortest paths.
+# Indexes for `child_state` on the seed, apart from link IDs: for burst schedules and route choices.
 BURSTS, ROUTES = 1 << 40, 1 << 41
 
 # Private copies, which become C integers when this module is compiled.
@@ -50,7 +50,7 @@ _MIX_2 = 0x94D049BB133111EB
 
 
 def child_state(state: int, index: int) -> int:
-    """Return child number `index` of a 64-bit state."""
+    """Derive an independent 64-bit random state from `state` and `index`, using SplitMix64."""
     z = (state + index * _GOLDEN_GAMMA + _GOLDEN_GAMMA) & _MASK_64
     z = ((z ^ (z >> 30)) * _MIX_1) & _MASK_64
     z = ((z ^ (z >> 27)) * _MIX_2) & _MASK_64
@@ -58,7 +58,10 @@ def child_state(state: int, index: int) -> int:
 
 
 def uniform(state: int, index: int) -> float:
-    """Return a uniform random number strictly between 0 and 1, from the top 52 bits of a child."""
+    """Return a uniform random number strictly between 0 and 1.
+
+    The number comes from the top 52 bits of `child_state(state, index)`.
+    """
     return (float(child_state(state, index) >> 12) + 0.5) * 2.0**-52
 
 

@@ -28,7 +28,10 @@ Edge = tuple[int, int]
 
 @dataclass(frozen=True, slots=True)
 class OtherNodes(Sequence[int]):
-    """All indexes below `nodes` except `node`. A list would take 80 kB for each of 10,000 nodes."""
+    """A lazy sequence of all node indexes below `nodes`, except `node`.
+
+    With 10,000 nodes, a real list would take 80 kB per node.
+    """
 
     nodes: int
     node: int
@@ -50,7 +53,7 @@ class OtherNodes(Sequence[int]):
 class Graph:
     """A topology as adjacency lists."""
 
-    neighbours: Sequence[Sequence[int]]  # of each node, in ascending order
+    neighbours: Sequence[Sequence[int]]  # by node: its neighbours, in ascending order
     positions: Positions | None = None  # if the graph has a natural layout, such as a grid
     names: Sequence[str] | None = None  # the node names of a user's graph
     # The latency (ns), loss and bandwidth (B/s) of directed edges.
@@ -76,8 +79,8 @@ class Graph:
     def edges(self) -> Iterator[Edge]:
         """Yield each edge once.
 
-        A large complete graph yields none, because its edges would fill the store and hide the
-        nodes in plots.
+        A large complete graph yields no edges, because they would bloat the results database and
+        hide the nodes in plots.
         """
         nodes = len(self.neighbours)
         if nodes > MAX_CIRCLE_NODES and self.edge_count >= nodes * (nodes - 1) // 2:

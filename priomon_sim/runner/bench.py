@@ -1,4 +1,4 @@
-"""Benchmarks of the simulator: gossip exchanges, the bare clock, and the result store.
+"""Benchmarks of the simulator: gossip exchanges, the event loop alone, and the result store.
 
 In the exchange benchmark, every node has 16 random neighbours and contacts one per second, with a
 latency of 10 to 100 ms. Every node publishes four metrics in every round, so almost every exchange

@@ -43,8 +43,8 @@ from priomon_sim.scenario.workload import Synthetic
 Series = Sequence[NDArray[np.float64]]
 LinkOverrides = dict[tuple[int, int], links.LinkModel]  # by (source, target)
 
-# Estimates of memory use. The first two were measured with `tree`, the strategy that needs most.
-PAIR_BYTES = 32  # per pair of generations
+# Estimates of memory use. The first two were measured with `tree`, the most memory-hungry strategy.
+PAIR_BYTES = 32  # per pair of node generations
 GENERATION_BYTES = 80_000  # per generation
 PROCESS_BYTES = 100_000_000  # the interpreter and its libraries
 SAMPLE_BYTES = 64  # per sampled value: in the workload and in the publication log
@@ -312,7 +312,7 @@ def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequenc
 def _link_overrides(
     scenario: Scenario, names: Sequence[str], default: links.LinkModel
 ) -> tuple[LinkOverrides, dict[int, links.LinkModel]]:
-    """Return the link models and line models that `network.links` defines; see `Links`."""
+    """Return the models from `network.links`: first by link, then by uplink or downlink."""
     overrides: LinkOverrides = {}
     lines: dict[int, links.LinkModel] = {}
     for link in scenario.network.links:
@@ -402,7 +402,7 @@ def _check_size(scenario: Scenario, has_workload: bool) -> None:
             f"and {available / 1e9:.1f} GB are available; "
             "shorten the duration, or raise sample_every and measure.every"
         )
-    # Only random graphs have `degree` or `attach`. The others are sparse or are not materialised.
+    # Only random graphs have `degree` or `attach`. Other graphs are sparse or store no edges.
     mean_degree = getattr(scenario.topology, "degree", 2 * getattr(scenario.topology, "attach", 0))
     edges = scenario.nodes * mean_degree // 2
     if edges * EDGE_BYTES > limit:

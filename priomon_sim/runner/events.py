@@ -25,19 +25,19 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.intervals import StartingAction, fault_intervals
 
-MAX_LISTED_NODES = 3  # a fault row gives only the count of a larger group
+MAX_LISTED_NODES = 3  # for more nodes, the fault table shows their number instead of names
 
 FaultRow = tuple[int, float, float | None, str, str]
 """A fault's number, start (s), end (s, or None if it has not ended), kind and affected nodes."""
 ObserversOf = Callable[[int], Iterable[int]]
-"""Returns the slots of the generations that know the generation in a given slot."""
+"""A function that returns the slots of all observers that know the node in a given slot."""
 
 
 class EventDispatcher:
     """Passes fault actions and membership events to `verdicts`, a `DetectionTracker`.
 
-    `grace` (ns) is how long after a fault a verdict may still be caused by it. If `recorder` is
-    set, it also receives the verdicts, for the replay.
+    `grace` (ns) is how long after a fault a suspicion or a declared death is still attributed to
+    that fault. If `recorder` is set, it also receives the membership changes, for the replay.
     """
 
     def __init__(
@@ -71,7 +71,7 @@ class EventDispatcher:
         self._dispatch_actions(now, observers_of)
 
     def fault_rows(self) -> list[FaultRow]:
-        """Return the rows of the faults that have started so far."""
+        """Return the `fault` table's rows for the faults that have started so far."""
         return fault_rows(self._actions[: self._next_action], self._generations.names)
 
     def _dispatch_actions(self, now: int, observers_of: ObserversOf) -> None:

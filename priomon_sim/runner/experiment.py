@@ -42,7 +42,7 @@ from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario, find_source_f
 
 PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # the code that results depend on
 LIBRARIES = ("numpy", "simpy", "networkx")
-# A scenario and its baseline must agree in these.
+# A scenario and its baseline must have the same values for these settings.
 BASELINE_SETTINGS = (
     "nodes",
     "duration",
@@ -66,8 +66,8 @@ class InterruptedRunError(PriomonError):
 def gc_disabled() -> Iterator[None]:
     """Disable the cyclic garbage collector.
 
-    A simulation creates no garbage cycles until it ends, and scanning it would take a third of the
-    run time.
+    A simulation creates no garbage cycles until it ends, and scanning its objects would take a
+    third of the run time.
     """
     was_enabled = gc.isenabled()
     gc.disable()
@@ -86,10 +86,11 @@ def run_all(
     watch: ProgressDisplay,
     command: Sequence[str],
 ) -> list[Summary]:
-    """Run the scenarios one after another, each after its baseline if any, and return summaries.
+    """Run the scenarios in order, and return their summaries.
 
-    All runs go into one database in `folder`, followed by plots and a report. A baseline is not run
-    again if the database already has it from the same code. Raises `PriomonError`.
+    If a scenario has a baseline, the baseline runs first, unless the database already has a run of
+    it from the same code version. All runs are stored in one database in `folder`, and plots and a
+    report are written at the end. Raises `PriomonError`.
     """
     for scenario, baseline in zip(scenarios, baselines, strict=False):
         check_baseline(scenario, baseline)
@@ -142,7 +143,7 @@ def execute(
 ) -> tuple[int, Summary]:
     """Run a scenario to its end, store it, and return the run's ID and summary.
 
-    - `baseline`: the summary of a run to compute the saving against.
+    - `baseline`: the summary of a run to compute the bandwidth saving against.
     - `series`: values that replace the workload; see `plan_cluster`.
     - `begun`: called once the simulation is built and the store has accepted the run.
     - `witness`: records the run, so that it can be replayed.
@@ -153,8 +154,8 @@ def execute(
     stored.
     """
     started = time.perf_counter()
-    # Free the previous run. Its objects are still young, and a full collection would take longer
-    # than a short run.
+    # Free the previous run. Its objects are still in the garbage collector's young generations,
+    # and a full collection would take longer than a short run.
     gc.collect(1)
     restarts = 0 if processes is None else processes.restarts
     simulation = build_simulation(scenario, series, restarts)
@@ -212,9 +213,10 @@ def run_header(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence
 
 
 def _mark_processes(header: RunHeader, processes: Processes) -> RunHeader:
-    """Give a run with SimPy processes a unique hash and a note.
+    """Give a run with SimPy processes a unique scenario hash, and a remark that names them.
 
-    Processes can do anything, so the run must never replace another run or be reused for one.
+    Processes can change anything, so such a run must never replace a stored run or be reused in
+    place of another run.
     """
     names = ", ".join(
         getattr(function, "__name__", type(function).__name__) for function in processes.functions
@@ -318,7 +320,7 @@ def write_settings(settings: dict[str, Any], path: Path, about: Iterable[str] = 
 
 
 def write_outputs(store: Store, runs: Sequence[int], folder: Path, command: Sequence[str]) -> Path:
-    """Write the plots and report of these runs and the last one's replay. Return the report."""
+    """Write the runs' plots and report, and the last run's replay. Return the report's path."""
     # These are imported here, because the runs of a sweep do not need them.
     from priomon_results.plots.run import draw_all
     from priomon_results.recording import write_run_player

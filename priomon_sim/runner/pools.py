@@ -26,7 +26,7 @@ R = TypeVar("R")
 THREAD_COUNT_VARIABLES = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
 # The fork server imports these once, so that workers start with the simulator loaded.
 PRELOADED_MODULES = ["priomon_sim.sweeps.worker"]
-# A worker has this long after a run's time limit to stop the run itself.
+# How long the pool waits beyond a run's time limit, so that the worker can stop the run itself.
 GRACE_SECONDS = 30.0
 # The likely cause of a worker's death, by exit code.
 EXIT_CODE_HINTS = {

@@ -44,9 +44,9 @@ def create_observer(
     dispatcher: EventDispatcher,
     writer: RunWriter,
 ) -> ObserverT:
-    """Create the observer of a run.
+    """Create the `Observer` that measures a run.
 
-    Simulated and live runs both use this, so they measure alike.
+    Simulated and live runs both use this function, so they are measured in the same way.
     """
     actions = plan.timeline.actions
     first_fault = actions[0][0] if actions else None
@@ -58,7 +58,7 @@ def create_observer(
 
 
 class Prober:
-    """Schedules the probes of a simulation. `progress` is called after each one."""
+    """Schedules the periodic measurements (probes) of a run, and calls `progress` after each."""
 
     def __init__(
         self, simulation: Simulation, writer: RunWriter, progress: Callable[[], None]
@@ -117,21 +117,25 @@ class Prober:
         self._arrivals.append(np.column_stack((at, observer, origin, previous, version)))
 
     def _track_updates(self) -> ClusterSnapshot:
-        """Pass a snapshot and the deliveries since the last one to the observer, and return it."""
+        """Take a snapshot of the cluster, pass it to the observer, and return it.
+
+        The observer also receives the deliveries since the previous snapshot.
+        """
         driver = self._simulation.driver
         snapshot = take_snapshot(self._simulation)
         self._log.flush()
         self.observer.track_updates(snapshot, np.concatenate(self._arrivals))
         self._arrivals.clear()
-        # A restarted node has lost its versions, which the log cannot see.
+        # A node loses its versions when it restarts, and the delivery log does not see that.
         self._versions[:] = driver.versions[np.ix_(driver.slots, self._tracks)]
         return snapshot
 
     def _await_convergence(self) -> Generator[simpy.Event, Any, None]:
-        """Poll until all nodes know each other, to within 1 ms or 0.1% of the elapsed time.
+        """Poll until all nodes know each other, so that the observer records the convergence time.
 
-        A snapshot is expensive, so this watches one node that had not converged, and takes the next
-        snapshot only when that node knows all others.
+        The polling interval is 1 ms or 0.1% of the elapsed time, whichever is longer. A snapshot is
+        expensive, so this watches one node that has not converged, and takes the next snapshot only
+        when that node knows all others.
         """
         driver = self._simulation.driver
         unknown = 0  # a node that the watched node did not know at the last poll
@@ -182,7 +186,7 @@ def make_ending(scenario: Scenario, **counted: Any) -> RunFacts:
 def line_bandwidths(scenario: Scenario, plan: ClusterPlan) -> list[Bandwidth]:
     """Return each node's uplink and downlink bandwidth.
 
-    In an underlay, bandwidths belong to the cables instead, and the list is empty.
+    In an underlay, bandwidths belong to the graph's edges instead, and the list is empty.
     """
     if scenario.topology.role == "underlay":
         return []
@@ -218,7 +222,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
 
 
 def take_snapshot(simulation: Simulation) -> ClusterSnapshot:
-    """Return the versions that the latest generations of all nodes have of each other."""
+    """Return a snapshot of the versions that all nodes (latest generations) have of each other."""
     driver = simulation.driver
     log = driver.publications
     publications = Publications(log.newest.copy(), log.times, log.last_change, log.levels)

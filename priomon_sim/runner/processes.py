@@ -72,10 +72,10 @@ class SecondsEnvironment(simpy.Environment):
 
 @dataclass(frozen=True, slots=True)
 class Processes:
-    """The SimPy processes of a run.
+    """The user's SimPy processes for a run.
 
-    They may restart each node up to `restarts` times. The simulator reserves memory for that in
-    advance.
+    The processes may restart each node up to `restarts` times. The simulator reserves memory for
+    those restarts in advance.
     """
 
     functions: Sequence[Process]
@@ -130,9 +130,9 @@ class Cluster:
         return self._driver.measured(self._index(node))
 
     def view(self, observer: object, origin: object) -> dict[str, float]:
-        """Return the values that `observer` has of `origin`, by metric.
+        """Return the metric values of the node `origin`, as the node `observer` sees them.
 
-        The result is empty if `observer` has none from the current generation of `origin`.
+        The result is empty if `observer` has no data from the current generation of `origin`.
         """
         driver = self._driver
         slot = driver.slots[self._index(origin)]

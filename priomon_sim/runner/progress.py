@@ -89,7 +89,7 @@ def _progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
 
 @cache
 def warn_if_not_compiled() -> None:
-    """Print a note once if the simulator is not compiled, unless PRIOMON_PURE asks for that."""
+    """Print a one-time warning if the simulator is not compiled and PRIOMON_PURE is not set."""
     if not (IS_COMPILED or os.environ.get("PRIOMON_PURE")):
         note = (
             "note: the simulator is running as plain Python; to make it several times faster, "

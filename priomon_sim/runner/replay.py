@@ -23,7 +23,7 @@ from priomon_sim.scenario.document import Scenario
 def create_recorder(
     plan: ClusterPlan, generations: Generations, dispatcher: EventDispatcher
 ) -> Recorder:
-    """Create the recorder of a simulated or live run, and subscribe it to the verdicts."""
+    """Create the replay recorder of a simulated or live run, and feed it membership changes."""
     recorder = Recorder(plan.metrics, generations.node, select_tracked_slots(generations.slots))
     dispatcher.recorder = recorder
     return recorder
@@ -70,7 +70,7 @@ class ReplayRecorder:
 
 
 def publications_of(log: PublicationLog, slots: Iterable[int]) -> list[tuple[Any, Any]]:
-    """Return the (times, levels) of all publications of each slot, for `Recorder.finish`."""
+    """Return the (times, quantised values) published by each slot, for `Recorder.finish`."""
     publications = []
     for slot in slots:
         end = int(log.newest[slot]) + 1
@@ -107,9 +107,10 @@ def replay_header(
 def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[dict[str, Any]]:
     """Return the faults up to the time `now` (ns) in the replay's format, for `count` nodes.
 
-    Each has `kind`, `from` and `until` (s, or None if it has not ended), and `nodes`. Both
-    directions of a partition form one fault, whose `nodes` are the smaller side. Its `apart` is
-    true if that side is cut off from all other nodes in both directions.
+    Each fault has the keys `kind`, `from` (s), `until` (s, or None if it has not ended) and
+    `nodes`. Both directions of a partition form one fault, whose `nodes` are the smaller side. A
+    partition also has the key `apart`, which is true if that side is cut off from all other nodes
+    in both directions.
     """
     faults: list[dict[str, Any]] = []
     for interval in fault_intervals(timed for timed in actions if timed[0] <= now):
@@ -134,7 +135,7 @@ def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[
 def _find_open_partition(
     faults: Iterable[dict[str, Any]], start: float, nodes: list[int]
 ) -> dict[str, Any] | None:
-    """Return a partition with this start and side that some traffic still gets through."""
+    """Find an incomplete partition, such as a one-way one, with this start time and these nodes."""
     for fault in faults:
         if fault.get("apart") is False and fault["from"] == start and fault["nodes"] == nodes:
             return fault

@@ -40,7 +40,8 @@ def check(*keys: str) -> Callable[[Rule], Rule]:
 def find_conflicts(scenario: Scenario, invalid_keys: set[str]) -> Iterator[Conflict]:
     """Yield all conflicts in a scenario that do not involve the top-level `invalid_keys`.
 
-    Those keys hold placeholders instead of the user's values, so conflicts with them mean nothing.
+    Those keys hold placeholders instead of the user's values, so any conflict with them would be
+    spurious.
     """
     for keys, rule in CHECKS:
         if keys & invalid_keys:

@@ -98,7 +98,11 @@ def _decimal_mark(digits: str) -> str:
 
 
 def _decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
-    """Return each column's decimal mark, falling back to the whole table's, or else ""."""
+    """Return the decimal mark of each column.
+
+    A column without a clear mark gets the mark that the rest of the table uses, or "" if that is
+    unclear too.
+    """
     marks_by_column = []
     for column in zip(*rows, strict=True):
         matches = filter(None, map(NUMBER.fullmatch, column))
@@ -203,8 +207,8 @@ def _find_header(
 class CsvTable:
     """A CSV file with a header, whose cells can be parsed as numbers and times.
 
-    The header is the first line whose column keys `is_header` accepts. `expected` describes such a
-    line for the error message. All methods raise `TraceError`.
+    The header is the first line for which `is_header`, given the normalised cell texts, returns
+    true. `expected` describes a valid header for the error message. All methods raise `TraceError`.
     """
 
     def __init__(self, file: CsvFile, is_header: Callable[[Set[str]], bool], expected: str) -> None:
@@ -231,7 +235,10 @@ class CsvTable:
         self._first_date: tuple[int, int] | None = None
 
     def find_column(self, column: str) -> int | None:
-        """Return the index of the column with this name or, failing that, key, or None."""
+        """Return the index of the column with this name, or None if there is none.
+
+        If no name matches exactly, names are compared after normalising them with `column_key`.
+        """
         keys = [column_key(name) for name in self.names]
         for names, name in ((self.names, column), (keys, column_key(column))):
             count = names.count(name)
@@ -355,8 +362,8 @@ class CsvTable:
     def _is_day_first(self, line: int, column: str, index: int, date: tuple[int, int]) -> bool:
         """Return whether dates such as 1/2/2026 start with the day.
 
-        Any row with a number above 12 decides this. Without one, the order is irrelevant only if
-        all rows have the same date.
+        The first date with a day above 12 settles the order. If there is no such date, raise
+        `TraceError`, unless all rows have the same date and the order therefore does not matter.
         """
         if self._first_date is None:
             self._first_date = date

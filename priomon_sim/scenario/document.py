@@ -48,7 +48,7 @@ def schema() -> dict[str, Any]:
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **result}
 
 
-# Generating the schema is slow, and a sweep or a search can explain many invalid variants.
+# Generating the schema is slow, and a sweep or a search may report errors for many variants.
 _cached_schema = cache(schema)
 
 

@@ -141,7 +141,10 @@ def _format_unknown_key(path: YamlPath, source: Source, schema: Schema) -> str:
 
 
 def _models_at(schema: Schema, data: Any, path: YamlPath) -> tuple[list[Schema], Any]:
-    """Return the object schemas that are allowed at `path` or in the list there, and its value."""
+    """Return the object schemas that are allowed at `path`, and the value in `data` at `path`.
+
+    If the value is a list, the schemas are those of its items.
+    """
     models = _object_schemas(schema, schema)
     for step in path:
         if isinstance(step, str):

@@ -95,7 +95,7 @@ def _attribute_docstrings(module: str) -> dict[str, dict[str, str]]:
 
 
 def yaml_default(default: Any) -> Any:
-    """Declare a field's default as a file would write it, such as `yaml_default("1 s")`."""
+    """Declare a field's default in YAML notation, such as `yaml_default("1 s")`."""
     return Field(default=default)
 
 
@@ -172,7 +172,10 @@ OrPriority = Annotated[T | None, Keyword("priority")]
 
 @dataclass(frozen=True)
 class Shorthand:
-    """Metadata for a model: a value of type `bare` is short for `{**rest, key: value}`."""
+    """Metadata that lets a file give a single value instead of a whole mapping.
+
+    A value of the type `bare` is expanded to `{**rest, key: value}`.
+    """
 
     key: str
     bare: Any

@@ -101,7 +101,7 @@ def _parse_gml(path: Path, content: bytes) -> nx.Graph:
 
 
 def _apply_labels(graph: nx.Graph) -> nx.Graph:
-    """Name the vertices by their labels, if every vertex has one and their ids are only numbers."""
+    """Name the vertices by their labels, if all have labels and their IDs look auto-generated."""
     labels = nx.get_node_attributes(graph, "label")
     if len(labels) < len(graph) or not all(GENERATED_ID.fullmatch(str(vertex)) for vertex in graph):
         return graph
@@ -116,7 +116,8 @@ def _apply_labels(graph: nx.Graph) -> nx.Graph:
 def _parse_edge_list(path: Path, text: str) -> nx.Graph:
     """Parse an edge list, with two node names per line.
 
-    The names can be followed by a dict of attributes, a weight, or the columns of a header.
+    The names can be followed by a dict of attributes, a weight, or further columns that a header
+    line names.
     """
     is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
     graph = nx.DiGraph() if is_directed else nx.Graph()

@@ -30,7 +30,7 @@ def import_graph(
     `where` identifies the graph in error messages.
 
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
-    as "delay ms". If it is None, attributes and directions are ignored, with a note.
+    as "delay ms". If it is None, attributes and directions are ignored, with a warning.
     """
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
@@ -123,7 +123,7 @@ def _node_names(source: nx.Graph, vertices: Sequence[Any]) -> list[str]:
     names = [vertex_name(labels.get(vertex, vertex)) for vertex in vertices]
     if names == [f"node{number}" for number in range(len(names))]:
         return numbered_names(len(names))
-    counts = Counter([*names, "all", "down"])  # these two words select groups of nodes
+    counts = Counter([*names, "all", "down"])  # these two are keywords in node selectors
     return [name if counts[name] == 1 else f"{name}_{number}" for number, name in enumerate(names)]
 
 

@@ -45,7 +45,7 @@ DEFAULT_GOSSIP = Gossip()
 
 @dataclass(frozen=True, slots=True)
 class _Origin:
-    """The source of a scenario, and the field values that it produced. Ignored in comparisons."""
+    """A scenario's YAML source and the field values parsed from it. Ignored in equality tests."""
 
     source: Source = field(compare=False)
     fields: dict[str, Any] = field(compare=False)
@@ -207,8 +207,8 @@ class Scenario(Settings):
     ) -> dict[str, Any]:
         """Return all settings as plain values with units. Loading them gives an equal scenario.
 
-        With `folder`, file paths are made relative to that folder. `keep` is called for each file
-        first, and returns the path to use, for example that of a copy.
+        With `folder`, file paths are made relative to that folder. Each path is first passed to
+        `keep`, which returns the path to use instead, such as the path of a copy.
         """
         if folder is None:
             return self.model_dump(mode="json", by_alias=True)

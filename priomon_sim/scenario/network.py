@@ -211,7 +211,7 @@ class GilbertElliott(Settings):
         (low_loss, to_high), (high_loss, to_low) = states
         if low_loss == high_loss or not to_high or not to_low:
             return links.Loss(high_loss if to_high else low_loss)  # the loss ends up constant
-        # A chain that switches with probability p per step has the rate -ln(1 - p).
+        # A Markov chain that switches with probability p per step has the rate -ln(1 - p).
         switching = to_high + to_low
         rate = -math.log1p(-min(switching, 0.999_999))
         lasts = round(links.NS_PER_DATAGRAM * switching / to_low / rate)
@@ -281,7 +281,7 @@ class Conditions(Settings):
     ) -> links.LinkModel:
         """Convert these conditions to a `LinkModel`. Raises `PriomonError`.
 
-        `hop` replaces the latency if it is given, and `names` lists all nodes.
+        `hop`, if given, is a per-hop latency to use instead of `latency`. `names` lists all nodes.
         """
         return links.LinkModel(
             latency=(hop or self.latency).distribution(locate),

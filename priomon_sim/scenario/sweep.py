@@ -1,7 +1,8 @@
 """The section `sweep` of a scenario, and its expansion into points.
 
-Each part of a sweep (`grid`, `zip`, `list`, `random`, `latin`, `either`) defines a set of points.
-Several parts are combined as a Cartesian product.
+A point is one combination of values for the varied settings. Each part of a sweep (`grid`, `zip`,
+`list`, `random`, `latin`, `either`) defines a set of points. Several parts are combined as a
+Cartesian product.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ FIXED_KEYS = {
     "sweep": "it defines the sweep itself",
     "name": "it does not affect the results",
 }
-MAX_POINTS = 1_000_000  # in one range or one random sample
+MAX_POINTS = 1_000_000  # the limit for one range or one random sample
 
 
 def _check_count(points: int) -> None:
@@ -198,7 +199,7 @@ class Space(Settings):
         return paths
 
     def parts(self) -> list[list[Values]]:
-        """Return the factors of the Cartesian product, except `either`. Raises `SettingError`."""
+        """Return one list of points for each part except `either`. Raises `SettingError`."""
         parts = []
         for path, axis in self.grid.items():
             parts.append([{path: value} for value in axis.steps()])

@@ -83,7 +83,7 @@ class Timeline:
         self._duration = duration
         self._pending: list[tuple[int, int, int, Callable[[int], None]]] = []
         self._numbers = count(1)
-        self._fault_index = 0  # of the fault that is being expanded
+        self._fault_index = 0  # the index of the fault that is being expanded
         findings: dict[int, str] = {}
         for index, fault in enumerate(faults):
             self._fault_index = index
@@ -221,7 +221,10 @@ class Timeline:
 def _starved_intervals(
     now: int, end: int, running: int, blocked: int, random: Random
 ) -> Iterator[tuple[int, int]]:
-    """Yield the (start, end) of each pause of a starved node. `running` and `blocked` are means."""
+    """Yield the (start, end) of each pause of a CPU-starved node.
+
+    `running` and `blocked` are the mean lengths (ns) of the running and the paused periods.
+    """
     while True:
         now += _exponential(running, random)
         until = min(now + _exponential(blocked, random), end)

@@ -57,7 +57,7 @@ class BaseTopology(Settings):
         return nodes - 1
 
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
-        """Return a parameter that does not fit the number of nodes and a message, or None."""
+        """Return (parameter name, message) if a parameter does not fit `nodes`, or else None."""
         return None
 
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:

@@ -36,12 +36,13 @@ Gaps = Literal["refuse", "hold"]
 
 
 class ExportColumns(NamedTuple):
-    """The columns that another program writes for a metric, as column keys.
+    """The recipe for computing one metric from the columns that another program exports.
 
-    The absolute values of those that are present are summed and multiplied by `scale`, unless the
-    cells have their own unit. With `total`, the sum is divided by those columns. With `rest`, it is
-    divided by itself plus those columns. `combine` merges rows with the same time, such as one row
-    per network interface or file system.
+    Column names are normalised with `column_key`. The absolute values of those `columns` that are
+    present are summed and multiplied by `scale`, unless the cells have their own unit. With
+    `total`, the sum is divided by the sum of the `total` columns. With `rest`, the sum is divided
+    by itself plus the `rest` columns. `combine` merges rows with the same time, such as one row per
+    network interface or file system.
     """
 
     columns: Set[str]
@@ -102,7 +103,7 @@ EXPORT_COLUMNS = {
     ),
 }
 SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
-# A boot or a comment, which can come before the first header.
+# A restart or comment record in sadf output. It can come before the first header.
 SADF_EVENT = re.compile(r"[^;]*;-1;[^;]*;(LINUX-RESTART|COM )")
 ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
 # A column name with one of these words is a component of a metric, not the name of a machine.
@@ -122,7 +123,7 @@ COMPONENT_WORDS = {
     "rx",
     "tx",
 }
-# Larger values cannot be percentages. Some tools add up the load of all cores.
+# The largest plausible percentages. CPU can far exceed 100%, because some tools sum over all cores.
 MAX_PERCENT = {"cpu": 100_000.0, "memory": 200.0, "storage": 200.0}
 
 
@@ -242,9 +243,9 @@ def _check_percentages(
 
 
 def _put_oldest_first(file: CsvFile, rows: MachineRows) -> None:
-    """Reverse rows that start with the newest.
+    """Reverse the rows if they are sorted newest first.
 
-    Raises `TraceError` if they are not sorted at all.
+    Raises `TraceError` if they are not sorted by time in either direction.
     """
     if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:
         rows.reverse()
@@ -389,7 +390,7 @@ def _read_column_per_machine(
     for line, cells in table.rows():
         seconds = table.parse_time(line, time_name, time_index, cells[time_index])
         for index, name in columns:
-            # Errors use the column's number, because its name is part of the file's content.
+            # Identify the column by number, because errors must not quote the file's content.
             value = table.parse_number(line, f"number {index + 1}", index, cells[index])
             machines[name].add(line, seconds, [value])
     return machines
@@ -497,7 +498,7 @@ def _read_sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[
 def _find_sadf_sources(
     keys: Sequence[str], metrics: Sequence[str]
 ) -> list[tuple[int, ExportColumns, list[_Column]]]:
-    """Return the index, the export format and the columns of each metric in one table of sadf."""
+    """Return (metric index, export format, columns) for each metric in one sadf table."""
     sources = []
     for index, metric in enumerate(metrics):
         for export in EXPORT_COLUMNS.get(metric, ()):
@@ -508,7 +509,7 @@ def _find_sadf_sources(
 
 
 def _is_sadf_sample(cells: Sequence[str], keys: Sequence[str]) -> bool:
-    """Return whether a row is a sample, and not an event, loopback traffic or a single core."""
+    """Return whether a sadf row is a usable sample: not an event, loopback or per-core row."""
     if SADF_EVENT.match(";".join(cells)) or len(cells) != len(keys):
         return False
     is_single_core = keys[3] == "cpu" and cells[3] not in ("-1", "all")
@@ -526,7 +527,7 @@ def _parse_sadf_time(cell: str) -> float:
 def _resample(
     file: CsvFile, rows: MachineRows, metrics: Sequence[str], interval: float, gaps: Gaps
 ) -> tuple[NDArray[np.float64], int]:
-    """Return one row of values per slot, and the number of values that fill gaps."""
+    """Resample to one row per `interval`. Return the rows and the number of filled-in values."""
     values, filled = _fill_empty_cells(file, rows, metrics, gaps)
     row_of_slot = array("q")
     # Each step is measured from the previous slot, so that jitter does not accumulate.
@@ -546,7 +547,7 @@ def _resample(
                 rows.lines[index],
                 f"found a gap of {slots * interval:g} s; expected at most {MAX_GAP_SLOTS} samples",
             )
-        if slots < 0.5:  # of several rows in one slot, the last wins
+        if slots < 0.5:  # if several rows fall into one slot, the last one wins
             row_of_slot[-1] = index
             continue
         if slots > 1.5:

@@ -84,8 +84,8 @@ class Quantity:
         return text
 
     def _serialize(self, value: float) -> str:
-        # This text is hashed, and compared with the settings of stored runs. It therefore keeps the
-        # space before the percent sign that those have.
+        # This text is hashed and compared with the settings of stored runs, which have a space
+        # before the percent sign. The space must therefore stay.
         return self.format(value).replace("%", " %")
 
     def _example(self) -> str:
@@ -200,10 +200,10 @@ def to_plain_value(value: Any) -> tuple[PlainValue, str]:
 
 
 def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
-    """Return the value at a fraction (0 to 1) of the way from `start` to `stop`, in their notation.
+    """Interpolate between `start` and `stop` at `fraction` (0 to 1), keeping their notation.
 
-    Raises `SettingError` unless the ends are two different numbers or quantities of the same kind.
-    On a log scale, they must also be positive.
+    For example, two durations give a duration. Raises `SettingError` unless the ends are two
+    different numbers or quantities of the same kind. On a log scale, they must also be positive.
     """
 
     def invalid(expected: str) -> SettingError:
@@ -243,7 +243,7 @@ def _is_finite_number(value: object) -> bool:
 
 
 def _quantity_of(value: Any) -> Quantity | None:
-    """Return the quantity that the unit in a string belongs to, or None if there is none."""
+    """Return the kind of quantity, such as `DURATION`, that a string's unit implies, or None."""
     match = QUANTITY.fullmatch(value) if isinstance(value, str) else None
     if match is None:
         return None

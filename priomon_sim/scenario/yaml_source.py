@@ -57,7 +57,11 @@ YamlPath = tuple[Step, ...]
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """A position in a file. With line 0, `file` names another origin, such as a `--set` option."""
+    """The position of a key or value in a file.
+
+    If `line` is 0, the value is not from a file, and `file` names its source, such as a `--set`
+    option.
+    """
 
     file: str
     line: int = 0
@@ -328,7 +332,7 @@ class _Builder:
         for key, value in node.value:
             if _is_merge_key(key):
                 result |= self._build_merge(value, path)
-        self.values[path] = self._locate(node)  # merging has overwritten it
+        self.values[path] = self._locate(node)  # merging overwrote this mapping's location
 
         seen: dict[str, Location] = {}
         for key, value in node.value:

@@ -1,8 +1,8 @@
 """The `count` failure detector, which is the rule that the prototype was designed to use.
 
 There is no suspicion phase and no indirect probing. In a cluster of N nodes, a node contacts the
-same peer once in N rounds, so three failures take three full passes. The first node to reach the
-limit informs all others.
+same peer once in N rounds, so three failures take 3N rounds. The first node whose count reaches the
+limit declares the peer dead and informs all other nodes.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class Count:
         self._failures.pop(key, None)
 
     def wake(self, now: int) -> None:
-        """Count the exchanges that have timed out, and declare nodes dead at the limit."""
+        """Count timed-out exchanges, and declare a node dead when its failures reach the limit."""
         if now < self.deadline:
             return
         for key in [key for key, deadline in self._deadlines.items() if deadline <= now]:
@@ -53,6 +53,6 @@ class Count:
         self.deadline = min(self._deadlines.values(), default=NEVER)
 
     def stalled(self, late: int) -> None:
-        """Cancel all timeouts, because this node was not running to see the answers."""
+        """Cancel all timeouts after this node was stalled, because it may have missed responses."""
         self._deadlines.clear()
         self.deadline = NEVER

@@ -34,10 +34,10 @@ class Counters(Digest):
 
 
 class Records(Delta):
-    """A later message of an exchange.
+    """The second, third or fourth message of an exchange, as given by `leg`.
 
-    Leg 2 answers the counters, leg 3 carries the requested records, and leg 4 is its empty
-    response.
+    The second answers the counters, the third carries the requested records, and the fourth is the
+    empty HTTP response to the third.
     """
 
     stream = True

@@ -7,7 +7,7 @@ threshold. The mean and deviation are moving averages that start from the `heart
 the first few intervals have little effect.
 
 An idle node rarely publishes, so each node publishes an empty version at least once per
-`heartbeat`. That costs 7 B per observer. Separate heartbeat counters would need a second row of
+`heartbeat`. That costs 7 B per observer. Separate heartbeat counters would need a second vector of
 numbers in every digest.
 """
 
@@ -23,7 +23,7 @@ SIGMA_PER_MEAN_DEVIATION = 1.2533  # for a normal distribution: sqrt(pi / 2)
 
 
 class Phi:
-    """A detector that suspects a node when its silence has become too unlikely."""
+    """A detector that suspects a node once its heartbeat is improbably late."""
 
     __slots__ = (
         "_factor",
@@ -79,13 +79,13 @@ class Phi:
             last[own] = now
 
     def stalled(self, late: int) -> None:
-        """Discount the `late` ns for which this node was not running."""
+        """Shift all heartbeat times by `late` ns, the time for which this node was stalled."""
         last = self._rows[1]
         for slot in range(len(last)):
             last[slot] += late
 
     def _align(self) -> None:
-        """Reorder the rows to match the replica's slots, after origins were added or removed."""
+        """Reorder the per-origin statistics to match the replica after its origins have changed."""
         old_slots = {key: i for i, key in enumerate(self._keys)}
         self._keys = list(self._replica.values.keys)
         self._layout = self._replica.values.layout

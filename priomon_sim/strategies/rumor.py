@@ -31,11 +31,11 @@ from priomon_core.table import Row
 from priomon_core.update_log import Entries, new_entries
 
 MAX_PENDING_PUSHES = 16  # feedback on older pushes is ignored
-NO_LINK = -1  # pushes go to random peers, and not over a link of the tree
+NO_LINK = -1  # pushes go to random peers rather than over a tree link
 
 
 class Rumor(Strategy):
-    """A strategy that pushes new updates to random peers until most of them have it."""
+    """A strategy that pushes each new update to random peers until most peers already have it."""
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
@@ -45,14 +45,14 @@ class Rumor(Strategy):
         # By slot: the number of consecutive redundant pushes of a hot update.
         self._counters = replica.companion()
         self._layout = replica.values.layout
-        # By number: the pushes that await feedback, and their counters before the push.
+        # By sequence number: each push that awaits feedback, and its counters before the push.
         self._pending_pushes: OrderedDict[int, tuple[Push, Row]] = OrderedDict()
         self._interval = settings.period // settings.flushes
         self.outbox = self._repair.outbox
         self.deadline = 0
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Compare hashes with each peer if that is due, and push all hot updates."""
+        """Run anti-entropy with each peer if it is due, and push all hot updates."""
         compare = self._repair.due(False)
         for peer in peers:  # the failure detector uses this first message as its probe
             if compare:
@@ -66,7 +66,10 @@ class Rumor(Strategy):
         self._repair.greet(peer, now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Ask the node `key` at `peer` for its newer versions of the origins in `slots`."""
+        """Request newer versions of the origins in `slots` from another node.
+
+        `key` identifies that node, and `peer` is its address.
+        """
         self._repair.request(slots, peer, key, now)
 
     def flush(self, now: int) -> None:
@@ -158,9 +161,9 @@ def mark_known(own: Row, entries: Entries, out: Row) -> int:
 
 
 def reset_counters(entries: Entries, counters: Row, out: Row) -> None:
-    """Save the counters of a push's entries in `out`, and reset them.
+    """Save the redundant-push counter of each entry in `out`, and reset the counters to 0.
 
-    A push counts as useful unless feedback says otherwise.
+    A push counts as useful unless the peer's feedback says otherwise.
     """
     for j in range(entries.count):
         slot = entries.slots[j]
@@ -171,9 +174,11 @@ def reset_counters(entries: Entries, counters: Row, out: Row) -> None:
 def apply_feedback(
     own: Row, entries: Entries, before: Row, marks: Row, hot: int, counters: Row
 ) -> Entries:
-    """Set each redundant entry's counter to `before` plus 1, and return those that reach `hot`.
+    """Apply a peer's feedback to the redundant-push counters. Return the entries to stop pushing.
 
-    Entries for which the node has since got a newer version are left alone.
+    Each entry that `marks` flags as redundant gets its counter from `before`, plus 1. An entry is
+    no longer pushed once its counter reaches `hot`. Entries for which this node has since received
+    a newer version are left alone.
     """
     cold = new_entries(entries.count)
     for j in range(entries.count):

@@ -1,9 +1,9 @@
 """The `schedule` filter: the prototype's rule, as a baseline.
 
-It publishes every sample of a critical or high-priority metric, every 5th of a medium one and every
-10th of a low one. In between, it publishes a sample that differs from the *previous sample* by the
-error bound or more. A slow drift never does, so the error between two scheduled samples is
-unbounded.
+It publishes every sample of a critical or high-priority metric, every 5th sample at medium priority
+and every 10th at low priority. In between, it publishes a sample that differs from the *previous
+sample* by the error bound or more. A slow drift never triggers that rule, so the error between two
+scheduled samples is unbounded.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from math import inf
 from priomon_core.filter import Filter
 from priomon_core.metrics import Metric, Priority
 
-# At least every nth sample is published.
+# By priority, the n for which at least every nth sample is published.
 SCHEDULE = {Priority.CRITICAL: 1, Priority.HIGH: 1, Priority.MEDIUM: 5, Priority.LOW: 10}
 
 

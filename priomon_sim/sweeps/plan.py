@@ -101,7 +101,7 @@ class Plan:
     goals: Sequence[Goal] = ()
 
     def runs(self) -> Iterator[tuple[Point, int]]:
-        """Yield (point, seed) for each run: all points with the first seed, then with the next."""
+        """Yield (point, seed) for each run. All points run with one seed before the next seed."""
         for index, seed in enumerate(self.seeds):
             for point in self.points:
                 if point.seeds is None or index < point.seeds:
@@ -296,10 +296,11 @@ def _validate_points(plan: Plan) -> None:
 
 
 def saving_sweep(scenario: Scenario) -> tuple[str, str]:
-    """Return the `--set` pair for the sweep that the subcommand `saving` runs.
+    """Return the `--set` pair that defines the sweep for a bandwidth saving breakdown.
 
-    The sweep compares the baseline, the digest strategy and the scenario's strategy, the last two
-    with and without the filter. Raises `SettingError` if the scenario uses the baseline's strategy.
+    The subcommand `saving` runs this sweep. It compares the baseline, the digest strategy and the
+    scenario's strategy, the last two with and without the filter. Raises `SettingError` if the
+    scenario uses the baseline's strategy.
     """
     strategy = scenario.gossip.strategy
     if strategy == PROTOTYPE_STRATEGY:

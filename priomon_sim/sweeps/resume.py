@@ -18,7 +18,7 @@ MAX_LISTED_SETTINGS = 5
 
 
 def print_restart_note(plan: Plan, store: Store) -> None:
-    """Print the result of `explain_restart` on stderr, if there is one."""
+    """Print on stderr why stored runs cannot be reused, if that is the case."""
     if reason := explain_restart(plan, store):
         print(f"note: {reason}", file=sys.stderr)
 
@@ -47,7 +47,7 @@ def explain_restart(plan: Plan, store: Store) -> str | None:
 
 
 def _differences(plan: Plan, sweep: Mapping[str, Any]) -> Iterator[str]:
-    """Yield each reason why a row of the table `sweep` is not the sweep that `plan` describes."""
+    """Yield each difference between `plan` and a stored sweep, given as its database row."""
     if sweep["code_version"] != plan.base.code_version:
         yield f"PrioMon has changed from {sweep['code_version']} to {plan.base.code_version}"
     paths = json.loads(sweep["paths"])
@@ -75,7 +75,7 @@ def _changed_settings(old: Any, new: Any, path: str = "") -> list[str]:
 
 
 def _changed_files(plan: Plan, store: Store, sweep: int) -> list[str]:
-    """Return the files that the sweep lists as values and that changed after their points ran."""
+    """Return the sweep's input files whose content has changed since the runs that used them."""
     stored_hashes = set()
     for point in planned_points(store, sweep, ["complete"]):
         stored_hashes.update(point.parameters.get(FILE_HASHES_KEY, {}).items())

@@ -126,7 +126,7 @@ def store_plan(plan: Plan, store: Store) -> int:
 
 
 def _strings_in(value: Any) -> Iterator[str]:
-    """Yield a string, or all string values in nested mappings."""
+    """Yield `value` if it is a string, or else all strings in its nested mappings."""
     if isinstance(value, str):
         yield value
     elif isinstance(value, Mapping):
@@ -195,7 +195,7 @@ def describe_failures(failures: Sequence[stored.Point]) -> list[str]:
 def estimate_duration(plan: Plan, jobs: int) -> tuple[Point, float, float]:
     """Estimate how long a sweep takes on `jobs` workers, by timing one pilot run.
 
-    Returns the pilot's point, its wall time and the estimate, both in seconds. Raises `PilotError`.
+    Returns the pilot's point, the pilot's wall time (s) and the estimate (s). Raises `PilotError`.
     """
     pilot = plan.points[len(plan.points) // 2]
     task = stored.Point(pilot.number, plan.scenario.seed, pilot.values, {})

@@ -1,7 +1,7 @@
 """Presents the result of a search: the Pareto frontier as a table and a plot, and settings files.
 
 The chosen settings are written as a scenario and as a settings file for agents. Agents support
-fewer settings than scenarios, so comments in their file list what it leaves out.
+fewer settings than scenarios, so comments in the agents' file list the omitted ones.
 """
 
 from __future__ import annotations
@@ -49,9 +49,10 @@ class TuningResult:
         return next(trial for trial in self.trials if trial.candidate == candidate)
 
     def frontier(self) -> list[Trial]:
-        """Return the Pareto-optimal trials for the objective and the trade-off goal's measure.
+        """Return the trials on the Pareto frontier between the objective and one goal's measure.
 
-        Only trials that meet all other goals count. The result is sorted by that measure.
+        That goal is the one at `problem.tradeoff_index`. Only trials that meet all other goals
+        count. The result is sorted by the goal's measure.
         """
         index = self.problem.tradeoff_index
         sign = 1 if self.problem.goals[index].relation == "<=" else -1
@@ -62,7 +63,8 @@ class TuningResult:
                 eligible.append(trial)
         eligible.sort(key=lambda trial: (sign * trial.worst[index], trial.cost, trial.number))
 
-        # Going from the best value of the measure to the worst, keep each new lowest cost.
+        # Go from the best value of the measure to the worst, and keep each trial that is cheaper
+        # than all trials before it.
         frontier = []
         lowest_cost = math.inf
         for trial in eligible:
@@ -74,7 +76,7 @@ class TuningResult:
     def findings(self, runs: int, files: Sequence[Path]) -> Findings:
         """Return the terminal output and the JSON document.
 
-        `runs` counts the newly computed runs.
+        `runs` is the number of newly computed runs, and `files` lists the files that were written.
         """
         frontier = self.frontier()
         document = {

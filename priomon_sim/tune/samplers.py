@@ -22,7 +22,7 @@ from priomon_sim.tune.space import Candidate, Scores, SearchSpace
 
 MIN_OPTUNA = 5  # the first major version with Trial.set_constraint
 BATCH_SIZE = 8
-EXPLORATION_SHARE = 2 / 3  # of the trials; the local search gets the rest
+EXPLORATION_SHARE = 2 / 3  # the fraction of trials before the local search starts
 MAX_REPEATS = 100  # duplicate suggestions per batch, after which TPE counts as exhausted
 MAX_MISS = 1e9  # TPE cannot handle an infinite constraint violation
 

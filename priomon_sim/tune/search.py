@@ -1,9 +1,10 @@
 """Searches by successive halving: each candidate runs with one seed, and the best get more seeds.
 
-Weak candidates save only seeds. Shorter runs would be cheaper still, but they misjudge some
-candidates (see results/README.md). All candidates use the same first seed, and so the same graph,
-workload and random losses. In each later round, the best third runs with three times as many seeds.
-A candidate is chosen only after it has run with all seeds.
+The search saves time only by running weak candidates with fewer seeds. Shorter runs would be
+cheaper still, but they misjudge some candidates (see results/README.md). All candidates use the
+same first seed, and so the same graph, workload and random losses. In each later round, the best
+third runs with three times as many seeds. A candidate is chosen only after it has run with all
+seeds.
 
 A search is stored as a sweep whose points are added batch by batch, so it can be resumed.
 """
@@ -56,7 +57,7 @@ class TuningProblem:
 
     @property
     def tradeoff_index(self) -> int:
-        """The index of the goal that the frontier trades off against the objective."""
+        """The index of the goal that the Pareto frontier plots against the objective."""
         return next(
             index for index, goal in enumerate(self.goals) if goal.measure != self.objective
         )
@@ -98,10 +99,11 @@ def load_problem(
 
 
 def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
-    """Return `--set` pairs that stop a candidate from winning through the way it is measured.
+    """Return `--set` pairs that fix the sampling and probe intervals, for a fair comparison.
 
-    By default, nodes sample once per period, so a longer period would produce fewer updates. Probes
-    that are in step with the samples would always see the same phase, and miss any shorter lag.
+    By default, nodes sample once per gossip period, so a candidate with a longer period would
+    produce fewer updates. Probes that are in step with the samples would always see the same phase,
+    and miss any shorter lag.
     """
     sample_interval = scenario.sample_every or scenario.gossip.period
     probe_interval = scenario.measure.every
@@ -137,7 +139,7 @@ class Trial:
 
     @property
     def rank(self) -> tuple[float, float, int]:
-        """A sort key that puts the best trial first: total miss, then cost, then trial number."""
+        """A sort key that puts the best trial first: by goal shortfall, cost, then trial number."""
         total_miss = sum(self.misses) if math.isfinite(self.cost) else math.inf
         return total_miss, self.cost, self.number
 
@@ -188,7 +190,7 @@ def search(
         if not has_time():
             break
 
-    # Give ever fewer candidates ever more seeds.
+    # In each round, keep the best candidates and run them with more seeds.
     all_seeds = len(problem.plan.seeds)
     seeds = 1
     survivors = len(trials)

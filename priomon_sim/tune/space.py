@@ -1,8 +1,9 @@
 """The search space of tuning: the axes that can change, and the settings behind each choice.
 
-Error bounds and maximum silences are promises to the readers of a metric, so tuning must not relax
-them unnoticed. Bounds are searched only if a goal limits an error, which is then measured in the
-scenario's original bounds. Silences are searched only if a goal limits the age.
+A metric's error bound and its maximum silence (the longest time between two publications) are
+guarantees to its users, so tuning must not relax them unnoticed. Error bounds are varied only if a
+goal limits an error, which is then measured in the scenario's original bounds. Maximum silences are
+varied only if a goal limits the age of values.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ GOSSIP_AXES: Mapping[str, tuple[tuple[Any, ...], tuple[str, ...]]] = {
 Candidate = tuple[tuple[str, Any], ...]
 """Pairs of axis name and choice, for the axes that affect the candidate's strategy."""
 Scores = Mapping[Candidate, tuple[float, float]]
-"""Each tried candidate's total miss of the goals, and its cost. Smaller is better."""
+"""For each tried candidate: by how much it misses the goals, and its cost. Smaller is better."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,10 +171,11 @@ def _round_duration(nanoseconds: float) -> str:
 
 
 def _bound_factors(goals: Sequence[Goal]) -> list[float]:
-    """Return the factors for the error bounds that are worth trying.
+    """Return the scale factors for the error bounds that are worth trying.
 
-    The bounded filter lets the error grow up to the bound, so a goal for the settled error caps the
-    factor. Narrower bounds cost traffic, and help only with errors that include updates in flight.
+    The bounded filter lets the error grow up to the bound, so a goal for the error that remains
+    once all updates have arrived (`SETTLED_ERROR`) caps the factor. Narrower bounds cost traffic,
+    and help only with errors that include updates in flight.
     """
     error_goals = [goal for goal in goals if "error" in goal.measure.name]
     settled_goals = [goal for goal in goals if goal.measure.name == SETTLED_ERROR]
