@@ -14,7 +14,7 @@ SHARED_TABLE_ENTRIES = 24  # 1,024 in release 0.2.0; smaller here, so that a sho
 
 
 def shared_table():
-    """Make all stores share one limit, at which the lease for sending is silently dropped."""
+    """Give all stores one shared size limit, and silently drop sender leases once it is reached."""
     create = Stores.__init__
 
     def create_with_shared_limit(stores, *args, **kwargs):
@@ -49,7 +49,7 @@ def forgotten_on_restart():
 
 
 def fullest_disk_only():
-    """Make the fullest file system of a machine hide the others."""
+    """Make alerting consider only the fullest file system of each machine."""
     read = machines.read_filesystems
 
     def read_fullest(status, machine):

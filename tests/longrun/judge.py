@@ -98,7 +98,7 @@ class Machine:
 
 
 class Truth:
-    """The state of the world, built from facts."""
+    """The true state of the simulated cluster, built by applying facts."""
 
     def __init__(self):
         self.machines = {}
@@ -140,7 +140,7 @@ class Truth:
                 raise ValueError(f"unknown fact {fact}")
 
     def conditions(self):
-        """Return the alerts whose condition holds, each with its rule's wait in seconds."""
+        """Return the alerts whose condition is true, each with its pending period in seconds."""
         holding = {}
         for name, machine in self.machines.items():
             if machine.state != "up":
@@ -163,7 +163,10 @@ class Truth:
         return any(start + margin <= time < end - margin for start, end in periods)
 
     def first_seen(self, changed):
-        """Return when an agent could first see a change, which is later during a pause."""
+        """Return the earliest time at which an agent could have seen a change.
+
+        A change made while no agent was running becomes visible when that pause ends.
+        """
         start, end = self.last_pause
         return end if start <= changed <= end else changed
 

@@ -88,7 +88,7 @@ class Scenario:
 
     @contextmanager
     def blocked(self, reason):
-        """Record that nothing can be delivered during the block."""
+        """Record that no notification can be delivered while the `with` block runs."""
         self.record("blocked", reason)
         yield
         self.record("unblocked", reason)
@@ -171,7 +171,7 @@ class Scenario:
         await host.crash()
 
     def set_level(self, host, subject, percent):
-        """Set the use of a file system, or of the memory if `subject` is empty."""
+        """Set the usage of the file system `subject`, or of memory if `subject` is empty."""
         if subject:
             host.disks[subject] = percent
         else:

@@ -1,4 +1,4 @@
-"""The judge of the long-run test, on histories written by hand."""
+"""Tests for the long-run test's judge, using short, fixed event histories."""
 
 import pytest
 

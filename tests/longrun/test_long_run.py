@@ -11,7 +11,7 @@ ROOT = Path(__file__).parents[2]
 
 
 def long_run(*options):
-    """Run in a process of its own, because the run replaces the clocks."""
+    """Run the long-run test in a subprocess, because it patches the clocks."""
     return subprocess.run(
         [sys.executable, "-m", "tests.longrun", *options], cwd=ROOT, capture_output=True, text=True
     )

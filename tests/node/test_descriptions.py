@@ -28,7 +28,7 @@ def measure(
 
 
 def held(cluster: VirtualCluster, observer: str, name: str) -> Any:
-    """Return the values that one agent shows for another."""
+    """Return the metric values that the agent `observer` reports for the node `name`."""
     return [
         {of: each["value"] for of, each in node["metrics"].items()}
         for node in machines.describe_nodes(cluster.agents[observer], name)

@@ -66,7 +66,7 @@ class SilentAgent:
 
 
 def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
-    """Return the same error once for each of the first seconds."""
+    """Return `count` copies of an error, one per second starting at time 0."""
     return [(what, cause, float(second)) for second in range(count)]
 
 

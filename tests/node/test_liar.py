@@ -89,7 +89,7 @@ SIZE_LIMITS = {
 
 
 def test_memory_stays_bounded_when_a_peer_sends_false_data(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The limits are lowered here, so that the lies reach them quickly."""
+    """The size limits are lowered for this test, so that the false data reaches them quickly."""
     most = 10
     import_module("priomon_core.tree")  # strategies are loaded on first use
     lowered = set()

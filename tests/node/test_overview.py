@@ -1,4 +1,4 @@
-"""The overview: order, severities, headline and incremental updates."""
+"""Tests for the cluster overview: order, severities, heading and incremental updates."""
 
 from __future__ import annotations
 

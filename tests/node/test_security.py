@@ -362,7 +362,7 @@ def test_idle_connections_do_not_lock_out_clients(monkeypatch: pytest.MonkeyPatc
     server.with_server(scenario)
 
 
-# What others say
+# Untrusted input from peers
 
 
 def test_random_datagrams_do_not_change_the_replica() -> None:

@@ -1,4 +1,4 @@
-"""Slow lines are shown in the API, on the page and in /metrics."""
+"""Tests that slow network links are shown in the API, on the web page and in /metrics."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ START = 1_700_000_000_000
 
 
 class Remembering:
-    """Repeated starts with one state directory, and the warnings that they logged."""
+    """Simulates repeated agent starts with one state directory, and records logged warnings."""
 
     def __init__(self, folder: Path | None) -> None:
         self.folder = folder

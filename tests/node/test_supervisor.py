@@ -1,4 +1,4 @@
-"""Tests that failing parts are logged once, counted and restarted."""
+"""Tests that failing components of the agent are logged once, counted and restarted."""
 
 from __future__ import annotations
 

@@ -63,7 +63,10 @@ def test_periodic_checks_coincide_with_sampling(
 def test_idle_node_calls_few_functions(
     virtual_loop: VirtualLoop, monkeypatch: pytest.MonkeyPatch, doing: str, most: int
 ) -> None:
-    """An idle machine has cold CPU caches, so every call costs. Uncompiled code makes more."""
+    """Every call is expensive on an idle machine, because its CPU caches are cold.
+
+    Uncompiled code makes more calls than compiled code.
+    """
     work, passed = getattr(Agent, doing), list[int]()
 
     def count(frame: object, event: str, argument: object) -> None:

@@ -417,9 +417,9 @@ def test_unreadable_datagrams_cause_a_notice(observer: Observer) -> None:
 
 
 def is_filling_alert_active(percent: float, hours: float | None, before: bool) -> bool:
-    """Return whether `disk_filling` holds for a disk that will be full in `hours`.
+    """Return whether `disk_filling` is active for a disk that will be full in `hours`.
 
-    `before` says whether it held at the previous evaluation.
+    `before` says whether the alert was active at the previous evaluation.
     """
     rule = Rule("disk_filling", metric="storage", above=100, within=12 * 3600)
     incident = "disk_filling db-1"

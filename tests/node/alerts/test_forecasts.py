@@ -14,7 +14,10 @@ HOUR = 3600.0
 
 
 def history_of(value: Callable[[float], float], hours: float = 7) -> list[tuple[float, float]]:
-    """Return a series with a point every five minutes. `value` takes the hours from now."""
+    """Return a time series with one point every five minutes, ending now.
+
+    `value` is called with each point's time in hours relative to now.
+    """
     steps = range(-round(hours * 12), 1)
     return [(NOW + 300 * step, round(value(step / 12), 1)) for step in steps]
 
@@ -71,7 +74,10 @@ DAY, WEEK = 24, 7 * 24  # hours
 
 
 def dump(at: float, size: float = 15, kept: float = 0.75) -> Disk:
-    """Return a file that grows to `size` in 45 minutes from hour `at`, and lasts `kept` hours."""
+    """Return the disk usage of a temporary file, as a function of time.
+
+    The file starts at hour `at`, grows to `size` in 45 minutes, and is kept for `kept` hours.
+    """
     return lambda t: size * min((t - at) / 0.75, 1) if at < t < at + kept else 0
 
 

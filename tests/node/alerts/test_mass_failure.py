@@ -1,4 +1,4 @@
-"""A mass failure causes one message, and so does the recovery."""
+"""Tests that a mass failure and its recovery each send only one notification."""
 
 from __future__ import annotations
 

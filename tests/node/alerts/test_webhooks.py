@@ -103,7 +103,7 @@ def test_mail_has_no_escape_codes(monkeypatch):
 
 @pytest.fixture
 def echoing(monkeypatch):
-    """Make the server echo each request: as JSON like ntfy, or else in a redirect."""
+    """Make the server echo each request, either as JSON (as ntfy does) or in a redirect."""
 
     def echo(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))

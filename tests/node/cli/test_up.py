@@ -1,4 +1,4 @@
-"""The greeting that `priomon up` prints in a terminal."""
+"""Tests for the startup banner that `priomon up` prints in a terminal."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def program(still_agent: Callable[..., Any]) -> Any:
 def greet(
     program: Any, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> Greet:
-    """Return a function that prints the greeting to a terminal and returns the output."""
+    """Return a function that prints the startup banner to a terminal and returns the output."""
 
     def print_and_capture() -> str:
         monkeypatch.setattr(sys.stderr, "isatty", lambda: True)

@@ -33,7 +33,10 @@ INTACT_BYTES = 4 * 4096  # `corrupt` leaves these unchanged
 def block(
     start: int, node: str = "a", since: float = 0, level: int = 100, until: float = 300
 ) -> Block:
-    """Return a block in which the CPU has one level from `since` to `until` (seconds)."""
+    """Return a block in which CPU has the quantized value `level` from `since` to `until`.
+
+    Both times are in seconds.
+    """
     track = TrackWriter(len(BUILT_IN))
     track.put(round(since * TICKS_PER_SECOND), 0, level)
     if until < EXACT.span:
@@ -42,7 +45,7 @@ def block(
 
 
 def busy(start: int, node: str, random: Random) -> Block:
-    """Return a block with the size that a busy node produces."""
+    """Return a block as large as those that a busy node produces."""
     return Block(EXACT, start, node, METRICS, random.randbytes(400))
 
 

@@ -40,7 +40,7 @@ PEER = Identity("peer", 1, Address("10.0.0.2", 7946))
 
 
 def block(start: int, level: int, node: str = "b") -> Block:
-    """Return a block in which the CPU has one constant level."""
+    """Return a block in which CPU usage is constant."""
     track = TrackWriter(len(BUILT_IN))
     track.put(0, 0, level)
     return Block(EXACT, start, node, encode_metrics(BUILT_IN), bytes(track.data))

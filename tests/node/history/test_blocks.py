@@ -25,7 +25,7 @@ HOUR = 3600 * 400_000
 
 
 def block(start: int, *changes: tuple[float, int, int | None]) -> Block:
-    """Return an exact block with the given (seconds, channel, level) changes."""
+    """Return a full-resolution block with the given (seconds, channel, quantized value) changes."""
     track = TrackWriter(2)
     for seconds, channel, level in changes:
         track.put(round(seconds * TICKS_PER_SECOND), channel, level)

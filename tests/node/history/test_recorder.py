@@ -84,7 +84,7 @@ def test_recording_stops_when_a_metric_becomes_absent_or_its_node_is_gone(
 
 
 def declare_metric(recording: Recording, generation: int, name: str) -> None:
-    """Let b declare one more metric than the built-in ones, and publish cpu and that metric."""
+    """Make node b declare one extra metric, and publish values for that metric and cpu."""
     about = format_description((*BUILT_IN, Metric(name, "jobs", 1.0)))
     recording.agent.add_node(
         Identity("b", generation, OTHER.address, about), 1, ((0, 10), (len(BUILT_IN), 3))

@@ -145,9 +145,9 @@ def test_history_sent_to_a_peer_includes_unsaved_blocks(harness: Harness) -> Non
 def test_join_event_is_recorded_only_for_machines_that_started_after_this_agent(
     harness: Harness, offline: int, at_start: int, at_meeting: int, up: list[str]
 ) -> None:
-    """The agent meets its peers after `offline` seconds.
+    """The agent first contacts its peers `offline` seconds after it starts.
 
-    Its clock is behind by `at_start` seconds when it starts, and by `at_meeting` seconds then.
+    Its clock is `at_start` seconds slow at startup, and `at_meeting` seconds slow at first contact.
     """
     harness.clock_behind = at_start
     harness.restart()

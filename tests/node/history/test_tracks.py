@@ -24,7 +24,7 @@ def encode(track: Track) -> bytes:
 
 
 def levels(track: Track, at: int) -> list[int | None]:
-    """Return the level of each channel at tick `at`."""
+    """Return the quantized value of each channel at tick `at`."""
     found: list[int | None] = [None] * CHANNELS
     for time, channel, level in track:
         if time <= at:

@@ -1,4 +1,4 @@
-"""btrfs file systems."""
+"""Tests for the health inspection of btrfs file systems."""
 
 
 def write_mirror(host, errors=0, missing=0, uuid="1111"):

@@ -1,4 +1,4 @@
-"""md RAID arrays."""
+"""Tests for the health inspection of Linux software RAID (md) arrays."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""SMART verdicts, and the rules that let disks sleep."""
+"""Tests for SMART health verdicts, and for the rules that avoid waking sleeping disks."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""ZFS pools."""
+"""Tests for the health inspection of ZFS pools."""
 
 import json
 

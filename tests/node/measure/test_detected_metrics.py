@@ -169,7 +169,7 @@ def test_disk_missing_after_a_reboot_is_reported(
 
 
 class Fans(Collector):
-    """A collector as a contributor would add it."""
+    """An example of a new collector, written as a contributor would write it."""
 
     measures = (Metric("fans", "rpm", 200.0),)
 

@@ -92,7 +92,10 @@ def test_importing_the_collectors_does_not_load_psutil() -> None:
 
 @on_linux
 def test_memory_and_swap_agree_with_linux(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """Both read one copy of this machine's files, without what only the Linux source knows."""
+    """The psutil and Linux collectors read the same snapshot of /proc.
+
+    Huge pages are removed from the snapshot, because only the Linux collector accounts for them.
+    """
     (tmp_path / "proc").mkdir()
     for name in ("meminfo", "vmstat"):
         lines = Path("/proc", name).read_text().splitlines(keepends=True)
@@ -135,7 +138,10 @@ def test_file_system_usage_agrees_with_linux(monkeypatch: pytest.MonkeyPatch) ->
 
 @on_linux
 def test_cpu_usage_agrees_with_linux(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """Both read one copy of /proc/stat, in which every state advances by a different time."""
+    """The psutil and Linux collectors read the same copy of /proc/stat.
+
+    In that copy, each CPU state advances by a different amount.
+    """
     (tmp_path / "proc").mkdir()
     monkeypatch.setattr(psutil, "PROCFS_PATH", str(tmp_path / "proc"))
     with_psutil, linux = on_both(Cpu, root=tmp_path)

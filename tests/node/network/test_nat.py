@@ -79,7 +79,7 @@ def test_machine_behind_nat_learns_its_public_address(machines: MovingCluster) -
 def test_machine_learns_its_public_address_from_peers_that_use_wire_format_1(
     virtual_loop: Any,
 ) -> None:
-    """Such peers answer only questions without the final byte, and send no trials."""
+    """Format 1 peers ignore NAT probes that request trial datagrams, and never send any."""
     machines = MovingCluster(virtual_loop, 1)
     machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
     for name in ("n1", "n2", "n3"):

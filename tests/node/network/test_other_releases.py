@@ -1,4 +1,4 @@
-"""Tests for the notices between nodes that share no wire format."""
+"""Tests for the version mismatch notices sent between nodes with no common wire format."""
 
 from __future__ import annotations
 

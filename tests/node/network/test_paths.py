@@ -20,8 +20,10 @@ ATTACKER = Address("198.51.100.66", 7946)
 
 
 class LanAndVpn(VirtualCluster):
-    """n0 to n2 announce LAN addresses and are in a VPN too. n3 is only in the VPN, and reaches the
-    LAN only while `has_route` is set.
+    """A cluster whose nodes are connected by a LAN and a VPN.
+
+    n0 to n2 are on both networks and announce their LAN addresses. n3 is only in the VPN, and can
+    reach the LAN only while `has_route` is set.
     """
 
     def __init__(self, loop, has_route=False):
@@ -139,7 +141,7 @@ PEER, OTHER, PEER_KEY = Address(LAN + "2", 7946), Address(VPN + "2", 7946), 2
 
 @pytest.fixture
 def node():
-    """A selector with the key 1, its clock, and the last challenge that it sent to each address."""
+    """Return a `PathSelector` with node key 1, its clock, and its last challenge per address."""
     node = SimpleNamespace(now=0, challenges={})
 
     def send(datagram, address):

@@ -21,7 +21,7 @@ from tests.support.waiting import WAIT_SECONDS
 
 
 class Heard(asyncio.DatagramProtocol):
-    """A protocol that collects datagrams, and raises for the datagram `fault`."""
+    """A protocol that collects datagrams, and raises an exception if it receives b"fault"."""
 
     def __init__(self) -> None:
         self.datagrams: asyncio.Queue[bytes] = asyncio.Queue()

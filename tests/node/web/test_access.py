@@ -260,7 +260,10 @@ def test_cross_site_link_reaches_pages_but_not_the_api() -> None:
 )
 @pytest.mark.parametrize("site", [PLAIN_HTTP, OWN_PAGE], ids=["plain HTTP", "TLS"])
 def test_proxied_page_works_only_with_a_token(host: str, site: dict[str, str]) -> None:
-    """A minimal nginx sends its own address as Host. Others keep it, some without the port."""
+    """A minimal nginx configuration replaces the Host header with its own address.
+
+    Other proxies keep the header, although some drop the port.
+    """
     page = {
         "host": host,
         "origin": "https://monitor.example:8443",
@@ -281,7 +284,7 @@ def test_proxied_page_works_only_with_a_token(host: str, site: dict[str, str]) -
 
 
 def test_x_forwarded_host_replaces_host_in_origin_check() -> None:
-    """Apache does this."""
+    """Apache passes the original host name in X-Forwarded-Host."""
     page = {
         "host": "10.0.0.9:7947",
         "origin": "http://monitor.example",
@@ -298,7 +301,10 @@ def test_x_forwarded_host_replaces_host_in_origin_check() -> None:
 
 @pytest.mark.parametrize("form", ["text/plain", "application/x-www-form-urlencoded", ""])
 def test_form_post_from_another_port_is_rejected(form: str) -> None:
-    """Over plain HTTP, such a page looks like ours behind a proxy, but cannot post JSON."""
+    """Over plain HTTP, a page on another port looks like the agent's page behind a proxy.
+
+    The difference is that a cross-origin page cannot post JSON.
+    """
     page = {
         "host": "web-1:7947",
         "origin": "http://web-1:3000",

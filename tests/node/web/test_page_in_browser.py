@@ -199,7 +199,7 @@ def test_page_polls_if_event_stream_is_blocked(visitor: Visitor, start: Start) -
     port = free_port()
     start("-m", "tests.support.demo_cluster", "3", "--http", f"127.0.0.1:{port}")
     until(lambda: is_listening("127.0.0.1", port))
-    # As behind a proxy that collects what it passes on.
+    # Simulate a proxy that buffers responses.
     silent = "window.EventSource = class extends EventTarget { close() {} };"
     visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": silent})
     visitor.driver.get(f"http://127.0.0.1:{port}")
@@ -464,7 +464,7 @@ def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_p
         visitor.emulate("light", **PHONE | {"width": width, "deviceScaleFactor": 1})
         visitor.keep(f"alerting-{width}")
         assert len({*visitor.driver.execute_script(edges, "#alerting li span")}) == 1
-        # Fields stand in columns.
+        # The fields are aligned in columns.
         assert len({*visitor.driver.execute_script(edges, "#alerting label > *")}) <= 4
     visitor.emulate("light", **PHONE)
     assert (

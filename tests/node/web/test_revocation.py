@@ -1,4 +1,4 @@
-"""Revoking credentials, and the local token that works in spite of token files."""
+"""Tests for revoking credentials, and for the local token when token files are configured."""
 
 import asyncio
 
