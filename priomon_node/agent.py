@@ -60,15 +60,15 @@ if TYPE_CHECKING:
 # A timer that fires later than this means that the process was paused, and possibly cloned.
 STALL_THRESHOLD_NS = 2 * SECOND
 
-# After an ICMP "port unreachable", a machine counts as up but without an agent. That ends after
-# REFUSAL_TTL_NS, or when MAX_UNANSWERED_TRIES datagrams in a row got no such error within
-# REFUSAL_TIMEOUT_NS each.
+# After an ICMP "port unreachable" error, the machine is assumed to be up but not running an agent.
+# The assumption expires after REFUSAL_TTL_NS, or when MAX_UNANSWERED_TRIES consecutive datagrams
+# each fail to trigger that error within REFUSAL_TIMEOUT_NS.
 REFUSAL_TTL_NS = 3600 * SECOND
 MAX_UNANSWERED_TRIES = 3
 REFUSAL_TIMEOUT_NS = 3 * SECOND
 MAX_REFUSED_ADDRESSES = 256
 
-MAX_MISMATCHED_PEERS = 1024  # peers that are reported for using another strategy
+MAX_MISMATCHED_PEERS = 1024  # limits the reports about peers that use a different gossip strategy
 MAX_FORMER_NAMES = 2048
 
 Report = Callable[..., None]  # called as report(event_name, **fields); see `Log.report`
@@ -99,9 +99,10 @@ class Tracer:
 class Agent(asyncio.DatagramProtocol):
     """One gossip node on a real network, as a protocol for `loop.create_datagram_endpoint`.
 
-    `sample` returns the values of `metrics` in their declared order. All times are nanoseconds of
-    `clock`, which must never run backwards; `started` is the node's start time and defaults to now.
-    `random` is the generator for gossip, and `watching` the one for failure detection.
+    `sample` returns the values of `metrics` in their declared order. All times are in nanoseconds,
+    as measured by `clock`, which must never run backwards. `started` is the node's start time and
+    defaults to now. `random` is the random number generator for gossip, and `watching` is the
+    generator for failure detection.
     """
 
     def __init__(
@@ -125,7 +126,7 @@ class Agent(asyncio.DatagramProtocol):
         self.metrics = tuple(metrics)
         self.peers = peers
         self.counters: Counter[str] = Counter(name_conflicts=0)
-        """Counts of traffic and events. Keys that start with `dropped_` end in the cause."""
+        """Traffic and event counters. Dropped datagrams are counted as `dropped_CAUSE`."""
         self.interface_bytes = 0
         """Bytes sent and received, including headers, as the network interface counts them."""
         self.replica = AgentReplica(identity, metrics)
@@ -139,14 +140,14 @@ class Agent(asyncio.DatagramProtocol):
         self.last_heard = self.started_ns
         """The time at which the last valid message arrived."""
         self.failing_since: int | None = None
-        """The time since which every round has raised an error, or None."""
+        """The time since which every gossip round has raised an error, or None."""
         self.on_error: Callable[[str, Exception], None] = raise_error
         """Called with the name of a component and an unexpected error that it raised."""
         self.datagram_errors = DatagramErrors()
         self.former_names = BoundedDict[int, str](MAX_FORMER_NAMES)
-        """Node names by the keys that those nodes had before they restarted or were forgotten."""
+        """Maps the old key of each restarted or forgotten node to that node's name."""
         self.answer_join_request: Callable[[bytes, Address], bytes | None] = _ignore_datagram
-        """Returns the reply to a datagram that is not gossip, or None to drop the datagram."""
+        """Called with a datagram that is not gossip. Returns a reply, or None to drop it."""
         self.nat_probes = NatProbes(self.replica.peer_of, self._send_nat_trial)
         self.other_releases = OtherReleases(lambda: self.identity, lambda: self.now_ns(), report)
         self.send_from_new_port = send_from_new_port
@@ -172,8 +173,8 @@ class Agent(asyncio.DatagramProtocol):
         self._tracer = tracer
         self._timer: asyncio.TimerHandle | None = None
         self._strategy = settings.strategy
-        # For each address with a closed port: the number of datagrams sent since its last ICMP
-        # error, and the time of that error or of the last such datagram.
+        # For each address with a closed port: the number of datagrams sent since the last ICMP
+        # error, and the time of the latest error or counted datagram.
         self._refused = BoundedDict[str, tuple[int, int]](MAX_REFUSED_ADDRESSES)
         self._mismatched_peers: set[Address] = set()
         self._queries: dict[int, asyncio.Future[Outcome]] = {}
@@ -196,7 +197,7 @@ class Agent(asyncio.DatagramProtocol):
         if self.watch is not None:
             self.watch.membership.former_names = self.former_names
         self.registry = MemberRegistry(self.node)
-        """The machines that belong to the cluster, whether they are running or not."""
+        """The registry of all machines in the cluster, including those that are not running."""
         self._resolver = ConflictResolver(self.node, self.replica)
 
     @property
@@ -223,9 +224,9 @@ class Agent(asyncio.DatagramProtocol):
 
     @property
     def key_usage(self) -> dict[str, int | None]:
-        """The time at which each key last decrypted a datagram, by key ID.
+        """The time at which each cluster key last decrypted a datagram, by key ID.
 
-        The first key is the one that encrypts. The result is empty if the agent has no key.
+        The first key is the one used for encryption. The result is empty if the agent has no key.
         """
         if self._seal is None:
             return {}
@@ -248,7 +249,7 @@ class Agent(asyncio.DatagramProtocol):
         self.metrics = tuple(metrics)
         self.node.set_metrics(metrics)
         if about != self.identity.about:
-            # A new description starts a new generation, which has a new key.
+            # A new description starts a new generation, and with it a new node key.
             self.former_names[self.identity.key] = self.identity.name
             self._resolver.set_description(about, self.now_ns())
             self._report("description changed", generation=self.identity.generation)
@@ -272,7 +273,7 @@ class Agent(asyncio.DatagramProtocol):
             self.start()
 
     def start(self) -> None:
-        """Start sampling and gossiping. Peers do not learn of this node before that."""
+        """Start sampling and gossiping. Until then, peers do not know about this node."""
         now = self.now_ns()
         self.last_round = self.last_heard = self._due = self._running_since = now
         if self.start_deferred:
@@ -331,7 +332,7 @@ class Agent(asyncio.DatagramProtocol):
         return self._encrypt(self._codec.encode(ping, self.replica, self.now_ns()))
 
     def send_nat_probes(self, peers: Sequence[Address]) -> None:
-        """Ask peers at which address they see this node. `nat_probes` collects the answers."""
+        """Ask peers which source address they see for this node. Replies go to `nat_probes`."""
         sends_trials = {}
         for peer in peers:
             key = self.replica.key_at(peer)
@@ -388,7 +389,7 @@ class Agent(asyncio.DatagramProtocol):
         self.counters["datagrams_received"] += 1
         self.counters["bytes_received"] += len(data)
         self.interface_bytes += size_on_wire(data, source.host)
-        # Read this before decoding, which adds the nodes that a message introduces.
+        # Read the counter first, because decoding adds any new nodes that the message announces.
         identity_changes = self.replica.latest.identity_changes
         payload = b""
         try:
@@ -463,7 +464,7 @@ class Agent(asyncio.DatagramProtocol):
     def _handle_unreadable(
         self, error: WireError, data: bytes, payload: bytes, source: Address, now: int
     ) -> None:
-        """Answer a datagram that is not gossip if it is a join request, and otherwise drop it."""
+        """Handle a datagram that is not gossip: answer a join request, and drop anything else."""
         answer = self.answer_join_request(data, source)
         if answer is not None:
             self._send_raw(answer, source)
@@ -478,7 +479,7 @@ class Agent(asyncio.DatagramProtocol):
         self._report("datagram dropped", cause=error.cause, source=str(source), reason=str(error))
 
     def _report_other_strategy(self, peer_strategies: Sequence[str], peer: Address) -> None:
-        """Report once that a peer uses another strategy, which makes updates slower or larger."""
+        """Report once that a peer uses a different gossip strategy, which adds delay or traffic."""
         if self._strategy not in STRATEGIES.built_in or peer in self._mismatched_peers:
             return
         if len(self._mismatched_peers) >= MAX_MISMATCHED_PEERS:
@@ -536,11 +537,12 @@ class Agent(asyncio.DatagramProtocol):
         round_due = self.node.round_due
         own_key = self.replica.key
         self._renew_identity(now)
-        # Sample at once under a new identity. Peers cannot learn it before it has published, and
-        # would suspect the previous one in the meantime.
+        # Sample immediately after an identity change. Peers learn the new identity only from its
+        # first update, and would suspect the previous identity in the meantime.
         if now >= self.node.sample_due or self.replica.key != own_key:
             self._take_sample(now)
-            # Send urgent updates first: they refer to nodes by slot, and the round may move slots.
+            # Flush urgent updates first: they refer to nodes by replica slot, and the gossip round
+            # may reassign slots.
             if self.node.outbox:
                 self.flush()
         self.node.wake(now)
@@ -581,7 +583,7 @@ class Agent(asyncio.DatagramProtocol):
         except Exception as error:  # a broken sensor must not stop the gossip rounds
             self.counters["samples_failed"] += 1
             self._report("sample failed", reason=str(error) or type(error).__name__)
-            # Publish all metrics as missing, so that peers do not take old values as current.
+            # Publish all metrics as missing, so that peers do not treat old values as current.
             with suppress(VersionOverflowError):
                 self.node.sample([math.inf] * len(self.metrics), now)
         if self._tracer is not None:
@@ -638,7 +640,7 @@ class Agent(asyncio.DatagramProtocol):
             self.former_names[event.key] = event.name
         identity = self.replica.latest.current(event.name)
         if identity is not None and isinstance(event, Joined | Restarted | Refuted):
-            # An agent runs there again, so an earlier closed port says nothing about a later death.
+            # The agent is running again, so an earlier "port unreachable" error no longer applies.
             self._refused.pop(str(identity.address), None)
         self._report(f"node {logged_event_name(event, identity)}", **event_fields(event))
         if self._tracer is not None:
@@ -667,7 +669,7 @@ class Agent(asyncio.DatagramProtocol):
                 self.counters["path_validation_datagrams"] += 1
 
     def _send_raw(self, data: bytes, peer: Address) -> int:
-        """Send a datagram as it is, trying each of the peer's addresses until one is accepted.
+        """Send raw bytes to a peer, trying each of its addresses until the socket accepts one.
 
         Return the datagram's size, or 0 on failure. A bad address loses only this datagram.
         """

@@ -47,7 +47,7 @@ class UnreachableError(ClientError):
 
 
 class ReleaseError(ClientError):
-    """The agent runs a release that lacks `missing`, which is an endpoint or a response field."""
+    """The agent's release lacks an endpoint or a response field, which `missing` names."""
 
     def __init__(self, missing: str) -> None:
         advice = f"install {__version__} there too, or run this command on that machine"
@@ -69,8 +69,8 @@ class Client:
     `ca_file` holds the certificates to trust.
 
     With `any_name`, the certificate need not match the host in `url`; a machine's certificate
-    rarely includes its loopback address. `local_token` is sent in addition to `token`, and an agent
-    on this machine accepts it even if it has token files (see network/tokens.py).
+    rarely includes its loopback address. `local_token` is sent in addition to `token`. An agent on
+    this machine accepts the local token even if token files are configured (see network/tokens.py).
     """
 
     def __init__(
@@ -115,8 +115,8 @@ class Client:
     ) -> Json:
         """Send a request with the JSON body `document`, and return the JSON object in the response.
 
-        A response that lacks `field` or is longer than `max_bytes` is taken to be from another
-        program.
+        A response that lacks the key `field` or is longer than `max_bytes` is assumed to come from
+        a server other than a PrioMon agent.
         """
         timeout = timeout or REQUEST_TIMEOUT_SECONDS
         with self._lock, self._open(method, path, timeout, document) as response:
@@ -130,7 +130,10 @@ class Client:
             return result
 
     def events(self) -> Iterator[Json]:
-        """Yield the agent's events as {event, ...fields}. Raises `UnreachableError` at the end."""
+        """Yield the agent's events, each as a dict of its fields with its name under "event".
+
+        Raises `UnreachableError` when the stream ends.
+        """
         with self._open("GET", "/v1/events", STREAM_TIMEOUT_SECONDS) as response:
             kind = ""
             for line in response:
@@ -192,7 +195,7 @@ class Client:
         except (ValueError, KeyError, TypeError):
             problem = f"{self.url} responded with status {status}, but not like a PrioMon agent"
             return ClientError(problem, "check --url")
-        # Agents before 0.3.0 send no error code, so their wording has to be recognized.
+        # Agents before 0.3.0 send no error code, so match the text of their error message.
         is_old_wording = status == 404 and reason.startswith(("not found: ", "there is no /"))
         if code == NO_SUCH_ROUTE or is_old_wording:
             return ReleaseError(path)

@@ -4,8 +4,8 @@ Every call opens its own connection to the agent. The functions keep no state, s
 processes can use them, and the agent may restart or change its key between calls.
 
 An agent knows other machines' values only to within each metric's error bound. Machines whose
-values differ by less count as equal, and one of them is picked at random. This also spreads the
-load when many programs pick at the same time.
+values differ by less than that bound count as equal, and one of them is picked at random. This also
+spreads the load when many programs pick at the same time.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class NoMatchError(PriomonError, LookupError):
 class UnknownMetricError(PriomonError, KeyError):
     """The cluster has no metric of this name."""
 
-    __str__ = PriomonError.__str__  # KeyError's would add quotes
+    __str__ = PriomonError.__str__  # KeyError.__str__ would add quotes
 
 
 def unknown_metric_error(metric: str, known: Iterable[str]) -> UnknownMetricError:
@@ -55,7 +55,9 @@ def unknown_metric_error(metric: str, known: Iterable[str]) -> UnknownMetricErro
 
 
 def choose_node(overview: Json, conditions: Sequence[str], by: str, pattern: str) -> Json:
-    """Return the live node with the lowest `by` that meets all conditions and matches `pattern`.
+    """Return the live node that has the lowest value of the metric `by`.
+
+    Only nodes that meet all `conditions` and whose names match `pattern` are considered.
 
     Raises `NoMatchError`, `UnknownMetricError`, or `SettingError` for an invalid condition.
     """
@@ -78,7 +80,7 @@ def choose_node(overview: Json, conditions: Sequence[str], by: str, pattern: str
     if not candidates:
         raise NoMatchError(f"no matching machine measures {by}")
 
-    # Prefer plain names: a shell or another program could misinterpret the others.
+    # Prefer names without special characters, which a shell or another program could misinterpret.
     candidates = [node for node in candidates if is_plain_name(node["name"])] or candidates
     lowest = min(node["values"][index][0] for node in candidates)
     return choice([node for node in candidates if _lower_bound(node["values"][index]) <= lowest])
@@ -149,15 +151,14 @@ class Node:
 
     name: str
     host: str
-    """The IP address at which other machines reach it."""
+    """The IP address at which other machines reach this machine."""
     state: str
-    """"alive", "suspect", "dead" or "left". Without a failure detector every node counts as alive.
-    """
+    """One of "alive", "suspect", "dead" and "left". Always "alive" if failure detection is off."""
     age: float
-    """Seconds since its latest sample."""
+    """Seconds since the machine's latest sample."""
     metrics: Mapping[str, float]
     tags: Mapping[str, str]
-    """The tags from its settings, such as {"role": "db"}."""
+    """The tags from the machine's settings, such as {"role": "db"}."""
 
     def __getitem__(self, metric: str) -> float:
         """Return the value of a metric. Raises `UnknownMetricError`."""
@@ -178,7 +179,7 @@ class Node:
 
     @property
     def network(self) -> float:
-        """Bytes per second, received and sent."""
+        """Network traffic in bytes per second, received plus sent."""
         return self["network"]
 
     @property
@@ -234,7 +235,7 @@ def _fetch_overview(url: str | None) -> Json:
 
 @contextmanager
 def connect(url: str | None = None) -> Iterator[Client]:
-    """Open a client with read access to the agent at `url`, PRIOMON_URL, or on this machine."""
+    """Open a read-only client for the agent at `url`, at PRIOMON_URL, or else on this machine."""
     from priomon_node.client import Client
     from priomon_node.network.tokens import Permission, find_local_token, find_token
 

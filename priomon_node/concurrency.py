@@ -17,7 +17,7 @@ import os
 import signal
 import time
 
-# `Thread.start` waits for the new thread, and waits forever if there is no memory for it.
+# Use `_thread`, because `Thread.start` blocks forever if there is no memory for the new thread.
 from _thread import start_new_thread
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
@@ -48,7 +48,10 @@ _tick_offset = 0.0  # the fraction of a second, in event loop time, at which tic
 
 
 def align_ticks(when: float) -> None:
-    """Shift all ticks to coincide with `when`, an event loop time at which the process wakes up."""
+    """Align the ticks of periodic tasks (see `next_tick`) with the event loop time `when`.
+
+    Pass a time at which the process has to wake up anyway.
+    """
     global _tick_offset
     _tick_offset = when % 1.0
 
@@ -109,7 +112,7 @@ class Worker:
                 raise OSError(EAGAIN, _NO_THREAD) from None
             self._is_started = True
         future: Future[Result] = Future()
-        future.set_running_or_notify_cancel()  # so that a cancelled caller does not cancel the job
+        future.set_running_or_notify_cancel()  # cancelling the caller must not cancel the job
         self._jobs.put((future, work))
         return future
 
@@ -201,7 +204,7 @@ EXIT_POLL_SECONDS = 0.2
 KILL_TIMEOUT_SECONDS = 0.5  # for a killed command to close its pipes
 SECRET_VARIABLE_PREFIXES = ("PRIOMON_KEY", "PRIOMON_NOTIFY")  # hidden from commands
 
-_unreaped_groups: set[int] = set()  # process groups of finished commands
+_unreaped_groups: set[int] = set()  # process groups of finished commands that may have children
 
 
 class CommandError(ValueError):
@@ -251,7 +254,7 @@ async def run_command(
         if starting.done() and isinstance(error, RuntimeError) and starting.exception() is error:
             # asyncio could not start the thread that waits for the process.
             raise OSError(EAGAIN, _NO_THREAD) from None
-        # Let the start finish, because cancelling it would leave the command's children running.
+        # Wait until the process has started: cancelling the start would leave its children running.
         process = await starting
         kill()
         with suppress(TimeoutError):  # pipes close only after they have been read to the end
@@ -287,9 +290,9 @@ async def _start_process(
 
 
 def _reap_orphans(*groups: int) -> None:
-    """Reap the children of finished commands.
+    """Reap the orphaned child processes of finished commands.
 
-    An agent that is process 1 of a container inherits them, and zombies would pile up.
+    An agent that runs as PID 1 in a container inherits these processes, and zombies would pile up.
     """
     _unreaped_groups.update(groups)
     for group in list(_unreaped_groups):
@@ -326,9 +329,10 @@ async def _read_limited(stream: asyncio.StreamReader, kill: Callable[[], None]) 
 async def _read_until_exit(
     process: asyncio.subprocess.Process, stream: asyncio.StreamReader
 ) -> bytes:
-    """Return the end of a stream once it closes or the process exits, and close the pipes then.
+    """Read until the stream closes or the process exits, and return the last bytes read.
 
-    `process.wait` would also wait for every child that has inherited the stream.
+    If the process exits, its pipes are closed. `process.wait` is not used, because it also waits
+    for every child that inherited the stream.
     """
     tail = b""
     exit_seen = False

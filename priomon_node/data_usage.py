@@ -1,12 +1,12 @@
 """Tracks an agent's use of its monthly data budget, and of CPU, memory and bandwidth.
 
-The budget covers all datagrams of a calendar month, sent and received, with headers, and across
-restarts. An agent that has used more than its share so far sends less often, so that the month ends
-within the budget. HTTP is not counted.
+The budget covers all datagrams sent and received in a calendar month, including headers, and the
+count survives restarts. An agent that has used more than the prorated budget sends less often, so
+that the month ends within the budget. HTTP is not counted.
 
-When the clock jumps to another month, it may have been wrong before the jump or after it. The count
-of the previous month is therefore kept, and continues if the clock returns. A jump backwards
-carries the count over.
+When the clock jumps to another month, either the old time or the new time may be wrong. The byte
+count of the old month is therefore kept, and resumes if the clock returns to that month. After a
+jump backwards, the new month starts with the current byte count instead of zero.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class DataUsage:
         self._report = report
         self._clock = clock
         self._last_update: float | None = None
-        # The current month, followed by those that the clock jumped away from. Add
+        # The current month, followed by any months that a clock jump interrupted. Add
         # `agent.interface_bytes` to a month's `spent_bytes` to get its total.
         self._months = [Month(_month_name(clock()), clock(), 0)]
         self._has_warned = False
@@ -86,7 +86,7 @@ class DataUsage:
 
     @property
     def required_budget(self) -> int | None:
-        """The smallest budget that is enough for this cluster, or None if the current one is."""
+        """The smallest budget that this cluster needs, or None if the current budget is enough."""
         replica = self._agent.replica
         if replica.pace(replica.key) <= MAX_VALUE_AGE_NS:
             return None
@@ -95,7 +95,8 @@ class DataUsage:
     def status(self) -> dict[str, Any]:
         """Return {spent_bytes, budget_bytes, smallest_bytes} for the current month.
 
-        `budget_bytes` is None without a budget, and `smallest_bytes` is None if it is enough.
+        `budget_bytes` is None if there is no budget. `smallest_bytes` is `required_budget`, which
+        is None if the current budget is enough.
         """
         return {
             "spent_bytes": self.spent_bytes,
@@ -104,13 +105,13 @@ class DataUsage:
         }
 
     def restore(self, saved: list[Month] | None) -> None:
-        """Continue from the counts that the previous run saved."""
+        """Restore the monthly byte counts that the previous run saved."""
         self._months = saved or self._months
         self._select_month(self._clock())
 
     @property
     def saved_file(self) -> SavedFile:
-        """The state file that carries the counts across restarts."""
+        """The state file that preserves the monthly byte counts across restarts."""
         return SavedFile(FILE, self._file_content, lambda: self._clock() // SAVE_INTERVAL_SECONDS)
 
     def _file_content(self) -> dict[str, Any]:

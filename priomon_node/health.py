@@ -1,7 +1,7 @@
 """Checks whether an agent is working, and diagnoses why it cannot reach its peers.
 
 Agents do not answer datagrams that they cannot decrypt, so an agent with the wrong key receives
-nothing at all. Silence is therefore reported as a problem in its own right.
+nothing at all. Receiving no messages is therefore reported as a problem in its own right.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from priomon_node.logs import Log
 from priomon_node.network.errors import BOUNCED, UNREADABLE, Problem
 from priomon_node.network.other_releases import TOO_OLD, upgrade_advice
 
-# Each limit below is this many gossip periods, but at least its own minimum, because a busy machine
-# delays short periods.
+# Each timeout is MAX_MISSED_PERIODS gossip periods or the fixed duration below, whichever is
+# longer, because a busy machine cannot keep to a short period.
 MAX_MISSED_PERIODS = 5
-MIN_STUCK_NS = 5 * SECOND  # without a round, until the agent counts as stuck
-MIN_SILENCE_NS = 30 * SECOND  # without a message, until that is reported
-MAX_FAILING_NS = 60 * SECOND  # with every round failing, until the agent exits
+MIN_STUCK_NS = 5 * SECOND  # time without a gossip round before the agent counts as stuck
+MIN_SILENCE_NS = 30 * SECOND  # time without an incoming message before a problem is reported
+MAX_FAILING_NS = 60 * SECOND  # time with every gossip round failing before the agent exits
 CHECK_INTERVAL_SECONDS = 5.0
 
 NO_ANSWER = "nobody answers"
@@ -44,7 +44,7 @@ def stuck_reason(agent: Agent) -> str | None:
 
 
 async def raise_when_broken(get_agent: Callable[[], Agent]) -> None:
-    """Run until every gossip round has failed for too long, then raise `PriomonError`."""
+    """Monitor the agent, and raise `PriomonError` once its gossip rounds keep failing."""
     while True:
         await sleep_until_tick(CHECK_INTERVAL_SECONDS)
         agent = get_agent()
@@ -60,7 +60,7 @@ def find_problems(agent: Agent) -> list[Problem]:
     """Return the problems that currently prevent the agent from talking to its peers."""
     now = agent.now_ns()
     errors = agent.datagram_errors.recent(now)
-    # A bounce alone means that a peer died, which is not a problem of this agent.
+    # An ICMP error on its own means that a peer died, not that this agent has a problem.
     problems = [error for error in errors if error.what != BOUNCED]
     legacy_addresses = agent.other_releases.legacy_addresses()
     if legacy_addresses:
@@ -80,7 +80,7 @@ def find_problems(agent: Agent) -> list[Problem]:
 def _hears_nothing(agent: Agent, now: int) -> bool:
     if agent.last_round is None:
         return False
-    # If this agent has a data budget, its peers send only once per interval.
+    # If this agent has a data budget, its peers send to it only once per `send_interval`.
     send_interval = agent.replica.pace(agent.replica.key)
     limit = max(MAX_MISSED_PERIODS * agent.period, MIN_SILENCE_NS, 2 * send_interval)
     return now - agent.last_heard > limit

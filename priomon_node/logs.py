@@ -1,8 +1,9 @@
 """The agent's log on stderr, in the formats text, JSON and brief, and the table of logged events.
 
 Messages are rate-limited with one token bucket per event name, so a peer that sends garbage cannot
-fill the disk. Libraries often put details into the message text, so all messages of a library at
-one level share a bucket. The next message that passes says how many were suppressed.
+fill the disk. Third-party libraries often put variable details into the message text, so their
+messages share one bucket per logger and log level. The next message that is logged says how many
+were suppressed.
 """
 
 from __future__ import annotations
@@ -111,12 +112,13 @@ NO_AGENT = "answers, but PrioMon does not run there"
 
 
 class EventStyle(NamedTuple):
-    """`singular` and `plural` are phrases that follow the names of the affected machines, as in
-    "web-1 is up". `history_kind` is the event's name in the history, which stores only events that
-    have one.
+    """The log level, wording and colour with which an event is logged.
 
-    The brief log omits an event that is `covered_by_alert` once it has shown any machine, because
-    an alert then gives more detail.
+    `singular` and `plural` are phrases that follow the names of the affected machines, as in "web-1
+    is up". `history_kind` is the event's name in the history; an event without one is not stored.
+
+    Once the brief log has shown the state of any machine, it omits events marked
+    `covered_by_alert`, because an alert then reports the same problem in more detail.
     """
 
     level: int = logging.INFO
@@ -189,8 +191,8 @@ def style_for(event: str, fields: Mapping[str, Any]) -> EventStyle:
 
 def format_event(event: str, fields: Mapping[str, Any]) -> str:
     """Format an event and its fields as one line for people to read."""
-    # With a summary, the text describes the resolution. Older agents repeat the firing alert's
-    # text.
+    # If "summary" is present, "text" describes the resolution. Older agents send no summary and
+    # repeat the text of the firing alert.
     if event == "alert is over" and "summary" in fields:
         return str(fields["text"])
     if event.endswith("is over"):
@@ -282,10 +284,10 @@ def _escape(text: str) -> str:
 
 
 class Log:
-    """Records of `level` and above, including those of libraries, are written to `stream` (by
-    default stderr).
+    """The agent's log, which writes to `stream` (by default stderr).
 
-    `form` is "text", "json" or "brief".
+    It includes all records of `level` and above, also those of libraries. `form` is the output
+    format: "text", "json" or "brief".
     """
 
     def __init__(
@@ -341,11 +343,11 @@ def raise_error(part: str, error: Exception) -> None:
     raise error
 
 
-GROUPING_DELAY_SECONDS = 0.5  # how long a line waits for the same event on other machines
+GROUPING_DELAY_SECONDS = 0.5  # how long a state change is held back to group it with others
 
 
 class BriefHandler(logging.Handler):
-    """Machines that change state at the same time share one line.
+    """A log handler for the brief format, which groups simultaneous state changes into one line.
 
     Warnings are rate-limited by `limit`.
     """

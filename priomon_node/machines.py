@@ -1,12 +1,13 @@
 """Describes each machine, and the agent itself, as values that can be sent as JSON.
 
-The page, the terminal view, the API, Prometheus and the alerts all read the same `Machine` records.
-A record is rebuilt only when the machine publishes something or changes state, so following a
-thousand machines is cheap.
+The web page, the terminal view, the API, the Prometheus endpoint and the alerts all read the same
+`Machine` records. A record is rebuilt only when the machine publishes something or changes state,
+so tracking a thousand machines is cheap.
 
-Every value comes with an interval that contains the true value. The filter guarantees that an
-observer that has received every update is within one error bound of the origin's latest sample. An
-observer cannot know whether it has missed an update; the value's age indicates how likely that is.
+Every value comes with an interval that contains the true value. The publishing filter guarantees
+that a node that has received every update is within one error bound of the source machine's latest
+sample. A node cannot know whether it has missed an update; the value's age indicates how likely
+that is.
 """
 
 from __future__ import annotations
@@ -40,12 +41,12 @@ if TYPE_CHECKING:
 Json = dict[str, Any]
 
 FULL_PERCENT = 100.0
-SIGNIFICANT_DIGITS = 5  # of values in the overview
+SIGNIFICANT_DIGITS = 5  # values in the overview are rounded to this precision
 SEVERITIES = ("bad", "warn", "fine", "gone")  # in the order in which machines are listed
 
 
 class Reading(NamedTuple):
-    """The latest value of a metric, as the quantized level that was published."""
+    """The latest published value of a metric. `level` is the quantized value."""
 
     metric: Metric
     level: int
@@ -61,12 +62,12 @@ class Machine(NamedTuple):
     tags: Mapping[str, str] = MappingProxyType({})
     release: str | None = None
     version: int = 0
-    """The number of its latest update, or 0 if none has arrived since this agent started."""
+    """The number of the machine's latest update, or 0 if this agent has not received any."""
     sampled_at_ns: int = 0
     readings: Mapping[str, Reading] = MappingProxyType({})
     state: State = State.ALIVE
     state_since_ns: int | None = None
-    """None if the machine has never been suspected."""
+    """The time of the last state change, or None if the machine has never been suspected."""
     accuser_count: int = 0
     """For a dead machine, the number of nodes that could not reach it."""
     host_responds: bool = False
@@ -103,7 +104,7 @@ def collect_machines(
     now = agent.now_ns()
     present_names = {machine.name for machine in machines.values()}
     for member in absent_members:
-        if member.name in present_names:  # it returned after the registry was last updated
+        if member.name in present_names:  # the member came back after the last registry update
             continue
         machine = Machine(
             member.name,
@@ -115,7 +116,7 @@ def collect_machines(
             host_responds=agent.is_port_closed(member.address),
             filesystems=tuple(read_filesystems(agent.node.stores.status, member.name)),
         )
-        # The registry stores whole seconds, so `state_since_ns` jitters. That is not a change.
+        # The registry stores whole seconds, so `state_since_ns` jitters. Ignore that difference.
         previous = before.get(member.name, machine)
         is_unchanged = previous._replace(state_since_ns=machine.state_since_ns) == machine
         machines[member.name] = previous if is_unchanged else machine
@@ -145,7 +146,7 @@ def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[Machine
         filesystems = tuple(read_filesystems(agent.node.stores.status, identity.name))
         check_failures = read_check_failures(agent.node.stores.status, identity.name)
 
-        # These are the last fields of `Machine`. All the others change only with the version.
+        # These are the last fields of `Machine`. Its other fields change only with the version.
         status = (state, state_since_ns, accuser_count, host_responds, filesystems, check_failures)
         previous = before.get(key)
         if previous and previous.version == version and previous[-len(status) :] == status:
@@ -285,7 +286,7 @@ def missing_seconds(reading: Reading, now: int) -> float | None:
     """Return how long a metric has been unavailable, or None if it has a value."""
     if reading.level < ABSENT:
         return None
-    # Levels from ABSENT upwards encode how many seconds it had been missing when it was sampled.
+    # A quantized value of ABSENT + n means that the metric had been missing for n s when sampled.
     return reading.level - ABSENT + (now - reading.sampled_at_ns) / SECOND
 
 
@@ -300,7 +301,7 @@ def error_interval(metric: Metric, level: int) -> tuple[float, float] | None:
     low = finite_value(metric, level - STEPS_PER_BOUND)
     high = finite_value(metric, level + STEPS_PER_BOUND)
     if metric.scale == "log" and level == STEPS_PER_BOUND:
-        low = metric.floor  # level 0 is shown as 0, but stands for everything up to the floor
+        low = metric.floor  # quantized 0 is shown as 0, but covers all values up to the floor
     if metric.unit == "%" and finite_value(metric, level) <= FULL_PERCENT:
         high = min(high, FULL_PERCENT)
     if not metric.signed:
@@ -321,8 +322,8 @@ def describe_agent(agent: Agent) -> Json:
 
     - `behind`: the NAT router or firewall that blocks incoming traffic, or None.
     - `namesake`: the address of another node with the same name, or None.
-    - `keys`: the first one encrypts. `opened_seconds` is the time since a key last decrypted a
-      datagram, or None if it never has.
+    - `keys`: the cluster keys, of which the first is used for encryption. `opened_seconds` is the
+      time since a key last decrypted a datagram, or None if it never has.
     """
     now = agent.now_ns()
     conflict = agent.conflicting_node
@@ -449,7 +450,7 @@ def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
 
 
 def build_overview(agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()) -> Json:
-    """Return the summary of the cluster that the page and `priomon top` show.
+    """Return the summary of the cluster that the web page and `priomon top` show.
 
     - `headline`: one sentence on the cluster's health.
     - `notices`: the current problems, each with the `severity` "bad" or "warn".
@@ -466,11 +467,11 @@ def build_overview(agent: Agent, notices: Sequence[Json], exempt: Container[str]
 class _TrackedMachine(NamedTuple):
     machine: Machine
     severity: str
-    changed_in: int  # the revision
+    changed_in: int  # the revision in which the machine or its severity last changed
 
 
 class OverviewTracker:
-    """Tracks changes to the overview, so that live pages get only what is new.
+    """Tracks changes to the cluster overview, so that open web pages receive only the changes.
 
     Each call starts a new revision. The tracker records the revision in which each machine and the
     notices last changed, so one tracker serves any number of readers, each at its own pace.
@@ -483,7 +484,8 @@ class OverviewTracker:
         self._notices: Sequence[Json] = ()
         self._notices_changed_in = 0
         self._metrics: Sequence[Json] = ()
-        self._layout_changed_in = 0  # a machine disappeared, or the list of metrics changed
+        # The last revision in which a machine disappeared or the list of metrics changed.
+        self._layout_changed_in = 0
 
     def changes_since(
         self, revision: int, agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()
@@ -536,7 +538,7 @@ class OverviewTracker:
             self._layout_changed_in = self._revision
 
     def _track_notices(self, notices: Sequence[Json]) -> None:
-        # A notice that has only grown older is not a change.
+        # Ignore the age of each notice when checking for changes.
         without_ages = [notice | {"since_seconds": None} for notice in notices]
         if without_ages != self._notices:
             self._notices = without_ages
@@ -546,7 +548,7 @@ class OverviewTracker:
 def _severities(
     agent: Agent, machines: Machines, notices: Sequence[Json], exempt: Container[str]
 ) -> dict[MachineKey, str]:
-    """Return the severity of each machine. The headline does not count those that are "gone"."""
+    """Return the severity of each machine. "gone" excludes a machine from the health summary."""
     now = agent.now_ns()
     is_cut_off = _is_cut_off(notices)
     worst_notice: dict[str, str] = {}
@@ -577,7 +579,8 @@ def _headline(
 ) -> str:
     """Summarize the cluster's health in one sentence.
 
-    If most other machines are unreachable, their health is unknown, so it reports only that.
+    If most other machines are unreachable, their health is unknown, so the sentence only says how
+    many of them this agent can reach.
     """
     own = agent.identity.name, agent.identity.generation
     other_states = [
@@ -602,7 +605,7 @@ def _headline(
 def _rows(
     agent: Agent, tracked: Iterable[_TrackedMachine], metrics: Sequence[Metric]
 ) -> list[Json]:
-    """Return the overview's `nodes`, problems first."""
+    """Return the rows of the overview's `nodes` list, with machines that have problems first."""
     now = agent.now_ns()
     rows = []
     for machine, severity, _ in tracked:
@@ -625,7 +628,7 @@ def _rows(
 
 @lru_cache(maxsize=4096)  # many machines have the same values
 def _value_and_interval(metric: Metric, level: int) -> Sequence[float | None] | None:
-    """Return a level as a rounded [value, low, high], or None if the metric is not measured."""
+    """Convert a quantized value to a rounded [value, low, high], or to None if it is missing."""
     if level >= ABSENT:
         return None
     low, high = error_interval(metric, level) or (None, None)

@@ -21,9 +21,10 @@ from priomon_node.state import (
     encode_peers,
 )
 
-# While no member joins or leaves, their "last seen" times are saved this often.
+# If the membership does not change, the members' "last seen" times are saved this often.
 MEMBERS_REFRESH_SECONDS = 300
-# The status store of a large cluster changes constantly, and peers can supply it after a restart.
+# The status store is saved only this often: in a large cluster it changes constantly, and peers can
+# supply it after a restart.
 STATUS_SAVE_SECONDS = 300
 # An unchanged store is saved this often, so that its file shows how long the agent was down.
 STORE_REFRESH_SECONDS = 24 * 3600
@@ -71,7 +72,10 @@ def store_file(agent: Agent, store: Store) -> SavedFile:
 
 
 async def restore_stores(agent: Agent, state: StateDirectory) -> None:
-    """Load the shared stores, and import notes.json unless every store was saved after it."""
+    """Load the shared stores from the state directory.
+
+    Also import the legacy file notes.json, unless every store was saved more recently.
+    """
     saved = {name: await state.read(stored) for name, stored in STORES.items()}
     for name, file in saved.items():
         if file is not None:

@@ -21,7 +21,7 @@ MIN_SECRET_LENGTH = 4  # shorter parts of a path or query, such as "v1", also oc
 
 
 def redact(text: str, *targets: str) -> str:
-    """Cut each URL in `text` after its host, and hide the secret parts of URLs in `targets`."""
+    """Truncate each URL in `text` after its host, and mask any secrets from the `targets` URLs."""
     text = URL.sub(_public_part, text)
     spellings = set()
     for target in targets:
@@ -37,8 +37,9 @@ def redact(text: str, *targets: str) -> str:
 
 
 def _split(url: re.Match[str]) -> tuple[str, str, str]:
-    """Return the login, the host and the rest of a URL. Unlike `urlsplit`, this never fails, and
-    copes with an unescaped password.
+    """Split a URL into its credentials, its host and the rest.
+
+    Unlike `urlsplit`, this never fails, and it handles an unescaped password.
     """
     authority, *tail = re.split(r"[/?#]", url["rest"], maxsplit=1)
     login, _, host = authority.rpartition("@")
@@ -67,7 +68,7 @@ def _secret_parts(url: re.Match[str]) -> list[str]:
         name, has_value, value = part.partition("=")
         if name not in PUBLIC_PARAMETERS:
             parts += [part, value] if has_value else [part]
-    if scheme not in MAIL_SCHEMES:  # an SMTP user is the sender, which replies mention
+    if scheme not in MAIL_SCHEMES:  # an SMTP user name is the sender address, which is not secret
         parts.append(user)
     if scheme not in SERVER_SCHEMES:
         parts += host.split(":")

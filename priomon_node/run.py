@@ -1,10 +1,10 @@
-"""Builds an agent from its settings, runs it together with its other parts, and shuts it down.
+"""Builds an agent from its settings, runs it with its supporting services, and shuts it down.
 
 SIGHUP reloads the settings, keys, tokens and TLS certificate, so rotating a key needs no restart.
 An invalid file is logged and changes nothing. If the SIGHUP comes from a closed terminal, the agent
 stops instead.
 
-Optional parts are imported where they are first needed, because each costs megabytes of memory.
+Optional components are imported on first use, because each costs megabytes of memory.
 """
 
 from __future__ import annotations
@@ -61,10 +61,10 @@ if TYPE_CHECKING:
     from priomon_node.network.seal import Seal
     from priomon_node.web.server import Certificate
 
-SEED_LOOKUP_TIMEOUT_SECONDS = 1.0  # how long the first lookup may delay the start
+SEED_LOOKUP_TIMEOUT_SECONDS = 1.0  # how long the first DNS lookup of the seeds may delay start-up
 DEVICE_SCAN_INTERVAL_SECONDS = 60.0
 BROADCAST_INTERVAL_SECONDS = 180.0  # while most of the cluster is unreachable
-# This limit is for a slow disk. `DiskWorker` gives up sooner on one that hangs.
+# This timeout is for a slow disk. If the disk hangs, `DiskWorker` times out sooner.
 FINAL_SAVE_TIMEOUT_SECONDS = 30.0
 # A safety net: the HTTP server has its own, shorter limit for open requests.
 HTTP_SHUTDOWN_TIMEOUT_SECONDS = 5.0
@@ -86,9 +86,9 @@ class ReloadStep(NamedTuple):
 class Program:
     """An agent together with its sampler, state directory, alerting, history and HTTP API.
 
-    Each part is given only what it needs; the HTTP API alone sees all of them. An extension may
-    temporarily run another agent on `transport`, and must then assign it to `agent`. Raises
-    `PriomonError` if a key, token or certificate file cannot be used.
+    Each component is given only what it needs; only the HTTP API has access to all of them. An
+    extension may temporarily run another agent on `transport`, and must then assign that agent to
+    `agent`. Raises `PriomonError` if a key, token or certificate file cannot be used.
     """
 
     def __init__(
@@ -171,9 +171,10 @@ class Program:
     # Start-up
 
     async def connect(self) -> bool:
-        """Open the gossip socket and create the parts that depend on the agent.
+        """Open the gossip socket and create the components that depend on the agent.
 
-        Returns True, so that `unless_stopped` can signal a stop with None. Raises `PriomonError`.
+        Always returns True, to distinguish success from the None that `unless_stopped` returns on
+        shutdown. Raises `PriomonError`.
         """
         saved_disks = await self.state.read(DISKS) or {}
         self.settings = self.latest_settings = self.samples.expect_disks(saved_disks)
@@ -290,7 +291,7 @@ class Program:
         return address
 
     def _page_url(self) -> str:
-        """Return the URL of this agent's page, or "" if other machines cannot open it."""
+        """Return the URL of this agent's web page, or "" if other machines cannot open it."""
         if self.http is None or is_loopback(self.http.host):
             return ""
         scheme = "http" if self.certificate is None else "https"
@@ -356,7 +357,7 @@ class Program:
     def _update_members(self) -> None:
         agent = self.agent
         if agent.last_round is None:
-            return  # a stopped agent hears from no one, so its view means nothing
+            return  # a stopped agent receives no messages, so its view of the cluster is stale
         has_majority = not self.alerts.outages.lacks_majority
         agent.registry.update(agent.now_ns(), int(time.time()), has_majority)
         remove_previous_name(agent, self.previous_name)
@@ -457,7 +458,7 @@ class Program:
         return errors
 
     def warnings(self) -> list[str]:
-        """Return a message for each reload error, since it would also prevent a restart."""
+        """Return a warning for each reload error, because the error would also break a restart."""
         return [
             f"The settings cannot be reloaded: {'; '.join(message.splitlines())}."
             for message in self.reload_errors

@@ -37,7 +37,7 @@ _ADVICE = {
 
 
 class SharedState:
-    """The link between an agent's shared stores, its measurements and its state directory."""
+    """Connects an agent's shared stores to its measurements and its state directory."""
 
     def __init__(self, agent: Agent, state: StateDirectory) -> None:
         self._agent = agent
@@ -51,7 +51,7 @@ class SharedState:
         self._incidents = [store_file(agent, stores.incidents)]
 
     async def commit(self) -> str | None:
-        """Save changes made by users. Return None on success, or else the reason for failing."""
+        """Save changes made by users. Return None on success, or else an error message."""
         return await self._state.commit(self._edited_by_users)
 
     async def save_incidents(self) -> None:
@@ -64,7 +64,7 @@ class SharedState:
     def publish(self, measured: Iterable[storage.FileSystem], unreadable: Container[str]) -> None:
         """Publish this machine's file systems, at most once per `PUBLISH_INTERVAL_NS`.
 
-        File systems whose mount points are `unreadable` keep their last published figures.
+        File systems whose mount points are in `unreadable` keep their last published values.
         """
         now = self._agent.now_ns()
         if now < self._publish_at:
@@ -88,12 +88,12 @@ class SharedState:
             self._publish_at = now + PUBLISH_INTERVAL_NS
 
     def publish_checks(self, checks: Mapping[str, HealthCheck]) -> None:
-        """Publish the reasons of this machine's failing health checks."""
+        """Publish the failure reason of each failing health check on this machine."""
         reasons = {name: check.failure for name, check in checks.items() if check.failure}
         publish_check_failures(self._stores.status, reasons, self._agent.now_ns())
 
     def warnings(self) -> Iterator[str]:
-        """Yield a message for each store that is nearly full or has left something out."""
+        """Yield a warning for each store that is nearly full or has had to drop entries."""
         dropped = self._stores.status.dropped(self._agent.identity.name)
         if dropped:
             yield (

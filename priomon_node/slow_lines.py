@@ -1,7 +1,7 @@
-"""Reports which machines have a network connection that is too slow for their gossip.
+"""Reports which machines have a network link that is too slow for their gossip traffic.
 
-Congestion control gossips the state of every slow line, so each agent can show it for the whole
-cluster.
+Congestion control gossips the state of every slow link, so each agent can show the slow links of
+the whole cluster.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ RULE = "slow_line"  # identifies the notices of this module
 
 
 def slow_lines(agent: Agent) -> list[Json]:
-    """Return the state of each live machine that limits its sending rate, sorted by name."""
+    """Return the link state of each live machine that limits its sending rate, sorted by name."""
     departed = () if agent.watch is None else agent.watch.membership.departed
     lines = []
     for key, line in agent.node.congestion.slow_lines(agent.now_ns()).items():
@@ -37,7 +37,7 @@ def slow_lines(agent: Agent) -> list[Json]:
 
 
 def describe_slow_line(line: Json) -> str:
-    """Describe a bottleneck from `slow_lines` in one sentence."""
+    """Describe a congested network link, given as an entry of `slow_lines`, in one sentence."""
     kilobits = round(line["rate_bytes_per_second"] * 8 / 1000, 1)
     subject = f"{line['node']} has a slow line ({kilobits:g} kbit/s)"
     behind = format_duration(line["behind_seconds"])
@@ -49,18 +49,18 @@ def describe_slow_line(line: Json) -> str:
 
 
 class SlowLineNotices:
-    """Turns bottlenecks into notices for the page and `priomon top`.
+    """Turns congested network links into warnings for the web page and `priomon top`.
 
     `agent` returns the running agent.
     """
 
     def __init__(self, agent: Callable[[], Agent]) -> None:
         self._agent = agent
-        # For each machine: the time at which its bottleneck began (ns), and its current state.
+        # For each machine: the time at which its link became congested (ns), and the link's state.
         self._bottlenecks: dict[str, tuple[int, Json]] = {}
 
     def update(self) -> None:
-        """Read the state of all lines. Call this once a second."""
+        """Refresh the list of congested network links. Call this once a second."""
         agent = self._agent()
         previous, self._bottlenecks = self._bottlenecks, {}
         for line in slow_lines(agent):
@@ -69,7 +69,7 @@ class SlowLineNotices:
                 self._bottlenecks[line["node"]] = since, line
 
     def notices(self) -> list[Json]:
-        """Return one warning for each bottleneck, in the same format as alert notices."""
+        """Return one warning for each congested link, in the same format as alert notices."""
         now = self._agent().now_ns()
         return [
             {

@@ -145,11 +145,11 @@ class StateDirectory:
     async def next_generation(self, now: int) -> int:
         """Choose and save the generation for this start. `now` is the Unix time in milliseconds.
 
-        The time alone would fail when the clock goes back, and the file alone when it is lost, so
-        this uses the higher of the two.
+        The generation must increase with every start. The clock can go back and the saved
+        generation can be lost, so this uses the higher of the two.
         """
         previous = await self.read(GENERATION) or 0
-        # previous + 1 would mean a new identity of a running agent; see `logged_event_name`.
+        # Skip previous + 1, which marks an identity change without a restart (`logged_event_name`).
         generation = max(now, previous + 2)
         await self.write(GENERATION, generation)
         return generation
@@ -173,7 +173,7 @@ class StateDirectory:
                 self._saved_markers[stored.name] = marker
 
     async def commit(self, files: Sequence[SavedFile]) -> str | None:
-        """Save changed files. Return None once they are on disk, or else the reason for failing."""
+        """Save changed files. Return None once they are on disk, or else an error message."""
         for file in files:
             await self.save([file])
             reason = self._newer_files.get(file.stored.name) or self.failure
@@ -315,7 +315,7 @@ class SavedStore(NamedTuple):
     entries: list[Entry]
 
 
-SavedNotes = tuple[float, list[Note]]  # the Unix time of saving, and the entries
+SavedNotes = tuple[float, list[Note]]  # legacy notes.json: the Unix time of the save, and entries
 
 
 def encode_peers(addresses: Iterable[Address]) -> Any:

@@ -19,7 +19,7 @@ from priomon_node.logs import Log
 
 MIN_RESTART_DELAY_SECONDS = 1.0
 MAX_RESTART_DELAY_SECONDS = 300.0
-# A part that has not failed for this long counts as healthy again.
+# A component that has not failed for this long counts as healthy again.
 RECOVERY_SECONDS = 2 * MAX_RESTART_DELAY_SECONDS
 MAX_LOGGED_FAILURES = 1000
 
@@ -27,7 +27,7 @@ TaskFunction = Callable[[], Awaitable[object]]
 
 
 class Supervisor:
-    """Runs the named parts of an agent, and logs and counts their failures."""
+    """Runs an agent's background tasks and periodic checks, and logs and counts their failures."""
 
     def __init__(self, log: Log) -> None:
         self._log = log
@@ -86,7 +86,7 @@ class Supervisor:
             await asyncio.sleep(delay)
 
     def record_failure(self, part: str, error: Exception) -> None:
-        """Count an unexpected error, and log it unless the same line has raised it before."""
+        """Count an unexpected error, and log it unless the same source line raised it before."""
         while isinstance(error, ExceptionGroup):
             error = error.exceptions[0]
         reason = f"{type(error).__name__}: {error}".removesuffix(": ")
@@ -106,7 +106,7 @@ class Supervisor:
         )
 
     def status(self) -> list[dict[str, Any]]:
-        """Return {part, reason, seconds, failures} for each part that failed recently.
+        """Return {part, reason, seconds, failures} for each component that failed recently.
 
         `seconds` is the time since its last failure, and `failures` the total since the start.
         """
@@ -123,11 +123,11 @@ class Supervisor:
         ]
 
     def counters(self) -> dict[str, int]:
-        """Return the number of failures of each part, under the key `failed_PART`."""
+        """Return the number of failures of each component, under the key `failed_COMPONENT`."""
         return {f"failed_{part}": count for part, count in self._failure_counts.items()}
 
     def warnings(self) -> Iterator[str]:
-        """Yield a message for each part that failed recently."""
+        """Yield a warning for each component that failed recently."""
         for failure in self.status():
             yield (
                 f"A part of this agent is failing: {failure['part']} ({failure['reason']}). "
@@ -156,7 +156,7 @@ class ServiceManager:
             connection.sendto("\n".join(states).encode(), self._address)
 
     async def feed_watchdog(self, is_healthy: Callable[[], bool]) -> None:
-        """Send watchdog keep-alives whenever `is_healthy()`. Return at once without a watchdog."""
+        """Send keep-alives to systemd's watchdog, if enabled, while `is_healthy()` is true."""
         while self._watchdog_seconds:
             if is_healthy():
                 self.notify("WATCHDOG=1")

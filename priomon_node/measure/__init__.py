@@ -7,9 +7,9 @@ collector, add its module to this package; it does not have to be registered any
 psutil is the portable base (portable.py). A collector reads Linux's /proc and /sys itself only
 where that is more correct, and its module says why.
 
-A malformed line, device or value must cost only that value. A collector therefore omits what it
-cannot read, or returns the reason instead. It looks for a missing or suspended device again at the
-next reading.
+A malformed line, device or value must not affect any other value. A collector therefore omits what
+it cannot read, or returns an error message in its place. It looks for a missing or suspended device
+again at the next reading.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from priomon_node.concurrency import now_ns
 
 ROOT = Path("/")
 IS_LINUX = sys.platform == "linux"  # tests turn this off to get the collectors of other systems
-SLOW_INTERVAL_NS = 10 * SECOND  # between readings of collectors that may block
+SLOW_INTERVAL_NS = 10 * SECOND  # the time between readings of collectors that may block
 READ_CHUNK_BYTES = 1 << 16
 KEY_VALUE_LINE = re.compile(r"^(\w+):?[ \t]+(\d+)", re.MULTILINE | re.ASCII)
 COUNTER_32_BIT_LIMIT = 1 << 32
@@ -70,13 +70,13 @@ class Collector:
     measures: ClassVar[Sequence[Metric]] = ()
     """The metrics that this collector can provide."""
     is_quick: ClassVar[bool] = False
-    """True if `read` never blocks and runs for every sample. Otherwise it runs in a thread."""
+    """If true, `read` never blocks and runs for every sample. If false, it runs in a thread."""
     in_containers: ClassVar[bool] = False
     """True if the collector applies inside a container, not only to the host."""
     linux_only: ClassVar[bool] = False
     """True if the collector has no source on other systems."""
     guest_file: ClassVar[str] = ""
-    """A file that makes the collector apply in a container if the runtime virtualises it."""
+    """A file in /proc that enables this collector in a container if the runtime virtualises it."""
 
     def __init__(
         self,
@@ -212,7 +212,7 @@ def count_cores(root: Path) -> int:
 
 
 def find_virtualised_files(root: Path) -> Set[str]:
-    """Return the files in /proc that a runtime such as lxcfs replaces with the container's own."""
+    """Return the /proc files that a runtime such as lxcfs replaces with per-container versions."""
     if not is_linux():
         return frozenset()
     mountinfo = read_or_empty(root / "proc/self/mountinfo", "latin-1")
@@ -258,7 +258,7 @@ class RateCounter:
         if count >= previous:
             return count - previous
         if count > previous // 2:
-            return 0  # some drivers step back a little
+            return 0  # the counters of some drivers occasionally decrease slightly
         if 0 < COUNTER_32_BIT_LIMIT - previous <= WRAP_WINDOW:
             return COUNTER_32_BIT_LIMIT - previous + count
         return count  # the counter was reset

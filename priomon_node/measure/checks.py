@@ -1,7 +1,7 @@
-"""Runs the health checks of a settings file.
+"""Runs the health checks that the settings file defines.
 
-A check is a metric: 0 while it passes and 1 while it fails. Its last result, which has the reason,
-is kept for the API, and the reason is published for alerts.
+A check is a metric: 0 while it passes and 1 while it fails. Its last result is kept for the API,
+and the reason for a failure is published for use in alerts.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from priomon_node.redaction import redact
 from priomon_node.settings.metrics import CustomMetric
 
 CHECK_INTERVAL_SECONDS = 30.0
-# Between the first runs of successive checks. Each simultaneous TLS connection needs about 0.3 MB,
-# which the process does not return to the system.
+# The delay between the first runs of successive checks. Each simultaneous TLS connection needs
+# about 0.3 MB, which the process does not return to the system.
 STAGGER_SECONDS = 0.5
 
 log = logging.getLogger(__name__)
@@ -43,13 +43,13 @@ class HealthCheck:
         if (target := definition.probe_target) is not None:
             self._prober = Prober(target, definition.timeout, definition.http, use_proxy=True)
         self._due = -math.inf  # in event loop time
-        # A command may print anything, so this is not part of the reason, which is published.
+        # Kept separate from the published failure reason, because a command may print secrets.
         self._stderr = ""
         self.result: ProbeResult | None = None
-        """The latest result, or None before the first."""
+        """The latest result, or None if the check has not run yet."""
 
     async def read(self) -> Value:
-        """Run the check if it is due. Return 0 or 1, or why this machine cannot run it."""
+        """Run the check if due. Return 0 (pass), 1 (fail), or an error message if it cannot run."""
         if self.result is None:
             await asyncio.sleep(self._first_delay)
         now = asyncio.get_running_loop().time()
@@ -145,7 +145,7 @@ class HealthCheck:
 
 
 def _name_program(arguments: tuple[str, ...]) -> str:
-    """Return how a reason refers to a command, without revealing a word such as PASSWORD=x."""
+    """Return a command's name for failure messages, never revealing a word such as PASSWORD=x."""
     name = PurePath(arguments[0]).name
     is_plain = "=" not in arguments[0] and re.fullmatch(r"[\w.+-]+", name)
     return name if is_plain and name not in ("sh", "bash") else "the command"

@@ -1,7 +1,7 @@
 """Reads custom metrics from commands, files and HTTP servers.
 
-settings/metrics.py defines how they are declared. If a source fails, peers first see its last value
-age, and after a few seconds see the metric as missing.
+settings/metrics.py defines how they are declared. If a source fails, peers at first see its last
+value getting older, and after a few seconds see the metric as missing.
 """
 
 from __future__ import annotations

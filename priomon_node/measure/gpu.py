@@ -63,7 +63,7 @@ class Card:
         previous_time, previous_idle_ms = self._previous_idle
         idle_ms = read_number(self._idle_file)
         self._previous_idle = now, idle_ms
-        if now <= previous_time or idle_ms < previous_idle_ms:  # a reset of the GPU clears it
+        if now <= previous_time or idle_ms < previous_idle_ms:  # a GPU reset clears the counter
             return math.nan
         percent = 100 * (1 - (idle_ms - previous_idle_ms) * NS_PER_MS / (now - previous_time))
         if math.isnan(percent):
@@ -93,7 +93,7 @@ class Graphics(Collector):
 
     @classmethod
     def exists(cls, root: Path) -> bool:
-        """Return whether there are such GPUs. If there are NVIDIA GPUs, only those are measured."""
+        """Return whether there is an AMD or Intel GPU and no NVIDIA GPU, which takes priority."""
         return not (root / NVIDIA_DEVICE).exists() and bool(_find_cards(root))
 
     def metrics(self) -> Sequence[Metric]:
@@ -160,7 +160,7 @@ class Nvidia(Collector):
     linux_only = True
 
     def prepare(self) -> None:
-        import ctypes  # imported late, so that machines without such a GPU save its memory
+        import ctypes  # imported late, to save memory on machines without an NVIDIA GPU
 
         self._ctypes = ctypes
         self._library: Any = None
@@ -264,6 +264,6 @@ class Nvidia(Collector):
 
     def _with_alarm(self, metric: Metric) -> Metric:
         limits = self._query_all(self._read_slowdown_temperature)
-        if not limits:  # newer GPUs do not report one
+        if not limits:  # newer GPUs do not report a slowdown temperature
             return metric
         return replace(metric, alarm=min(limits.values()) - ALARM_MARGIN_CELSIUS)

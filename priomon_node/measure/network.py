@@ -1,9 +1,9 @@
 """Measures network throughput without counting any traffic twice.
 
-Traffic through a bridge, bond, VLAN or veth pair also passes a network card, so only cards count:
-interfaces that have a device in sysfs. A container has no cards, so the interfaces of its default
-routes count instead. psutil cannot tell cards from other interfaces, so on other systems the name
-of an interface decides.
+Traffic through a bridge, bond, VLAN or veth pair also passes through a network adapter, so only
+adapters are counted, meaning interfaces that have a device in sysfs. A container has no adapters,
+so the interfaces of its default routes are counted instead. psutil cannot tell adapters from
+virtual interfaces, so on systems other than Linux they are recognised by name.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from priomon_node.measure import (
 RTF_REJECT = 0x200  # flags an unreachable route, such as the IPv6 default route without IPv6
 # Interface types in sysfs.
 LOOPBACK_TYPE = "772"
-MONITOR_TYPES = ("801", "802", "803")  # these see the traffic of a wireless card a second time
+MONITOR_TYPES = ("801", "802", "803")  # monitor mode, which duplicates a wireless adapter's traffic
 MAX_BYTES_PER_SECOND = 200e9  # 1.6 Tbit/s, the fastest Ethernet
 
 
 class Network(Collector):
-    """The bytes per second received and sent."""
+    """Network throughput in bytes per second, received plus sent."""
 
     measures = (NETWORK,)
     is_quick = True
@@ -91,12 +91,12 @@ def select_interfaces(interfaces: Iterable[str], sys: Path, proc: Path) -> Set[s
 
 
 def _is_card(interface: Path) -> bool:
-    """Return whether an interface is a network card whose traffic no other card counts."""
+    """Return whether this is a network adapter whose traffic is not also counted on another one."""
     return (
         (interface / "device").exists()
-        # Some clouds put one card behind another. A bond as master is not a card.
+        # Some clouds attach one adapter to another as its master. A bond master has no device.
         and not (interface / "master/device").exists()
-        # The uplink of a switch chip, whose ports are cards too.
+        # Skip the uplink of a switch chip, because the chip's ports count as adapters.
         and not (interface / "dsa").exists()
         and read_or_empty(interface / "type") not in MONITOR_TYPES
     )

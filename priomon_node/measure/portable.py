@@ -1,7 +1,7 @@
 """Reads the basic counters through psutil, on any operating system.
 
-On Linux, only the load comes from here. The other collectors read /proc and /sys there, and their
-modules say why.
+On Linux, only the load average is read through psutil. The other collectors read /proc and /sys
+directly, and their modules say why.
 
 Each function imports psutil itself, so that commands that measure nothing start faster.
 """
@@ -15,9 +15,9 @@ import sys
 from collections.abc import Iterable, Mapping, Set
 from typing import NamedTuple
 
-# CPU times that are already part of others: guest times on Linux, and the rest on Windows.
+# CPU times that other CPU times already include, by platform.
 INCLUDED_CPU_TIMES = {"linux": ("guest", "guest_nice"), "win32": ("interrupt", "dpc")}
-# Interfaces whose traffic is local, or also passes a network card.
+# Interfaces whose traffic is local, or also passes through a physical network adapter.
 VIRTUAL_INTERFACES = re.compile(
     r"(lo|utun|tun|tap|wg|ipsec|gif|stf|bridge|bond|lagg|vlan|vmenet|vmnet|vboxnet|feth|epair"
     r"|pflog|pfsync|enc|anpi|docker|virbr|br|tailscale)\d*$|veth|br-|.*\.\d+$"
@@ -94,15 +94,15 @@ def interface_bytes() -> dict[str, int]:
     """Return the bytes that each network interface has received and sent."""
     import psutil
 
-    # `RateCounter` handles counters that fall. psutil would take each small step for a reset.
+    # `RateCounter` handles counters that decrease. psutil would treat any decrease as a reset.
     counters = psutil.net_io_counters(pernic=True, nowrap=False)
     return {name: nic.bytes_recv + nic.bytes_sent for name, nic in counters.items()}
 
 
 def select_cards(interfaces: Iterable[str]) -> Set[str]:
-    """Return the interfaces that are network cards, judging by their names.
+    """Return the interfaces that are physical network adapters, judging by their names.
 
-    A machine without cards, such as a jail, uses all interfaces except loopback.
+    If there are none, as in a FreeBSD jail, return all interfaces except loopback.
     """
     names = set(interfaces)
     cards = {name for name in names if not VIRTUAL_INTERFACES.match(name)}

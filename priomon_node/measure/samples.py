@@ -4,7 +4,7 @@ A sample is the newest value of every metric that the node declares. A collector
 or returns an impossible value loses only its own metrics; `missing` names them with the reason.
 
 Detected metrics are on by default because they are cheap: on a busy machine, load, swap,
-temperature and disk raise the rate of publications from 0.40 to 0.44 per second. The setting
+temperature and disk raise the rate of published updates from 0.40 to 0.44 per second. The setting
 `disable` turns a metric off, and listing it under `metrics` turns it on. There is no metric for
 inodes, because `storage` already includes them.
 """
@@ -46,7 +46,7 @@ from priomon_node.settings.agent import AgentSettings
 MAX_PERCENT = 100.0
 KEEPS_GPU_AWAKE = "reading it would keep the GPU of this laptop awake"
 
-_SLOW_COLLECTORS = ""  # the key of their background task; no custom metric has this name
+_SLOW_COLLECTORS = ""  # the name of the slow collectors' task; no custom metric has this name
 
 
 @cache
@@ -72,8 +72,8 @@ def find_known_metric(name: str) -> Metric | None:
 class Machine:
     """The collectors that apply to a machine, and their latest readings.
 
-    With the `scope` "auto", CPU and memory are those of the container if it has limits.
-    `interfaces` overrides the automatic choice of network interfaces.
+    If `scope` is "auto" and the agent's container has limits, CPU and memory are measured for the
+    container. `interfaces` overrides the automatic choice of network interfaces.
     """
 
     def __init__(
@@ -89,7 +89,7 @@ class Machine:
         self.scan()
 
     def scan(self) -> Sequence[Collector]:
-        """Update and return the collectors that apply now, since drivers and limits can change."""
+        """Detect and return the collectors that apply now. Drivers and limits can change."""
         if self._limits is not None:
             self._limits.refresh()
         collectors = {}
@@ -101,7 +101,10 @@ class Machine:
         return list(collectors.values())
 
     def _applies(self, cls: type[Collector]) -> bool:
-        """Return whether a collector works on this system, and would not measure another's."""
+        """Return whether a collector should run on this system.
+
+        Collectors that would measure the host from inside a container are skipped.
+        """
         if cls.linux_only and not is_linux():
             return False
         if cls.in_containers:
@@ -137,7 +140,7 @@ class Machine:
         return self.storage.filesystems
 
     def metrics(self, collector: Collector) -> Sequence[Metric]:
-        """Return the metrics that a collector provides here, or none if it fails."""
+        """Return the metrics that a collector provides on this machine, or () if it fails."""
         try:
             if collector.is_quick:
                 return collector.metrics()
@@ -247,9 +250,10 @@ def detect_metrics(
 def add_detected_metrics(
     settings: AgentSettings, detected: Sequence[DetectedMetric] | None = None
 ) -> AgentSettings:
-    """Return the settings with this machine's detected metrics, as many as its description fits.
+    """Return the settings with this machine's detected metrics added.
 
-    An optional metric that the settings list but the machine lacks is removed.
+    Only as many metrics are added as fit into the node's size-limited description. An optional
+    metric that the settings list but the machine lacks is removed.
     """
     built_in_names = {metric.name for metric in BUILT_IN}
     requested: dict[str, Metric] = {}
@@ -318,7 +322,7 @@ class Sampler:
         self.machine.storage.excluded = settings.disable
         self.machine.storage.expect(self._enabled)
         if any(name.startswith(STORAGE_PREFIX) for name in self._enabled):
-            self._enabled.add(STORAGE.name)  # one collector provides all of these
+            self._enabled.add(STORAGE.name)  # its collector also provides the per-disk metrics
         sources: dict[str, MetricSource] = {}
         for custom in settings.custom:
             source = self._sources.get(custom.metric.name)
@@ -338,9 +342,9 @@ class Sampler:
         return {name: source.check for name, source in self._sources.items() if source.check}
 
     def expect_disks(self, disks: Mapping[str, str]) -> AgentSettings:
-        """Expect the mounts of the previous run, and return the settings with their metrics.
+        """Register the mounts of the previous run, so that a missing disk is reported.
 
-        `disks` maps metric names to mount points.
+        `disks` maps metric names to mount points. Return the settings with these metrics added.
         """
         storage = self.machine.storage
         storage.expected = {**disks, **storage.expected}
@@ -354,7 +358,8 @@ class Sampler:
     async def rescan(self) -> AgentSettings | None:
         """Return updated settings if the machine has changed, or else None.
 
-        That is when a device appears, a disk breaks or recovers, or a limit is set or lifted.
+        A change is a new device, a disk that breaks or recovers, or a container limit that is set
+        or lifted.
         """
         collectors = set(self.machine.scan())
         broken_disks = self.machine.storage.broken
@@ -435,7 +440,7 @@ class Sampler:
             self._log.info("metric vanished", metric=name, likely="its device is gone or suspended")
 
     def warnings(self) -> Iterator[str]:
-        """Yield a message for each reason why something is not measured, except denied access."""
+        """Yield a warning for each distinct measurement error, except permission errors."""
         names_by_reason: dict[str, list[str]] = {}
         for name, reason in self.missing.items():
             if not isinstance(reason, AccessDenied):

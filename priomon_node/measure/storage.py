@@ -58,9 +58,9 @@ NO_FILESYSTEM = (
     "if this machine has none, add `disable: storage` to the settings"
 )
 
-# The conditions for a file system to get its own metric.
+# The conditions that a file system must meet to get its own metric.
 MAX_MOUNT_DEPTH = 3  # deeper mount points usually belong to containers
-# These are static or temporary.
+# File systems under these paths are static or temporary.
 IGNORED_MOUNT_PREFIXES = ("/boot", "/efi", "/media", "/run", "/snap", "/Volumes")
 MIN_METRIC_DISK_BYTES = 10e9
 MAX_DISK_METRICS = 4
@@ -126,7 +126,7 @@ def stat_filesystem(path: str) -> FileSystem:
 
 
 class Storage(Collector):
-    """The usage of each file system and of the fullest one. Follows changes of the mount table."""
+    """The usage of each file system, and of the fullest one. Tracks changes to the mount table."""
 
     measures = (STORAGE,)
     in_containers = True
@@ -149,7 +149,10 @@ class Storage(Collector):
         """Mount points by metric name. It is an error if nothing is mounted at one of them."""
 
     def expect(self, metric_names: Container[str]) -> None:
-        """Expect the current and previously expected mounts that have one of these metrics."""
+        """Set which file systems must stay mounted.
+
+        These are the current and previously expected mounts whose metrics are in `metric_names`.
+        """
         known = dict(self.expected)
         for filesystem in self.filesystems:
             if filesystem.path not in self.broken.values():
@@ -192,7 +195,7 @@ class Storage(Collector):
         return readings
 
     def _read_filesystems(self, now: int, errors: dict[str, Value]) -> dict[str, FileSystem]:
-        """Return the file systems by mount point. The datasets of a ZFS pool share one."""
+        """Return the file systems by mount point. A ZFS pool's datasets map to one file system."""
         filesystems: dict[str, FileSystem] = {}
         pools: dict[str, dict[str, zfs.Space]] = {}
         excluded_paths = set()
@@ -222,7 +225,7 @@ class Storage(Collector):
     ) -> dict[str, FileSystem]:
         """Return each pool as one file system, under the mount points of its datasets.
 
-        The pool is named after the shortest of them. Datasets with a quota are left out.
+        The pool is named after its shortest mount point. Datasets with a quota are left out.
         """
         if now >= self._next_pool_listing:
             self._next_pool_listing = now + zfs.LIST_INTERVAL_NS
@@ -285,7 +288,7 @@ class Storage(Collector):
 class Mount(NamedTuple):
     """One line of /proc/self/mountinfo; see proc(5).
 
-    `options` belong to the file system, whereas `is_writable` describes this mount of it.
+    `options` are those of the file system, whereas `is_writable` describes only this mount.
     """
 
     path: str
@@ -386,7 +389,7 @@ class Disks(Collector):
         return {name: total for name, total in totals.items() if name in self._selected}
 
     def _select_disks(self, names: Iterable[str]) -> set[str]:
-        # Partitions, RAID and LVM volumes have no device, and would count traffic twice.
+        # Partitions, RAID and LVM volumes have no `device` entry. Skip them to count traffic once.
         physical = {name for name in names if (self._root / "sys/block" / name / "device").exists()}
         # With NVMe multipath, count paths such as nvme0c1n1 instead of their disk nvme0n1, whose
         # counters stay at zero on some kernels.

@@ -1,4 +1,4 @@
-"""Measures CPU, load, memory and swap, of the machine or of a container that has limits.
+"""Measures the CPU, load, memory and swap of the machine, or of a container with resource limits.
 
 In a container, 100% is what the container may use, not what its host has. Control groups (cgroups)
 limit CPU by a time quota, a set of cores, or both. A limit can be set at any level between the
@@ -42,7 +42,7 @@ CPU_STATES = ("user", "nice", "system", "idle", "iowait", "irq", "softirq", "ste
 TIME_COLUMNS = len(CPU_STATES)
 IDLE_COLUMNS = slice(3, 5)
 IDLE_STATES = CPU_STATES[IDLE_COLUMNS]
-MAX_STALLED_NS = 5 * SECOND  # how long a CPU reading is repeated while the counters stand still
+MAX_STALLED_NS = 5 * SECOND  # how long the last CPU value is reused if the counters do not advance
 LOAD_INTERVAL_NS = 5 * SECOND  # kernels update the load average this often
 KB = 1024
 # The lines of /proc/meminfo that every sample needs. Parsing all of them would be slow.
@@ -66,7 +66,7 @@ class MemoryUsage(NamedTuple):
 
 
 class _CpuCounters(NamedTuple):
-    """The CPU time spent in each state, and when they last advanced."""
+    """The CPU time spent in each state, and the time at which these counters last advanced."""
 
     advanced_at: int
     times: Mapping[str, float]
@@ -75,7 +75,8 @@ class _CpuCounters(NamedTuple):
 class Container:
     """The cgroup limits of this process. The object is false if nothing is limited.
 
-    Limits can change at run time, so each call reads them again. `refresh` notices new ones.
+    Limits can change at run time, so `cpu` and `memory` read them on every call. Call `refresh` to
+    detect a limit that was added or removed.
     """
 
     def __init__(self, root: Path = ROOT) -> None:
@@ -97,7 +98,7 @@ class Container:
         self.refresh()
 
     def refresh(self) -> None:
-        """Find out again what is limited. Both the limits and the host's size can change."""
+        """Recheck whether CPU and memory are limited. The limits and the host's size can change."""
         self._host_cores = count_cores(self._root)
         meminfo = parse_key_values(read_or_empty(self._root / "proc/meminfo"))
         self._host_bytes = KB * meminfo.get("MemTotal", 0) or math.inf
@@ -191,7 +192,7 @@ def _read_memory_v1(folder: Path) -> CgroupUsage:
 
 
 def _read_memory(folder: Path, usage_file: str, stat_prefix: str, limit: float) -> CgroupUsage:
-    """Return memory usage without caches. Shared memory cannot be dropped, so it counts."""
+    """Return memory usage without caches. Shared memory counts, because it cannot be reclaimed."""
     stat = parse_key_values((folder / "memory.stat").read_text())
     cache = sum(stat.get(f"{stat_prefix}{name}_file", 0) for name in ("active", "inactive"))
     cache += stat.get("slab_reclaimable", 0)  # cached directory entries and inodes
@@ -223,7 +224,7 @@ class Cpu(Collector):
             self._previous = _CpuCounters(now, times)
             return {CPU.name: self._percent}
 
-        # A counter that falls counts as 0. Steal time can keep falling after a live migration.
+        # Ignore counters that decrease. Steal time can keep decreasing after a live migration.
         busy = total = 0.0
         for state, counter in times.items():
             spent = counter - previous.times[state]
@@ -252,7 +253,7 @@ class Cpu(Collector):
 
 
 class Load(Collector):
-    """The one-minute load average per core. A container would see the load of its host."""
+    """The one-minute load average per core. Skipped in containers, which see the host's load."""
 
     measures = (LOAD,)
     is_quick = True
@@ -318,7 +319,7 @@ class Memory(Collector):
         return *portable.memory_bytes(), self._portable_swap
 
     def _read_linux(self, now: int) -> tuple[int | None, int, float]:
-        """Return the same as `_read_portable`, corrected for huge pages and the ZFS cache."""
+        """Return (available bytes, total bytes, swap percent), adjusted for huge pages and ZFS."""
         text = self._file.read()
         meminfo = {name: int(number) for name, number in MEMINFO_LINE.findall("\n" + text)}
         total = KB * meminfo.get("MemTotal", 0)

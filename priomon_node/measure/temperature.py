@@ -1,4 +1,4 @@
-"""Measures the hottest of several sensors, and derives an alarm from their critical temperature."""
+"""Measures the highest temperature of a group of sensors, and derives an alarm threshold."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ SensorFiles = tuple[Path, Path]  # the current and the critical temperature, in 
 
 
 class Thermometers:
-    """A group of temperature sensors, whose files `find_sensors` returns."""
+    """A group of temperature sensors. `find_sensors` returns the files of each sensor."""
 
     def __init__(self, find_sensors: Callable[[], Sequence[SensorFiles]]) -> None:
         self._find_sensors = find_sensors
@@ -100,7 +100,7 @@ class Temperature(Collector):
         return [(file, _sibling(file, "crit")) for file in packages or inputs]
 
     def _thermal_zones(self) -> list[SensorFiles]:
-        """Return the processor's thermal zones, or else all that belong to no other device."""
+        """Return the CPU's thermal zones, or else all zones not assigned to another device."""
         zones = self._root.glob("sys/class/thermal/thermal_zone*")
         types = {zone: read_or_empty(zone / "type") for zone in zones}
         candidates = [zone for zone, kind in types.items() if not OTHER_ZONES.search(kind)]

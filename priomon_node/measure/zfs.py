@@ -1,9 +1,9 @@
 """Computes how full a ZFS pool is.
 
 A dataset reports its own used bytes, but the free bytes of the whole pool. Twelve datasets that
-fill 96% of a pool therefore each look 67% full, and have to be added up. Snapshots, zvols and
-unmounted datasets appear in no mounted dataset, so the pool's size comes from `zfs list` if this
-process may run it.
+fill 96% of a pool therefore each look 67% full, and have to be added up. The space used by
+snapshots, zvols and unmounted datasets is not reported by any mounted dataset, so the pool's size
+comes from `zfs list` if this process may run it.
 """
 
 from __future__ import annotations
@@ -61,14 +61,20 @@ def _parse_pool(line: str) -> tuple[str, Space]:
 
 
 def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:
-    """Return the datasets that share the most free space. A quota leaves the others less."""
+    """Return the datasets that are not limited by a quota.
+
+    These are the datasets that report the most free space, since a quota reduces that figure.
+    """
     most_free = max(space.free for space in datasets.values())
     lowest_free = most_free - _tolerance(most_free, datasets)
     return [path for path, space in datasets.items() if space.free >= lowest_free]
 
 
 def pool_size(datasets: Mapping[str, Space], listed: Space) -> int:
-    """Return the size of a listed pool, or 0 if quotas hide its free space from all `datasets`."""
+    """Return the size of a pool in bytes, given its space as `listed` by `zfs list`.
+
+    Return 0 if all `datasets` have quotas, and therefore report less free space than the pool has.
+    """
     most_free = max(space.free for space in datasets.values())
     if most_free < listed.free - _tolerance(listed.free, datasets):
         return 0
@@ -76,7 +82,10 @@ def pool_size(datasets: Mapping[str, Space], listed: Space) -> int:
 
 
 def combine_datasets(datasets: Mapping[str, Space], size: int) -> Space:
-    """Return the space of a pool from its datasets without a quota. `size` is 0 if unknown."""
+    """Return the used and free space of a pool, computed from its datasets that have no quota.
+
+    `size` is the size of the pool in bytes, or 0 if it is unknown.
+    """
     free = min(space.free for space in datasets.values())
     visible = sum(space.used for space in datasets.values())
     return Space(max(visible, size - free), free)

@@ -1,8 +1,9 @@
 """Finds the local address at which an agent gossips, which may appear late, change or disappear.
 
-An agent that is bound to all interfaces is reached at the source address from which it sends to its
-peers. It keeps its current address as long as it can reach any peer from there. An agent that is
-bound to one address follows the interface that had this address.
+An agent that is bound to all interfaces announces the source address that it uses to reach its
+peers. It keeps its current address as long as it can reach any peer from that address. An agent
+that is bound to one address moves to another address of the same interface if that address
+disappears.
 """
 
 from __future__ import annotations
@@ -49,8 +50,8 @@ class OwnAddress:
         self.bound = bound
         self._check = check
         self._report = report
-        # The interface to follow: "" for none, or None while the address has not appeared yet.
-        # Look it up now, because that is impossible once the address is gone.
+        # The network interface of the bound address: "" if there is none to track, or None until
+        # the address appears. Look it up now, because that is impossible once the address is gone.
         self._interface: str | None = ""
         host = ip_address(bound.host)
         if not (host.is_unspecified or host.is_loopback):
@@ -83,11 +84,11 @@ class OwnAddress:
         if host is None and (not current or _is_self_assigned(current) or not is_local(current)):
             host = default_source_host(supported)
         if host is not None and is_loopback(host) and current not in ("", host):
-            return None  # never give up a real address for loopback
+            return None  # never switch from a real address to loopback
         return host
 
     def _follow_interface(self, transport: UdpTransport) -> None:
-        """Bind to another address of the same interface if the machine has lost the bound one."""
+        """If the bound address has disappeared, rebind to another address of the same interface."""
         if is_local(self.bound.host):
             if self._interface is None:
                 self._interface = interface_of(self.bound.host) or ""
@@ -219,8 +220,8 @@ def is_successor(host: str, previous: str) -> bool:
 
 def is_local(host: str) -> bool:
     """Return whether `host` is an address of this machine. Raises `OSError` if out of resources."""
-    # The kernel sends to a local address from that same address. Trying to bind would not do,
-    # because with ip_nonlocal_bind it succeeds for any address.
+    # The kernel sends to a local address from that same address. Testing with bind() would not
+    # work, because with ip_nonlocal_bind it succeeds for any address.
     return is_loopback(host) or _route_source(Address(host, 9)) == host
 
 

@@ -1,9 +1,10 @@
 """Keeps an agent's announced address equal to the address at which its peers can reach it.
 
-The tracker probes peers (see nat.py) when the machine's address changes, after a hint, and after
-the node was suspected. The address at which most peers reach the node is announced until the
-machine's own address changes again. If peers cannot reach the node at all, it announces a special
-address that marks it as outbound-only (see `nat_group_of` in the core), and retries periodically.
+The tracker sends NAT probes to peers (see nat.py) when the machine's address changes, when a peer
+hints that it sees this node at an unexpected address, and after the node was suspected. The address
+at which most peers reach the node is announced until the machine's own address changes again. If
+peers cannot reach the node at all, it announces a special address that marks it as outbound-only
+(see `nat_group_of` in the core), and retries periodically.
 """
 
 from __future__ import annotations
@@ -24,8 +25,8 @@ from priomon_node.network.address import is_local, is_successor
 from priomon_node.network.nat import PROBE_ATTEMPTS, NatProbe, NatProbes
 from priomon_node.network.peers import AgentView, live_peers
 
-ADDRESS_CHECK_INTERVAL_NS = 10 * SECOND  # unless the address is lost or a peer sends a hint
-PROBE_INTERVAL_SECONDS = 10  # the minimum between two rounds of probes
+ADDRESS_CHECK_INTERVAL_NS = 10 * SECOND  # a lost address or a NAT hint triggers an earlier check
+PROBE_INTERVAL_SECONDS = 10  # the minimum time between two rounds of probes
 MAX_PROBED_PEERS = 5
 PROBE_TIMEOUT_SECONDS = 0.4
 POLL_INTERVAL_SECONDS = 0.05  # while waiting for answers
@@ -47,9 +48,9 @@ class TrackedAgent(AgentView, Protocol):
 class AddressTracker:
     """Updates the announced address of an agent.
 
-    `find` takes the machine's previous host and returns its current address, or None without a
-    network. `find` and `check` raise `PriomonError` for an address that the agent must not use.
-    `has_host` returns whether the machine still has an address.
+    `find(host)` takes the machine's previous IP address and returns its current address, or None if
+    there is no network. `find` and `check` raise `PriomonError` for an address that the agent must
+    not use. `has_host(host)` returns whether the machine still has that IP address.
     """
 
     def __init__(
@@ -89,9 +90,10 @@ class AddressTracker:
                 self._check_now.set()
 
     async def track(self, fixed: bool) -> None:
-        """Follow changes of the machine's address until cancelled.
+        """Track changes of the machine's address until cancelled.
 
-        If the announced address is `fixed` by a setting, only the socket follows the machine.
+        If `fixed` is true, the announced address comes from a setting and stays the same; only the
+        socket is rebound.
         """
         while True:
             await self._check_now.wait()
@@ -128,11 +130,15 @@ class AddressTracker:
             self._report("own address not found", reason=self._last_error)
 
     def _has_reason_to_probe(self) -> bool:
-        """Return whether the node got a hint, was suspected, or has long been outbound-only."""
+        """Return whether this node's public address should be probed again.
+
+        A probe is due if a peer sent a NAT hint, if the node was suspected, or if it has been
+        outbound-only for `OUTBOUND_ONLY_RETRY_SECONDS`.
+        """
         agent = self._agent
         was_hinted = agent.nat_probes.hinted
         agent.nat_probes.hinted = False
-        # The incarnation rises with each refuted suspicion, and restarts with each new identity.
+        # The incarnation number rises with each refuted suspicion, and resets with a new identity.
         detection = agent.node.detection
         incarnation = 0 if detection is None else detection.membership.incarnation
         was_suspected = incarnation > self._incarnation
@@ -176,7 +182,7 @@ class AddressTracker:
         return self._agent.nat_probes.answers
 
     def _choose_peers(self) -> list[Address]:
-        """Return the peers to probe, preferring other subnets, from where NAT is visible."""
+        """Return the peers to probe, preferring those in other subnets, which can observe NAT."""
         detection = self._agent.node.detection
         live = [] if detection is None else detection.random_live_peers(3 * MAX_PROBED_PEERS)
         candidates = live or self._agent.peers.list
@@ -187,7 +193,8 @@ class AddressTracker:
     def _majority_address(self, answers: Sequence[NatProbe], default: Address) -> Address | None:
         """Return the address at which most peers reach this node, or None if most cannot.
 
-        Without a majority, return the machine's own address if any peer reaches it, or `default`.
+        Without a majority, return the machine's own address if any peer reaches it, and otherwise
+        `default`.
         """
         # Peers in the same subnet cannot see the router, so they vote only if there are no others.
         remote = [answer for answer in answers if not _is_same_subnet(answer.peer, self._local)]
@@ -203,7 +210,7 @@ class AddressTracker:
         return self._local if self._local in votes else default
 
     def _reached_address(self, answer: NatProbe) -> Address | None:
-        """Return the address at which one peer's trial reached this node, or None."""
+        """Return the address at which one peer's test datagram reached this node, or None."""
         announced = self._agent.identity.address
         if answer.reached_announced:
             return announced

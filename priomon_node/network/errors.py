@@ -18,7 +18,7 @@ BOUNCED = "datagrams come back"
 UNREADABLE = "datagrams cannot be read"
 
 LIKELY_CAUSES = {
-    # Why datagrams could not be sent or were bounced, by errno.
+    # Why datagrams could not be sent or caused an ICMP error, by errno.
     "EPERM": "a firewall on this machine blocks UDP",
     "EACCES": "a route on this machine prohibits it, or the address is a broadcast address",
     "ENETUNREACH": "this machine has no route there, or has lost the address of --bind",
@@ -69,7 +69,7 @@ class _ErrorRecord(NamedTuple):
 class DatagramErrors:
     """Recent datagram errors, counted by kind and cause.
 
-    Both come from small fixed sets, so peers cannot make the table grow.
+    Kinds and causes come from small fixed sets, so peers cannot make the table grow.
     """
 
     def __init__(self) -> None:

@@ -41,7 +41,7 @@ TAG_LENGTH = 16
 CHECK_LENGTH = 2  # a checksum that detects mistyped codes
 CODE_GROUP_LENGTH = 4  # characters between two hyphens
 NONCE = bytes(12)  # can be constant, because each derived key encrypts only one message
-LOOKALIKE_DIGITS = str.maketrans("018", "olb")  # digits that base32 lacks, and similar letters
+LOOKALIKE_DIGITS = str.maketrans("018", "olb")  # maps digits that base32 lacks to similar letters
 
 
 def encode_code(secret: bytes) -> str:
@@ -71,9 +71,10 @@ def invitation_id(secret: bytes) -> bytes:
 
 
 class Request:
-    """`short_datagram` is the same request with less padding.
+    """The joining machine's side of the handshake: builds the request and decrypts the response.
 
-    Both count as one use of the invitation.
+    `datagram` is the request, and `short_datagram` is the same request with less padding. Sending
+    both counts as one use of the invitation.
     """
 
     def __init__(self, secret: bytes) -> None:

@@ -25,8 +25,8 @@ from priomon_node.state import SavedFile, Stored
 MAX_INVITATIONS = 32  # older ones are forgotten
 MAX_USES = 1000
 MAX_LIFETIME_SECONDS = 30 * 86_400
-# A machine may repeat its request for this long. Without a limit, it could fetch keys that were
-# rotated to lock it out.
+# A machine may repeat its join request for this long. Without a limit, a machine that was locked
+# out by a key rotation could use its old invitation to fetch the new keys.
 RETRY_WINDOW_SECONDS = 60
 # A response must fit into one datagram.
 MAX_KEYS = 12
@@ -39,9 +39,10 @@ class InvitationError(PriomonError):
 
 @dataclass(slots=True)
 class Invitation:
-    """A secret, in hexadecimal, with which `uses` machines can join until the Unix time `ends`.
+    """An invitation that lets up to `uses` machines join until the Unix time `ends`.
 
-    `joined` maps the public key of each machine that has joined to its time and address.
+    `secret` is in hexadecimal. `joined` maps the public key of each machine that has joined to its
+    join time and address.
     """
 
     secret: str
@@ -136,7 +137,7 @@ class Invitations:
         return len(revoked)
 
     def list_open(self) -> list[dict[str, Any]]:
-        """Return the open invitations without their codes, with the addresses that have joined."""
+        """Return the unexpired invitations and the addresses that used each, but not the codes."""
         now = self._clock()
         return [
             {
@@ -152,7 +153,7 @@ class Invitations:
         return [invitation for invitation in self._invitations if now < invitation.ends]
 
     def answer_request(self, datagram: bytes, source: Address) -> bytes | None:
-        """Return the response to a join request, or None unless its sender knows a code."""
+        """Return the response to a join request, or None if the sender has no valid code."""
         if not self._invitations:
             return None
         from priomon_node.network import handshake

@@ -152,7 +152,7 @@ class Keyring:
         return ".".join(copies)
 
     def decrypt(self, encrypted: str, about: str) -> str:
-        """Decrypt a text. Raises `ValueError` if it was modified or none of these keys fits."""
+        """Decrypt a text. Raises `ValueError` if it was modified or no key can decrypt it."""
         from cryptography.exceptions import InvalidTag
 
         keys = {key.id: key for key in self.keys}
@@ -169,7 +169,7 @@ class Keyring:
         raise ValueError(f"a text for {about} is encrypted with another key")
 
     def all_decrypt(self, encrypted: str) -> bool:
-        """Return whether an encrypted text has a copy for each of these keys."""
+        """Return whether every key in this keyring can decrypt the encrypted text."""
         covered = {base64.b64decode(copy)[:ID_LENGTH] for copy in encrypted.split(".")}
         return all(key.id in covered for key in self.keys)
 

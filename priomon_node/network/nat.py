@@ -1,17 +1,18 @@
-"""Routes datagrams to peers, and probes at which address peers can reach this node.
+"""Routes datagrams to peers, and detects NAT by asking peers where they can reach this node.
 
 The protocol identifies peers by their announced addresses. `Routes` maps those to addresses that
 work (see paths.py). Only an immediate reply goes to a datagram's source without validation.
 
-A message that goes through a relay (see `Relays` in the core) has a header on both legs:
+A message that goes through a relay (see `Relays` in the core) has this header on both hops:
 
     1 B format, 4 B key of the recipient, then the message
 
-A NAT router may translate a node's address, or let only replies in. Only peers can then see the
-node's public address. A peer that receives a datagram from an unexpected address sends a hint. The
-node then sends a question to some peers, and each answers to the question's source address. Each
-peer also sends a trial from a new port, both to that source and to the node's announced address. If
-a trial arrives, any host can reach the node at that address.
+A NAT router may translate a node's address, or let in only replies, and only peers can see the
+node's public address. Detection uses four messages. A peer that receives a datagram from an
+unexpected address sends the node a *hint*. The node then sends a *question* to some peers, and each
+sends an *answer* to the question's source address. Each peer also sends a *trial*, a test datagram
+from a new port, both to that source and to the node's announced address. If a trial arrives, any
+host can reach the node at that address.
 
     hint      1 B format
     question  1 B format, 8 B random number, 4 B key of the asking node, then 1 B with the value 2
@@ -55,16 +56,17 @@ TRIAL_TO_ANNOUNCED = b"\0"
 TRIAL_TO_SOURCE = b"\1"
 WANTS_TRIALS = b"\2"
 
-MAX_ENDPOINTS = MAX_PEERS  # unannounced source addresses that are remembered
-HINT_INTERVAL_NS = 60 * SECOND  # between two hints to the same node
+MAX_ENDPOINTS = MAX_PEERS  # how many unannounced source addresses are remembered
+HINT_INTERVAL_NS = 60 * SECOND  # the minimum time between two hints to the same node
 MAX_HINTED_NODES = 1024
 PROBE_ATTEMPTS = 3  # because any datagram may be lost
 PING_TIMEOUT_SECONDS = 0.7
 
 
 class Routes:
-    """The routes from the node of `replica` to its peers. Relayed datagrams go into `counters`.
+    """Chooses the destination address of each outgoing datagram, and relays for other nodes.
 
+    `replica` is this node's replica, and `counters` receives the number of relayed datagrams.
     `send` sends a payload to exactly the given address; without it, no new path is ever validated.
     `clock` returns nanoseconds.
     """
@@ -94,17 +96,17 @@ class Routes:
         self._endpoints = BoundedDict[Address, Address](MAX_ENDPOINTS)
 
     def set_current_source(self, source: Address | None) -> None:
-        """Set the source of the datagram being handled, or None when done.
+        """Set the source address of the datagram being handled. Pass None when done.
 
-        In between, datagrams to its sender count as replies.
+        While a source is set, datagrams to that sender count as replies and go to the source.
         """
         self._source = source
         self._sender = None
 
     def record_source(self, announced: Address | None, source: Address) -> Address:
-        """Record the source of an unrelayed datagram, and return the peer address for the protocol.
+        """Record the source of an unrelayed datagram, and return the sender's peer address.
 
-        That is the `announced` address if the sender has one, so that the protocol never stores an
+        This is the `announced` address if the sender has one, so that the protocol never stores an
         address that was not validated.
         """
         if announced == source:
@@ -134,11 +136,11 @@ class Routes:
         return self.paths.current(announced) or announced
 
     def endpoint(self, address: Address) -> Address:
-        """Return `address` together with the local address to send from, if that matters.
+        """Return `address` together with the local address to send from, if one is required.
 
-        It matters for replies, and for addresses that may be NAT mappings. Everything else leaves
-        from the address that the kernel prefers, so that a peer which never gets the replies still
-        learns an address that works.
+        A specific local address is required for replies, and for addresses that may be NAT
+        mappings. Other datagrams use the source address that the kernel prefers, so that a peer
+        that never receives the replies still learns a working address.
         """
         if self._source is not None and address == self._source:
             return self._source
@@ -160,9 +162,10 @@ def wrap_for_relay(message: bytes, recipient_key: int) -> bytes:
 
 @dataclass
 class NatProbe:
-    """The result of asking one peer: where it saw this node, and which of its trials arrived.
+    """The result of probing one peer: where it saw this node, and which test datagrams arrived.
 
-    A peer that supports only wire format 1 sends no trials, and is assumed to reach `seen_at`.
+    A peer that supports only wire format 1 sends no test datagrams ("trials"), and is assumed to
+    reach `seen_at`.
     """
 
     peer: Address
@@ -173,10 +176,10 @@ class NatProbe:
 
 
 class NatProbes:
-    """Asks peers at which address they see this node, and answers their questions in turn.
+    """Asks peers at which address they see this node, and answers the same question for them.
 
     `peer_of` returns the announced address of the node with a given key. The attribute `hinted` is
-    set when a hint arrives.
+    set when a peer reports that it sees this node at an unexpected address.
     """
 
     def __init__(
@@ -191,7 +194,7 @@ class NatProbes:
         self.hinted = False
 
     def should_send_hint(self, sender: int, announced: Address, now: int) -> bool:
-        """Return whether a hint is due for a node that sent from an unannounced address."""
+        """Return whether to tell a node now that its source address is not its announced one."""
         if nat_group_of(announced.host) is not None:
             return False  # the node already knows that it is behind NAT
         last_hint = self._hint_times.get(sender)
@@ -203,7 +206,7 @@ class NatProbes:
     def build_questions(self, peers: Mapping[Address, bool], own_key: int) -> list[bytes]:
         """Start a new round of probes, and return one question for each peer.
 
-        `peers` maps each address to whether that peer supports trials.
+        `peers` maps each address to whether that peer can send test datagrams from a new port.
         """
         self._probes = {}
         datagrams = []
@@ -214,7 +217,7 @@ class NatProbes:
         return datagrams
 
     def receive(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
-        """Handle a hint, question, answer or trial. Return (recipient, payload) pairs to send."""
+        """Handle a NAT detection message, and return the (recipient, payload) pairs to send."""
         question, rest = datagram[:QUESTION_LENGTH], datagram[QUESTION_LENGTH:]
         if datagram == FORMAT:
             self.hinted = True
@@ -246,7 +249,7 @@ class NatProbes:
 
     @property
     def is_complete(self) -> bool:
-        """Whether every peer that was asked has answered and has reached this node with a trial."""
+        """Whether every probed peer has answered and has reached this node with a test datagram."""
         return all(
             probe.seen_at and (probe.reached_announced or probe.reached_source)
             for probe in self._probes.values()

@@ -1,14 +1,16 @@
 """Identifies peers whose release shares no wire format with this one, so that logs can name them.
 
-A node that receives a message of its cluster in an unknown format replies with a notice. The notice
-contains the node's identity and asks for the sender's. All releases understand notices:
+A node that receives a message of its cluster in an unknown format replies with a release notice,
+which contains the node's identity and asks for the sender's identity. All releases understand
+notices:
 
     notice    1 B format, 1 B (1 requests a notice in reply, otherwise 0), then an identity whose
               description contains only the release. Later releases may append more.
 
 A reply never requests another reply.
 
-The oldest agents predate notices. They are recognised by the first byte of their datagrams.
+Legacy agents (0.1.0 and older) predate notices. They are recognised by the first byte of their
+datagrams.
 """
 
 from __future__ import annotations
@@ -27,15 +29,15 @@ from priomon_node.bounded_dict import BoundedDict
 FORMAT = b"\xe4"  # the first byte, which no gossip message uses
 ANSWER = 0
 QUESTION = 1
-NOTICE_INTERVAL_NS = 60 * SECOND  # between two notices to the same address
+NOTICE_INTERVAL_NS = 60 * SECOND  # the minimum time between two notices to the same address
 MAX_ADDRESSES = 256
 LEGACY_FORMATS = (2, 3)  # the upper four bits of the first byte, as the oldest agents sent them
-LEGACY_PEER_TTL_NS = 600 * SECOND  # such agents retry a silent peer every minute
+LEGACY_PEER_TTL_NS = 600 * SECOND  # legacy agents retry a silent peer every minute
 TOO_OLD = "runs a PrioMon that is too old to talk to this one; install this release there"
 
 
 class OtherReleases:
-    """Exchanges notices with incompatible peers, and reports each such peer once.
+    """Exchanges release notices with incompatible peers, and reports each such peer once.
 
     `own` returns this node's identity, and `clock` the time in nanoseconds.
     """
@@ -51,7 +53,7 @@ class OtherReleases:
         self._legacy_last_seen = BoundedDict[Address, int](MAX_ADDRESSES)
 
     def classify_error(self, error: WireError, payload: bytes, source: Address) -> WireError:
-        """Return `error`, or a clearer error if the payload is from an agent without notices."""
+        """Return a "too old" error if the payload is from a legacy agent, and otherwise `error`."""
         if not payload or payload[0] >> 4 not in LEGACY_FORMATS:
             return error
         if source not in self._legacy_last_seen:
@@ -65,7 +67,7 @@ class OtherReleases:
         return WireError(f"its sender {TOO_OLD}", "too old")
 
     def legacy_addresses(self) -> list[str]:
-        """Return the addresses from which agents without notices have recently sent datagrams."""
+        """Return the addresses of legacy agents (0.1.0 or older) that sent datagrams recently."""
         now = self._clock()
         return sorted(
             str(source)

@@ -9,8 +9,9 @@ a challenge with a random number, and only while the announced address does not 
     challenge   1 B 0xE3, 8 B random number, 4 B zeros
     response    the challenge, then the 4 B key of the node that responds
 
-A challenge has the layout of a NAT question (see nat.py) from a node with the key 0. Releases 0.1.0
-and 0.2.0 answer it as such, which proves that the path works, but not which node is at its end.
+A challenge has the same layout as a NAT question (see nat.py) whose node key is 0. Releases 0.1.0
+and 0.2.0 answer it as a NAT question, which proves that the path works but does not identify the
+responding node.
 
 A peer that is only heard from its announced address has no state here and is never challenged.
 Other peers are challenged when they are first heard from another address, when a probe in either
@@ -43,10 +44,10 @@ LEGACY_RESPONSE_BYTES = (4 + 2, 16 + 2)  # earlier releases append the host and 
 MAX_PEERS = 4096  # peers whose other addresses are remembered
 MAX_CANDIDATES = 3  # addresses per peer, besides the announced one and the one in use
 MAX_OPEN_CHALLENGES = 4096
-RESPONSE_TIMEOUT_NS = SECOND // 4  # after this, an address is silent until its response arrives
+RESPONSE_TIMEOUT_NS = SECOND // 4  # after this, an address counts as down until it responds
 CHALLENGE_LIFETIME_NS = 10 * SECOND  # later responses are ignored
 PING_REPEAT_NS = 5 * SECOND  # a ping this soon after another one counts as a retry
-MIN_INTERVAL_NS = 2 * SECOND  # between two validations of one peer
+MIN_INTERVAL_NS = 2 * SECOND  # the minimum time between two validations of one peer
 MAX_INTERVAL_NS = 600 * SECOND
 
 
@@ -54,7 +55,7 @@ MAX_INTERVAL_NS = 600 * SECOND
 class Path:
     """One address of a peer.
 
-    `unanswered_since` is the time of the first challenge after its last response.
+    `unanswered_since` is the time of the oldest challenge sent since the address last responded.
     """
 
     validated: bool = False
@@ -90,7 +91,7 @@ class PeerPaths:
         self.backoff = MIN_INTERVAL_NS
 
     def add(self, source: Address) -> None:
-        """Remember a candidate, and drop the least recently heard one if there are too many."""
+        """Add a candidate address. If there are too many, drop the least recently seen one."""
         self.paths[source] = self.paths.pop(source, Path())
         candidates = [
             address for address in self.paths if address not in (self.direct, self.current)
@@ -99,7 +100,10 @@ class PeerPaths:
             del self.paths[candidates[0]]
 
     def best(self, now: int) -> Address | None:
-        """Return the first working address out of the announced one, the current one and others."""
+        """Return the first working address of the peer.
+
+        The announced address is tried first, then the current one, then the rest.
+        """
         for address in (self.direct, self.current, *self.paths):
             if address is not None and self.paths[address].works(now):
                 return address
@@ -122,7 +126,7 @@ class PeerPaths:
 
 
 class Challenge(NamedTuple):
-    """A challenge that was sent to `address` to find the peer that announces `announced`."""
+    """A challenge sent to `address`, to test whether it leads to the peer at `announced`."""
 
     announced: Address
     address: Address
@@ -132,8 +136,8 @@ class Challenge(NamedTuple):
 class PathSelector:
     """Tracks the paths to all peers, which are identified by their announced addresses.
 
-    `own_key` returns this node's key and `key_at` that of a peer. `send` sends a payload to exactly
-    the given address. `clock` returns ns.
+    `own_key` returns this node's key, and `key_at` the key of the peer that announces an address.
+    `send` sends a payload to exactly the given address. `clock` returns nanoseconds.
     """
 
     def __init__(
@@ -179,10 +183,10 @@ class PathSelector:
         self._validate(announced, peer, interval, now)
 
     def record_ping(self, announced: Address, has_claims: bool) -> None:
-        """A single ping is routine.
+        """Record a ping to or from a peer, and revalidate its paths if the ping suggests a fault.
 
-        A repeated ping means that an answer is overdue, and a ping with claims means that a node is
-        suspected.
+        A single ping is routine. A repeated ping means that an answer is overdue, and a ping that
+        carries membership claims means that a node is suspected.
         """
         peer = self._find(announced)
         if peer is None or peer.direct is None:
@@ -220,7 +224,7 @@ class PathSelector:
         return self._update(announced, peer, self._clock())
 
     def alternatives(self) -> dict[Address, Address]:
-        """Return the address in use for each known peer whose announced address is silent."""
+        """Map each announced address that does not respond to the address used in its place."""
         alternatives = {}
         for announced in list(self._peers):
             current = self.current(announced)
@@ -238,7 +242,10 @@ class PathSelector:
         return peer is not None and peer.is_direct_confirmed(self._clock())
 
     def peer_at(self, address: Address) -> Address | None:
-        """Return None if that peer may be reachable at another address."""
+        """Return the announced address of the peer to which an ICMP error from `address` applies.
+
+        Return None if that peer may be reachable at another address.
+        """
         now = self._clock()
         peer = self._find(address)
         if peer is not None:
@@ -270,9 +277,9 @@ class PathSelector:
         return None
 
     def _find(self, announced: Address) -> PeerPaths | None:
-        """Return the paths of a peer.
+        """Return the known paths to a peer, or None if there are none.
 
-        Forget them if another node or generation announces that address now.
+        The paths are discarded if another node or generation now announces that address.
         """
         peer = self._peers.get(announced)
         if peer is not None and peer.direct is not None and peer.key != self._key_at(announced):
@@ -320,7 +327,7 @@ class PathSelector:
 
     @staticmethod
     def _is_new_nat_mapping(announced: Address, peer: PeerPaths, source: Address, now: int) -> bool:
-        """Return whether `source` is on one of the peer's hosts, and the old mapping is unused."""
+        """Return whether `source` is on a known host of the peer, whose old NAT mapping is idle."""
         expected_hosts = [describe_router(announced), local_address_of(announced).host]
         if peer.current is not None:
             if now - peer.last_heard < NAT_TIMEOUT_NS:

@@ -2,7 +2,7 @@
 
 A dead node stays known for a day and is still probed during that time. After that, only its address
 is remembered, and gossip rounds include one remembered address at a time. A partition therefore
-heals even if it lasts longer than nodes are remembered.
+heals even if it lasts longer than dead nodes stay known.
 
 A seed is a host name or address with a port. A name may resolve to several addresses, as the name
 of a Compose service does. Seeds are resolved repeatedly, so a name that does not resolve yet is not
@@ -32,16 +32,16 @@ if TYPE_CHECKING:
 MAX_REMEMBERED_ADDRESSES = 256
 LOOKUP_INTERVAL_SECONDS = 60.0
 LOOKUP_INTERVAL_ALONE_SECONDS = 5.0  # while no other live node is known
-MAX_RESPONSE_BYTES = 16_000_000  # of an HTTP response from a peer
+MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
 
 
 class Peers:
     """The addresses that an agent may contact, excluding its `own` addresses.
 
     Gossip rounds choose from `list`, which is replaced after every change. It contains the `known`
-    nodes, the resolved seeds, and remembered addresses: all of them while no node is known, and
-    otherwise one, which changes with each `resolve`. `unresolved` holds the seeds that the last
-    `resolve` could not look up.
+    nodes and the resolved seeds. It also contains the remembered addresses of former nodes: all of
+    them while no node is known, and otherwise one, which rotates with each call to `resolve`.
+    `unresolved` holds the seeds that the last `resolve` could not look up.
     """
 
     def __init__(
@@ -166,7 +166,7 @@ class PeerClient:
 
     `http` returns this agent's HTTP address, or None if it has none; peers are assumed to use the
     same port. Peer addresses come from gossip and cannot be fully trusted, so requests carry a
-    short-lived ticket and never a token.
+    short-lived signed ticket instead of a token (see tokens.py).
     """
 
     def __init__(

@@ -46,7 +46,9 @@ def _set_option(bound: socket.socket, level: int, option: int | None) -> bool:
 
 
 def reply_control(received: Iterable[ControlMessage]) -> ControlMessage | None:
-    """`received` are the request's control messages.
+    """Return the control message that sends a reply from the address that received the request.
+
+    `received` are the request's control messages. The result is None if they contain no address.
 
     The routing table still chooses the interface, because the return path can differ from the
     incoming one.

@@ -40,13 +40,14 @@ from priomon_node.network.keys import Keyring
 
 SENDER_LENGTH = 8  # bytes
 MAX_DATAGRAMS_PER_SENDER = 1 << 32  # the range of the counter
-MAX_SENDERS = 20_000  # as many as a replica has nodes; each takes about 330 bytes
+MAX_SENDERS = 20_000  # the same as a replica's node limit; each sender takes about 330 bytes
 SENDER_LIFETIME_NS = 3600 * SECOND
 CLOCK_JUMP_NS = 5 * SECOND  # NTP slews the wall clock by less than this in an hour
-# The tolerated reordering, in datagrams: a second of the busiest sender, or a minute of most.
+# The tolerated reordering, in datagrams: a second of traffic from the busiest sender, or a minute
+# from a typical one.
 REPLAY_WINDOW = 1024
 
-SealError = WireError  # for programs that catch what `Seal.open` raised in the first releases
+SealError = WireError  # kept for compatibility: early releases raised it from `Seal.open`
 
 _HEADER = struct.Struct(">B4s8sI")
 _NONCE = slice(5, _HEADER.size)
@@ -78,11 +79,12 @@ class ReplayGuard:
 
 
 class Seal:
-    """`draw(n)` returns n unpredictable bytes.
+    """Encrypts outgoing datagrams, and decrypts and authenticates incoming ones.
 
-    `clock` returns the time since boot and `wall` the Unix time, both in nanoseconds. Only tests
-    set the initial `sender` (8 bytes) and `counter`. The attribute `opened` maps each key ID to the
-    `clock` time at which that key last decrypted a datagram, or to None.
+    `draw(n)` returns n unpredictable bytes. `clock` returns the time since boot and `wall` the Unix
+    time, both in nanoseconds. Only tests set the initial `sender` (8 bytes) and `counter`. The
+    attribute `opened` maps each key ID to the `clock` time at which that key last decrypted a
+    datagram, or to None.
     """
 
     def __init__(
@@ -135,7 +137,11 @@ class Seal:
         return header + cipher.encrypt(header[_NONCE], payload, header + self._cluster)
 
     def open(self, datagram: bytes) -> bytes:
-        """No state changes until the datagram has been authenticated."""
+        """Authenticate and decrypt a datagram, and return its payload.
+
+        Raises `WireError` if the datagram is invalid or a replay. No state changes until the
+        datagram has been authenticated.
+        """
         if datagram and datagram[0] != SEALED_MARKER:
             problem = "datagram is not encrypted, or has a different format version"
             raise WireError(f"{problem}; give its sender the cluster's key", "plain")

@@ -1,8 +1,8 @@
 """Credentials for the HTTP API.
 
 A *token* grants either read access or admin access (called `COMMAND` here). The two are separate
-because Prometheus holds a read token for every agent and should not be able to stop them. By
-default both are derived from the cluster's key and serve as the page's read-only and admin
+because Prometheus holds a read token for every agent and should not be able to stop the agents. By
+default both are derived from the cluster's key and serve as the web page's read-only and admin
 passwords.
 
 *Token files* replace the derived tokens. Every line of a file is a valid token, so one can be
@@ -35,7 +35,7 @@ TOKEN_VARIABLES = ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE")
 
 MAKE_TOKEN_ADVICE = "make one with `openssl rand -hex 32`"
 TICKET_TTL_SECONDS = 300  # also the tolerated clock difference
-# How long a page can keep renewing its ticket without presenting a token.
+# How long a browser can keep renewing its ticket without presenting a token.
 MAX_TICKET_SESSION_SECONDS = 43_200
 
 
@@ -49,10 +49,9 @@ class Permission(IntEnum):
 class Tokens:
     """The valid tokens and their permissions.
 
-    Tokens come from the read and admin token files.
-
-    Without files, they are derived from the keys that `load_keys` returns. `warnings` lists
-    problems with the files, for the operator. Raises `KeyringError` if a file is empty or unusable.
+    Tokens come from the read and admin token files. Without files, they are derived from the keys
+    that `load_keys` returns. `warnings` lists problems with the files, for the operator. Raises
+    `KeyringError` if a file is empty or unusable.
     """
 
     def __init__(
@@ -105,7 +104,10 @@ class Tokens:
     def permission_of(
         self, credential: str, encode: Callable[[str], str] = str
     ) -> Permission | None:
-        """Return what `credential` allows, or None unless it is `encode` of a valid token."""
+        """Return the permission that `credential` grants, or None if it is invalid.
+
+        A credential is valid if it equals `encode(token)` for one of the valid tokens.
+        """
         matches = [
             permission
             for token, permission in self.permissions.items()
@@ -130,13 +132,13 @@ class Tokens:
         return None
 
     def issue_ticket(self, login_time: float | None = None, key: Key | None = None) -> str:
-        """Return a ticket for a page that last presented a token at `login_time`, or now.
+        """Return a ticket for a browser that last presented a token at `login_time` (default: now).
 
-        `key` is the key behind the page's credentials.
+        `key` is the cluster key that the browser's credentials came from. Signing with it ensures
+        that the ticket is revoked together with that key.
 
-        Signing with it ensures that the ticket is revoked together with that key. The result is
-        empty if the login is too long ago. It is also empty if there is no key, because any
-        stranger could then pose as an agent.
+        The result is empty if the login is too old. It is also empty if the cluster has no key,
+        because anyone could then pose as an agent.
         """
         now = time.time()
         if login_time is None:
@@ -161,7 +163,7 @@ class Tokens:
         if abs(time.time() - issued_at) > TICKET_TTL_SECONDS:
             return None
         # A ticket does not say which token it was issued for, so removing one token revokes the
-        # earlier tickets of all pages.
+        # earlier tickets of all browsers.
         if 0 < login_time <= self._tokens_revoked_at + 1:  # times in tickets are rounded to seconds
             return None
         return login_time
@@ -170,7 +172,8 @@ class Tokens:
 def sign_ticket(key: Key, login_time: float = 0) -> str:
     """Create a ticket that is valid from now.
 
-    `login_time` is when its holder last presented a token. A ticket with 0 cannot be renewed.
+    `login_time` is when its holder last presented a token. If it is 0, the ticket cannot be
+    renewed.
     """
     times = f"{time.time():.0f}-{login_time:.0f}"
     return f"{times}-{_signature(key, times)}"
@@ -223,7 +226,7 @@ def find_token(
 
 
 def load_local_keys(environment: Mapping[str, str]) -> Sequence[Key]:
-    """Return the keys of this machine's agent, or none if the user cannot read them."""
+    """Return the keys of this machine's agent, or an empty tuple if the user cannot read them."""
     file = find_agent_paths(environment).resolve_key_file(environment)
     with suppress(KeyringError, OSError):
         keyring = Keyring.load(file if file and file.exists() else None, environment)
@@ -232,7 +235,7 @@ def load_local_keys(environment: Mapping[str, str]) -> Sequence[Key]:
 
 
 def read_token(path: Path) -> str:
-    """Return the first token in a file, which clients send.
+    """Return the first token in a token file, which is the one that clients send.
 
     Raises `KeyringError`.
     """

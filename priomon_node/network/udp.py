@@ -60,7 +60,7 @@ class SocketError(PriomonError):
 class Endpoint(Address):
     """The source of a received datagram, together with the local address at which it arrived.
 
-    A datagram to an endpoint is sent from that local address.
+    A datagram addressed to an `Endpoint` is sent from that local address.
     """
 
     control: pktinfo.ControlMessage

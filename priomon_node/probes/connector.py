@@ -1,4 +1,4 @@
-"""Resolves names, vets addresses and opens sockets on behalf of one probe."""
+"""Resolves host names, checks addresses against the guard, and opens sockets for one probe."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ class Endpoint(NamedTuple):
 
 
 class Connector:
-    """The network access of one probe. `worker` is the thread for name lookups."""
+    """Resolves names and makes connections for one probe. Name lookups run in `worker`."""
 
     def __init__(self, target: Target, worker: Worker, guard: AddressGuard | None) -> None:
         self._worker = worker
         self._guard = guard
         self.timeout_cause = Cause.TIMEOUT
         self.timeout_reason = f"{target} did not answer"
-        """The reason if the deadline passes now. Each step of a probe updates it."""
+        """The failure reason to report if the probe times out now. Each step updates it."""
 
     async def resolve(self, host: str, port: int) -> list[Endpoint]:
         """Return the addresses of a host, alternating between IPv6 and IPv4.
@@ -104,7 +104,7 @@ class Connector:
             for task in tasks:
                 task.cancel()
             await asyncio.wait(tasks)  # until their sockets are closed
-        # A refusal says more about the target than a missing route for the other IP version.
+        # Prefer errors such as "connection refused" to a missing route for the other IP version.
         raise min(errors, key=lambda error: error.cause == Cause.UNREACHABLE)
 
 
@@ -116,7 +116,7 @@ async def connect_tcp(endpoint: Endpoint) -> None:
 
 
 def describe_connection_error(peer: str, error: OSError) -> ProbeError:
-    """Convert the error of a failed attempt to reach `peer`."""
+    """Convert the `OSError` from a failed connection to `peer` into a `ProbeError`."""
     if isinstance(error, ConnectionRefusedError):
         return ProbeError(Cause.REFUSED, f"{peer} refused the connection")
     # asyncio replaces `strerror` with a text of its own.

@@ -7,7 +7,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 
 IpAddress = IPv4Address | IPv6Address
 AddressGuard = Callable[[IpAddress], str | None]
-"""Called before each connection, also after redirects. Returns why it is forbidden, or None."""
+"""Checks each address before connecting, also after redirects. Returns why it is denied or None."""
 
 
 def parse_address(text: str) -> IpAddress:
@@ -24,7 +24,7 @@ def is_own_machine(address: IpAddress) -> bool:
 
 
 class PublicRedirectGuard:
-    """An `AddressGuard` for one probe, which keeps a public site from redirecting to local ones.
+    """An `AddressGuard` for one probe that blocks redirects from public sites to local addresses.
 
     Otherwise the site could make the agent request any URL of a service that listens on loopback,
     or of a cloud's link-local metadata service.

@@ -1,8 +1,9 @@
 """Requests a URL with aiohttp, much as a browser would.
 
-aiohttp provides HTTP, TLS, cookies, proxies and the race between IPv6 and IPv4. Redirects are
-followed here, because the proxy and the login have to be chosen anew for each of them. Every
-request uses a new connection, so that a server that no longer accepts connections is noticed.
+aiohttp provides HTTP, TLS, cookies, proxies and Happy Eyeballs (racing IPv6 against IPv4). This
+module follows redirects itself, because the proxy and the credentials have to be chosen for each
+hop. Every request uses a new connection, so that a server that no longer accepts connections is
+noticed.
 
 Importing this module costs about 10 MB, so only `prober` does it, and only when needed.
 """
@@ -82,7 +83,7 @@ class HttpRequest:
         self._needs_body = bool(options.contains)
         self._sockets: list[socket.socket] = []
         # The state of the current hop.
-        self._peer = str(target)  # the server, as messages name it
+        self._peer = str(target)  # the server's name in error messages
         self._proxy: URL | None = None
         self._blocked: ProbeError | None = None
         self.certificate: Certificate | None = None
@@ -195,7 +196,7 @@ class HttpRequest:
             allow_redirects=False,
             proxy=self._proxy,
             ssl=tls_context(self._options.verify_tls) if url.scheme == "https" else True,
-            # Some servers compress unasked. A body that is not needed must not fail the check.
+            # Some servers compress regardless. An unneeded body must not make the check fail.
             auto_decompress=self._needs_body,
             middlewares=(self._send_once,),
         )
@@ -222,8 +223,10 @@ class HttpRequest:
         return self._sockets[-1]
 
     def _response_class(self) -> type[aiohttp.ClientResponse]:
-        """Return a response class that reports its connection, which a short response releases
-        before the caller sees it.
+        """Return a response class that passes each new connection to `_on_connected`.
+
+        This hook is needed because a short response releases its connection before the caller can
+        inspect it.
         """
         on_connected = self._on_connected
 
@@ -244,7 +247,7 @@ class HttpRequest:
             self.certificate = found
 
     def _describe_error(self, error: Exception) -> ProbeError:
-        """Convert an error of aiohttp, without its text, which may quote the URL or the body."""
+        """Convert an aiohttp error to a `ProbeError`. Omit its text, which may contain secrets."""
         peer = self._peer
         match error:
             case aiohttp.ClientConnectorCertificateError():
@@ -295,7 +298,7 @@ class _Resolver(AbstractResolver):
 
 
 def _encode_url(text: str, base: URL | None = None) -> URL:
-    """Return a URL in ASCII and without its login. `base` is the URL that redirected to it.
+    """Return a URL in ASCII, without credentials. `base` is the URL that redirected to it.
 
     Existing escapes stay as they are, because a signature may cover them. Raises `ProbeError`.
     """
@@ -316,7 +319,7 @@ def _encode_url(text: str, base: URL | None = None) -> URL:
 
 
 def _login_header(url: str) -> dict[str, str]:
-    """Return the header for the login in a URL, if it has one."""
+    """Return the Basic Authorization header for the credentials in a URL, if it has any."""
     parts = urlsplit(url)
     if not parts.username and not parts.password:
         return {}
@@ -325,7 +328,10 @@ def _login_header(url: str) -> dict[str, str]:
 
 
 def _may_log_in(first_url: URL, url: URL) -> bool:
-    """Return whether `url` has the first URL's origin, or is its usual upgrade to HTTPS."""
+    """Return whether the credentials of `first_url` may be sent to `url` after a redirect.
+
+    They may if both have the same origin, or if `url` is the usual upgrade from HTTP to HTTPS.
+    """
     if url.raw_host != first_url.raw_host:
         return False
     before, after = (first_url.scheme, first_url.port), (url.scheme, url.port)
@@ -382,7 +388,7 @@ def _describe_peer(url: URL) -> str:
 
 
 def _describe_status(status: int) -> str:
-    """Return a text such as "HTTP 502 Bad Gateway", without trusting the server's own phrase."""
+    """Return a text such as "HTTP 502 Bad Gateway", ignoring the server's own reason phrase."""
     try:
         return f"HTTP {status} {HTTPStatus(status).phrase}"
     except ValueError:

@@ -1,4 +1,4 @@
-"""Runs the probes of one target, each within a single deadline."""
+"""Runs HTTP, TCP or ping probes against one target, with one overall timeout for each probe."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ _loader = Worker()
 class Prober:
     """Probes one target, one probe at a time. `timeout` is in seconds.
 
-    With `use_proxy`, URLs go through the proxies that the environment sets. A guard cannot vet the
-    addresses behind a proxy.
+    With `use_proxy`, URLs go through the proxies that the environment sets. An `AddressGuard`
+    cannot check the addresses behind a proxy.
     """
 
     def __init__(
@@ -39,7 +39,7 @@ class Prober:
         self._timeout = timeout
         self._options = options or HttpOptions()
         self._use_proxy = use_proxy
-        self._worker = Worker()  # a lookup that hangs occupies this thread and no other
+        self._worker = Worker()  # a DNS lookup that hangs blocks only this prober
         self._request_class: type[HttpRequest] | None = None
 
     async def probe(self, guard: AddressGuard | None = None) -> ProbeResult:

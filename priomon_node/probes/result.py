@@ -46,9 +46,10 @@ class Certificate(NamedTuple):
     not_after: float
 
     def expires_soon(self, now: float) -> bool:
-        """Return whether less than a sixth of the lifetime, and less than 21 days, is left.
+        """Return whether the time left is under both 21 days and a sixth of the total lifetime.
 
-        Tools usually renew when a third is left, so this also suits certificates of a few days.
+        Certificates are usually renewed when a third of their lifetime is left, so this also works
+        for certificates that last only a few days.
         """
         lifetime = self.not_after - self.not_before
         return self.not_after - now < min(lifetime / 6, MAX_EXPIRY_WARNING_SECONDS)
@@ -60,11 +61,13 @@ class ProbeResult(NamedTuple):
     cause: Cause | None
     """None if the probe succeeded."""
     reason: str = ""
-    """A clause such as "db:5432 refused the connection". It never quotes a login, path or body,
-    and it stays the same for as long as the fault does."""
+    """The failure reason, such as "db:5432 refused the connection".
+
+    It never contains credentials, a path or a body, and it stays the same while the fault lasts.
+    """
     seconds: float = 0.0
     """The time until the probe succeeded or failed, including name lookups and redirects."""
     certificate: Certificate | None = None
-    """Of the certificates that were accepted along the redirects, the one that expires first."""
+    """The accepted certificate that expires first, across all redirects."""
     redirected_to: str = ""
     """The host at which the redirects ended, if it is not the target's."""

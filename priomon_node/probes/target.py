@@ -1,4 +1,4 @@
-"""Parses what a probe is aimed at: a URL, HOST:PORT, an IP address or ping:HOST."""
+"""Parses the target of a probe: a URL, HOST:PORT, an IP address or ping:HOST."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _HOST_AND_PORT = re.compile(r"(?P<host>[\w.-]+|\[[^\]]+\]):(?P<port>[0-9]{1,9})"
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """The subject of a probe. Its `str` has no login, path or query, so it is safe to show."""
+    """The target of a probe. Its `str` omits credentials, path and query, so it is safe to show."""
 
     kind: Literal["http", "tcp", "ping"]
     host: str
@@ -36,7 +36,7 @@ class Target:
 
 @dataclass(frozen=True, slots=True)
 class HttpOptions:
-    """The options of an HTTP request, and the conditions for its response."""
+    """The options of an HTTP request, and the conditions that its response must meet."""
 
     status: tuple[int, ...] = ()
     """The accepted status codes. If there are none, 200 to 299 are accepted."""

@@ -297,7 +297,7 @@ class AgentSettings:
 
     @property
     def about(self) -> str:
-        """The description that the node announces. Raises `SettingError` if it is too long."""
+        """The node's encoded metrics, tags and data budget. Raises `SettingError` if too long."""
         tags = dict(tag.split("=", 1) for tag in self.tags)
         return format_description(self.declared, tags, budget=self.data or 0)
 
@@ -321,7 +321,7 @@ class AgentSettings:
         return DetectionSettings(**self._core_arguments(DetectionSettings))
 
     def _core_arguments(self, core_class: Any) -> dict[str, Any]:
-        """Return the settings that `core_class` has under the same name, with times in ns."""
+        """Return the settings that are also fields of `core_class`, with times converted to ns."""
         core_names = {core_field.name for core_field in fields(core_class)}
         arguments = {}
         for setting in fields(self):
@@ -393,7 +393,7 @@ def load(
 def _parse_all(
     raw: Mapping[str, RawValue], readers: Mapping[str, Parser], problems: list[str]
 ) -> dict[str, Any]:
-    """Return the values that can be parsed, and add a line to `problems` for each other one."""
+    """Parse all raw values, and return the valid ones. Errors are appended to `problems`."""
     parsed = {}
     for name, entry in raw.items():
         try:

@@ -109,7 +109,7 @@ def _command_error(command: str) -> str:
 
 
 def _split_channels(line: str) -> Iterator[str]:
-    """Split a comma-separated list of channels. A comma may also be part of a channel."""
+    """Split a comma-separated list of channels, keeping commas that are part of a channel."""
     current = ""
     for piece in line.split(","):
         if not current:
@@ -142,7 +142,7 @@ def _read_channel_file(path: Path) -> list[Channel]:
 def read_channels(raw: RawValue) -> tuple[Channel, ...]:
     """Parse the setting `notify`, which is a list or comma-separated text. Raises `SettingError`.
 
-    file:PATH stands for the channels in that file, which only its owner may be able to read.
+    file:PATH expands to the channels in that file, which must be readable only by its owner.
     """
     entries = raw.value if isinstance(raw.value, list) else [raw]
     channels: list[Channel] = []

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 
 class Removed(str):
-    """Advice for users of a name that has no replacement, without a final full stop."""
+    """A message that says what to do instead of using a removed name. Omit the final full stop."""
 
     __slots__ = ()
 
@@ -18,7 +18,7 @@ class Removed(str):
 LAB_AGENT = Removed("experiments need an agent that was started with `priomon lab agent`")
 
 SETTINGS: dict[str, str] = {"experiment": LAB_AGENT}
-"""Each entry also covers the setting's option and variable, such as `PRIOMON_EXPERIMENT`."""
+"""Each entry also covers the matching flag and environment variable (`PRIOMON_EXPERIMENT`)."""
 
 SUBCOMMANDS: dict[str, str] = {
     "members": "nodes",  # with --json, it still prints the list from /v1/nodes

@@ -1,4 +1,4 @@
-"""Parses the key `metrics` of a settings file, which changes metrics and declares custom ones.
+"""Parses the `metrics` key of a settings file, which adjusts metrics and declares custom ones.
 
     metrics:
       cpu: {bound: 10}      # changes a built-in metric
@@ -121,7 +121,7 @@ def _parse_url(raw: RawValue) -> tuple[str, ...]:
 
 
 def _parse_check(raw: RawValue) -> tuple[str, ...]:
-    """Parse a probe's target or a command. Only a pipeline or a list of commands gets a shell."""
+    """Parse a health check's target or command. A shell is used only if it has |, || or &&."""
     if isinstance(raw.value, list):
         return _parse_command(raw)
     text = parse_text(raw)
@@ -206,7 +206,7 @@ def read_metrics(
             elif (known := find_metric(name)) is not None and keys.keys() <= METRIC_READERS.keys():
                 metrics[name] = replace(known, **keys)
             elif keys.keys().isdisjoint({"unit", *SOURCE_KINDS}):
-                # Without a unit or source, this changes a metric that only another release has.
+                # An entry without a unit or source adjusts a metric that this release lacks.
                 known_names = [metric.name for metric in (*BUILT_IN, *STANDARD_METRICS)]
                 location = f"{entry.location}: metrics.{name}"
                 warn_unknown_name(name, known_names, location, "such metric")

@@ -44,7 +44,7 @@ MINUTE = 60.0
 HOUR = 3600.0
 # Rule names are part of the incident keys that nodes exchange, so they have to be short.
 MAX_NAME_LENGTH = 40  # characters
-MAX_METRIC_NAME_BYTES = 70  # in the name of an `alarm` rule; a character can take four bytes
+MAX_METRIC_NAME_BYTES = 70  # for the metric in an `alarm` rule's name; a character can be 4 bytes
 PERCENT_METRICS = (CPU.name, MEMORY.name, STORAGE.name)  # these never exceed 100%
 
 NAME_PATTERN = re.compile(r"[a-z][a-z0-9_]*")
@@ -53,7 +53,7 @@ SEVERITY_RANKS = {"critical": 2, "warning": 1}
 
 
 class HasLabels(Protocol):
-    """A machine that the `nodes` of a rule can be matched against."""
+    """A machine whose labels can be matched against the `nodes` patterns of a rule."""
 
     @property
     def labels(self) -> Sequence[str]:
@@ -140,10 +140,11 @@ class Rule:
 
     @property
     def is_shown_while_pending(self) -> bool:
-        """Whether the page shows the alert before it fires.
+        """Whether the web page shows the alert while it is pending, before it fires.
 
-        A full disk, full memory or an alarm is a problem at once. A busy CPU is not. A machine
-        that cannot measure a metric is not known to be fine.
+        A full disk, full memory or a crossed alarm threshold is a problem immediately, whereas a
+        busy CPU is not. A metric that cannot be measured is shown too, because the machine's health
+        is then unknown.
         """
         if self.name == NOT_MEASURED:
             return True
@@ -196,7 +197,7 @@ def group_rules(rules: Iterable[Rule], metrics: Sequence[Metric]) -> dict[str, l
 
 
 def alarm_name(metric: str) -> str:
-    """Return the name that the rule `alarm` has for one metric."""
+    """Return the name of the `alarm` rule for one metric, such as "temperature_alarm"."""
     return f"{truncate_utf8(metric[:MAX_NAME_LENGTH], MAX_METRIC_NAME_BYTES)}_{ALARM}"
 
 
@@ -208,7 +209,7 @@ def is_pattern(name: str) -> bool:
 def matches(patterns: Iterable[str], names: Sequence[str]) -> bool:
     """Return whether any pattern matches any of the names.
 
-    A name with brackets also matches itself.
+    A name always matches an identical pattern, even if it contains brackets.
     """
     return any(
         name == pattern or fnmatchcase(name, pattern) for pattern in patterns for name in names
@@ -232,8 +233,8 @@ def rule_for(machine: HasLabels, candidates: Iterable[Rule], subject: str = "") 
 def rules_for(machine: HasLabels, rules: Mapping[str, Sequence[Rule]]) -> dict[str, Rule]:
     """Return the rules that apply to a machine as a whole, by name.
 
-    A machine that is exempt from `down` is also exempt from `away`, unless the entry for `away`
-    names machines or a severity.
+    A machine that is exempt from the `down` rule is also exempt from the `away` rule, unless that
+    rule sets `nodes` or `severity` explicitly.
     """
     chosen = {}
     for name, candidates in rules.items():
@@ -279,7 +280,7 @@ KEY_READERS: dict[str, Callable[[RawValue], Any]] = {
     "advice": parse_text,
 }
 
-FIELD_BY_KEY = {"for": "wait"}  # the fields of `Rule` that are not named like their keys
+FIELD_BY_KEY = {"for": "wait"}  # settings keys whose field in `Rule` has a different name
 
 
 def read_rules(raw: RawValue) -> tuple[Rule, ...]:
@@ -367,7 +368,7 @@ def _defines_condition(name: str, entry: RawValue) -> bool:
 
 
 def _parse_keys(name: str, entry: RawValue) -> dict[str, Any]:
-    """Return the parsed keys of an entry. A plain string is short for its severity."""
+    """Return the parsed keys of a rule entry. A plain string is shorthand for `severity`."""
     if isinstance(entry.value, str):
         return {"severity": read_severity(entry)}
     if not isinstance(entry.value, dict):

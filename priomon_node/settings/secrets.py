@@ -45,7 +45,10 @@ def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, st
 
 
 def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
-    """Raise `KeyringError` if other users can access the file, or return a warning if tolerable."""
+    """Check the permissions of a secrets file. Return None if only its owner has access.
+
+    If other users have access, raise `KeyringError`, or return a warning where that is tolerated.
+    """
     mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
     if not mode & 0o077:
         return None

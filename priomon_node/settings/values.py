@@ -33,8 +33,8 @@ MIN_DATAGRAM_LIMIT = 900  # the size of a short join request
 MAX_DATAGRAM_LIMIT = 1200  # fits the minimum MTU of IPv6
 MAX_FILE_BYTES = 1_000_000
 MAX_REPORTED_PROBLEMS = 20
-# The `difflib` similarity from which a name counts as a typo. A test checks that no two valid names
-# are this similar.
+# An unknown name counts as a typo if its `difflib` similarity to a valid name is at least this. A
+# test checks that no two valid names are this similar.
 TYPO_SIMILARITY = 0.82
 
 Result = TypeVar("Result")
@@ -56,7 +56,7 @@ class SettingWarning(UserWarning):
 
 
 def truncate_problems(lines: Sequence[str]) -> list[str]:
-    """Return the first few lines and a count of the rest, since a wrong file can have thousands."""
+    """Return the first few problems and a count of the rest. An invalid file can have thousands."""
     shown = list(lines[:MAX_REPORTED_PROBLEMS])
     if len(lines) > MAX_REPORTED_PROBLEMS:
         shown.append(f"and {len(lines) - MAX_REPORTED_PROBLEMS:,} more")
@@ -229,7 +229,7 @@ def parse_cluster_name(raw: RawValue) -> str:
 
 def parse_address(text: str, default_port: int | None = None, lowest_port: int = 1) -> Address:
     """Parse `host:port` or `[IPv6]:port`. The port may be omitted if there is a `default_port`."""
-    # Accept a bare IPv6 address, unless it ends like an address and port without the brackets.
+    # Accept a bare IPv6 address, unless it ends in the default port: then the brackets are missing.
     if default_port is not None and not text.endswith(f":{default_port}"):
         with suppress(ValueError):
             return Address(str(IPv6Address(text)), default_port)
@@ -314,7 +314,7 @@ def parse_strategy(raw: RawValue) -> str:
 
 def suggest_name(name: str, known: Iterable[str]) -> str:
     """Return the `known` name of which `name` is probably a typo, or "" if there is none."""
-    from difflib import get_close_matches  # imported late, to save memory without typos
+    from difflib import get_close_matches  # imported late: only unknown names need it
 
     candidates = list(known)
     matches = get_close_matches(name, candidates, n=1, cutoff=TYPO_SIMILARITY)
