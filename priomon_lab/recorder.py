@@ -31,7 +31,7 @@ ADVICE = {
     EISDIR: "specify a file, not a directory",
     ENOENT: "create the directory first",
 }
-# column of the file -> metric and format
+# Maps each CSV column to its metric name and number format.
 COLUMNS = {
     "cpu_percent": (CPU.name, ".2f"),
     "memory_percent": (MEMORY.name, ".2f"),
@@ -45,7 +45,7 @@ class RecordingError(PriomonError):
 
 
 class Clock:
-    """The monotonic clock.
+    """A monotonic clock whose waits can be interrupted.
 
     Used as a context manager, it makes Ctrl-C and SIGTERM stop the recording instead of the
     process.
@@ -66,7 +66,10 @@ class Clock:
             signal.signal(number, handler)
 
     def stop(self) -> None:
-        """Stop waiting. This only sets a flag, so it is safe in a signal handler."""
+        """Make `wait_until` return early.
+
+        This only sets a flag, so a signal handler may call it.
+        """
         self._stopped = True
 
     def now(self) -> int:

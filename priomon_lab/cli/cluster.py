@@ -91,7 +91,7 @@ def cluster(
 
 
 def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quiet: bool) -> int:
-    """Run the scenarios, print the comparison and return the exit code."""
+    """Run the scenarios live and simulated, print how they compare, and return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents
     from priomon_lab.orchestrator.live import check_live_scenario
     from priomon_lab.orchestrator.validation import validate

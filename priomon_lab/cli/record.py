@@ -85,7 +85,7 @@ def record(file: str, every: float, seconds: float, force: bool, as_json: bool) 
 
 @contextmanager
 def _progress(seconds: float, every: float) -> Iterator[Callable[[Recording], None]]:
-    """Show a progress bar on stderr, because stdout may carry the rows."""
+    """Show a progress bar on stderr, because the CSV output may go to stdout."""
     label = f"recording a row every {every:g} s for {seconds:g} s"
     with click.progressbar(length=int(seconds / every), label=label, file=sys.stderr) as bar:
         yield lambda recording: bar.update(recording.rows + recording.skipped - bar.pos)

@@ -5,8 +5,8 @@
     DELETE /v1/experiment   end the experiment
 
 An experiment ends automatically if the orchestrator sends no request within the assignment's
-timeout (`patience`), so a crashed orchestrator cannot leave a node partitioned. At the latest, it
-ends two timeouts after its duration.
+timeout (`patience`), so a crashed orchestrator cannot leave a node partitioned. Even if requests
+continue, the experiment ends after its duration plus twice that timeout.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ MAX_BODY_BYTES = 16 << 20  # enough for more than an hour of samples
 
 
 class ExperimentApi:
-    """Runs experiments on the agent of `program`.
+    """Handles the HTTP requests that start, poll and end experiments on the agent of `program`.
 
     With `once`, the program exits after the first experiment, or if none starts in time. Such an
     agent was started by its orchestrator, so it also accepts assignments that import classes.
@@ -56,7 +56,7 @@ class ExperimentApi:
 
     @property
     def route(self) -> Route:
-        """The HTTP route. Reading uses POST so that it requires a command token."""
+        """The route for /v1/experiment. Trace reads use POST, so they need a command token."""
         return Route("/v1/experiment", self._handle, methods=["PUT", "POST", "DELETE"])
 
     async def _handle(self, request: Request) -> Response:
@@ -141,7 +141,7 @@ class ExperimentApi:
         return {"run": participant.assignment.run}
 
     def _release(self, participant: Participant) -> None:
-        """Stop the participant and restore the regular agent."""
+        """Stop the experiment's node and restore the program's regular monitoring agent."""
         participant.close()
         replace_agent(self._program, self._regular_agent, self._program.transport)
 

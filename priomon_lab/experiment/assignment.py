@@ -22,13 +22,13 @@ from priomon_sim.network.links import UNREACHABLE, LinkModel, Links
 
 MAX_DURATION_NS = 3600 * SECOND
 MAX_TIMEOUT_NS = 300 * SECOND
-# The minimum interval of samples, probes and rounds. Shorter ones would saturate the agent.
+# The minimum sampling, snapshot and gossip interval. A shorter one would overload the agent.
 MIN_INTERVAL_NS = SECOND // 1000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Assignment:
-    """One node's part in a run.
+    """The configuration that the orchestrator sends to one agent for an experiment run.
 
     Times are nanoseconds since the start of the run. Nodes are identified by their index in
     `nodes`. The field names are part of the HTTP API.
@@ -42,10 +42,10 @@ class Assignment:
         nodes: The addresses of all nodes.
         samples: Rows to replay in a loop, one per `sample_every`. None to sample the machine.
         follow_every: The interval at which the node records the versions it knows.
-        probe_every: The interval at which it records a full snapshot.
-        link: The default model for outgoing links.
+        probe_every: The interval at which the node records a full snapshot of its state.
+        link: The default model for outgoing network links.
         links: Models that override `link`, by target.
-        lines: This node's access links, as in `Links`, if they differ from the default.
+        lines: This node's uplink and downlink models (see `Links`), if not the default.
         hops: The hop count to each node. None if all nodes are one hop away.
         actions: The fault actions that affect this node.
     """
@@ -79,7 +79,7 @@ class Assignment:
         return self.nodes[self.node]
 
     def new_links(self) -> Links:
-        """Create this node's outgoing links. Raises `SettingError`."""
+        """Create this node's emulated outgoing network links. Raises `SettingError`."""
         hops = self.hops
         overrides = {(self.node, target): model for target, model in self.links.items()}
         return Links(

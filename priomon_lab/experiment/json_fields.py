@@ -77,9 +77,9 @@ def reject_value(name: str, value: object, expected: str) -> NoReturn:
 
 
 def _type_name(kind: type) -> str:
-    """Return the value of the key `type` for a class.
+    """Return the name that identifies a class in the JSON key `type`.
 
-    A class that was renamed keeps its released name in `json_type`.
+    A renamed class keeps its old name in the attribute `json_type`, for compatibility.
     """
     return getattr(kind, "json_type", kind.__name__)
 

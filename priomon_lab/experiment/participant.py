@@ -1,13 +1,13 @@
-"""Runs one node of an experiment with its faults and links, and records a trace.
+"""Runs one node of an experiment, with injected faults and emulated links, and records a trace.
 
-All agents probe their own state at the same scheduled times, so measurements do not depend on
-when the orchestrator polls them. This requires synchronised clocks.
+All agents take a snapshot of their own state (a *probe*) at the same scheduled times, so results do
+not depend on when the orchestrator polls them. This requires synchronised clocks.
 
 A trace is a list of entries. The first element of an entry is its type:
 
     ["born", generation, ns]
         A generation starts. The following entries belong to it.
-    ["published", version, ns, [[metric, level], ...]]
+    ["published", version, ns, [[metric, quantized value], ...]]
         The node published an update.
     ["noticed", ns, kind, {...}]
         The core reported a membership event.
@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from priomon_node.run import Program
 
 Sampler = Callable[[int], Sequence[float]]
-# A probe that is delayed by more than this is late. It is about the latency of the live scenarios.
+# A snapshot delayed by more than this is late. It is roughly the live scenarios' network latency.
 LATE_NS = 20_000_000
 
 
@@ -84,7 +84,7 @@ def block_process(seconds: float) -> None:
 
 
 class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
-    """Runs one assignment in `program`.
+    """Runs one node of an experiment inside the agent process `program`, as `assignment` says.
 
     The participant acts as the node's network. It delays, duplicates or drops outgoing datagrams
     as the link models dictate, and queues incoming ones on the node's access link. Datagrams in
@@ -143,7 +143,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._program.agent.connection_lost(None)
 
     def sendto(self, data: Any, addr: Any = None) -> None:
-        """Send a datagram over the modelled link.
+        """Send a datagram over the emulated network link.
 
         Raises `OSError` for an address outside the run.
         """
@@ -190,7 +190,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self.current.agent.error_received(exc)
 
     def _run_actions(self) -> None:
-        """Apply the next action if it is due, and schedule the following one.
+        """Apply the next fault action if it is due, and schedule the following one.
 
         Only one action is applied per call, so the event loop runs between actions.
         """
@@ -253,7 +253,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self.trace.append(["over", self.now(), self.current.snapshot()])
 
     def _schedule_probe(self) -> None:
-        """Schedule the next probe, or the end of the run."""
+        """Schedule the next snapshot of the node's state, or the end of the run."""
         now, assignment = self.now(), self.assignment
         next_times = (
             self._last_probe_at // interval * interval + interval

@@ -26,19 +26,19 @@ Trace = list[list[Any]]
 
 
 class FixedPeers(Peers):
-    """The peers of an assignment. Discovering other nodes does not change them."""
+    """The peer list given by an assignment, which stays fixed when other nodes are discovered."""
 
     def __init__(self, assignment: Assignment) -> None:
         super().__init__([assignment.address], ())
         self.list = [assignment.nodes[peer] for peer in assignment.peers]
 
     def set_known(self, addresses: Iterable[Address]) -> None:
-        """See `Peers.set_known`."""
+        """Record the addresses of the known nodes, without changing the peer list."""
         self.known = list(addresses)
 
 
 class TracedAgent(Tracer):
-    """The agent of one generation of a node in an experiment.
+    """An agent that records a trace, for one generation (start to stop) of an experiment's node.
 
     It starts at `started_at` (run time in nanoseconds) and appends to `trace`, whose format is
     described in participant.py. `measure` samples the machine if the assignment has no samples. The
@@ -96,7 +96,7 @@ class TracedAgent(Tracer):
             started_at,
             self,
         )
-        # Like the simulation, an experiment has no notes to request and no malicious nodes.
+        # As in the simulation, skip the startup sync of the replicated stores and trust all nodes.
         self.agent.node.notes.young = 0
         self.agent.replica.trusts = True
 
@@ -122,7 +122,7 @@ class TracedAgent(Tracer):
         return self._sample
 
     def on_step(self) -> None:
-        """See `Tracer.on_step`."""
+        """Append a `published` entry to the trace if the node has published a new version."""
         replica, previous = self.agent.replica, self._traced_version
         version = replica.versions[replica.own]
         if version > previous:
@@ -137,15 +137,15 @@ class TracedAgent(Tracer):
             self._traced_version = version
 
     def on_event(self, event: Event) -> None:
-        """See `Tracer.on_event`."""
+        """Append a membership event to the trace."""
         self._trace.append(["noticed", self._run_time(), event_type_name(event), to_json(event)])
 
     def on_send(self, message: Any, size: int) -> None:
-        """See `Tracer.on_send`."""
+        """Count a sent message by its predicted size and its actual encoded size."""
         self._sent_sizes[message.size, size] += 1
 
     def known_versions(self) -> list[int]:
-        """Return the known origins as a flat list: key, version, key, version, ..."""
+        """Return the version held for each known origin, as [key, version, key, version, ...]."""
         replica = self.agent.replica
         return [
             number
@@ -181,7 +181,7 @@ class TracedAgent(Tracer):
         }
 
     def _membership_snapshot(self) -> dict[str, Any]:
-        """Return the live count, the members' states as a flat list, and table sizes."""
+        """Return the failure detector's live-member count, member states and table sizes."""
         watch = self.agent.watch
         if watch is None:
             return {"believed": None, "beliefs": [], "kept": None}

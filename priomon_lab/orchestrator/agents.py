@@ -44,7 +44,7 @@ def find_agents(
     stop: Event,
     timeout: float = DISCOVERY_TIMEOUT_SECONDS,
 ) -> list[Member]:
-    """Wait for `count` agents to respond at `hosts`, and return the first ones by name.
+    """Wait for `count` agents to respond at `hosts`, and return the first `count` by name.
 
     A host name stands for all of its addresses. It is resolved again on every attempt.
 
@@ -106,7 +106,7 @@ def _query_agent(address: Address, token: str) -> Member | str:
     client = Client(f"http://{address}", token)
     try:
         status = client.request("GET", "/v1/status", "name", timeout=REQUEST_TIMEOUT_SECONDS)
-        client.close()  # the agent may not be selected
+        client.close()  # this agent might not be used in the run
         return Member(str(status["name"]), parse_address(status["address"]), client)
     except UnreachableError as error:
         return str(error)

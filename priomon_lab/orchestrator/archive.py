@@ -44,7 +44,7 @@ class Results:
     problem: str | None = None
 
     def comparison(self) -> Comparison | str:
-        """Compare the live and simulated runs, or return why that is not possible."""
+        """Compare the live and simulated runs, or return a message that says why this failed."""
         source = f"the store of {self.name}"
         try:
             a, b = select_groups(list(reversed(self.runs)), source)

@@ -43,7 +43,7 @@ class StartError(PriomonError):
 class AgentProcess:
     """An agent process that listens on free ports.
 
-    A thread reads its log, so that it never blocks on a full pipe. Raises `StartError`.
+    A thread reads the log, so the agent never blocks on a full pipe. Raises `StartError`.
     """
 
     def __init__(self, name: str, arguments: Sequence[str]) -> None:

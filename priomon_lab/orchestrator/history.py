@@ -1,14 +1,17 @@
-"""Reconstructs the history of a live run from the agents' probes, to check invariants.
+"""Reconstructs the history of a live run from the agents' snapshots, to check invariants.
 
-The check runs at the end, when all publications are known. Agents know less than the simulator
-does, so uncertain cases are resolved in their favour:
+A *probe* is a snapshot that every agent takes of its own state at a scheduled time. The check runs
+at the end of the run, when all published updates are known. Agents report less than the simulator
+can see, so uncertain cases are not counted as violations:
 
-- Probes on different nodes are a few milliseconds apart. An observer may have a version that the
-  origin published between its own probe and the next one. It counts as the origin's probed version.
-- A killed process loses the end of its trace. Any version of it that other nodes have counts as
-  published.
-- A node that misses probes without a fault is absent: it started late, or its process died. Until
-  its next probe the cluster is not considered fault-free, and other nodes' views of it are ignored.
+- Probes on different nodes are a few milliseconds apart, so an observer may hold a version that the
+  origin published just after its own probe. That version is treated as the one that the origin
+  reported.
+- A killed process loses the end of its trace. Any version of its state that another node holds
+  counts as published.
+- A node that misses probes without an injected fault is absent: it started late, or its process
+  died. Until its next probe the cluster is not considered fault-free, and other nodes' views of
+  that node are ignored.
 """
 
 from __future__ import annotations
@@ -35,10 +38,12 @@ from priomon_sim.invariants.history import (
 )
 from priomon_sim.invariants.rules import NobodyBuriedAlive
 
-# A busy machine misses single probes, so it takes several for a node to count as absent.
+# A busy machine can miss a snapshot, so a node counts as absent only after missing several.
 MISSED_PROBES_UNTIL_ABSENT = 3
 LIVE_CHECKERS = tuple(kind for kind in CHECKERS if kind is not NobodyBuriedAlive)
-"""Real machines stall and lose datagrams without an injected fault, so brief false positives are
+"""All invariant checkers except the one that reports healthy nodes being declared dead.
+
+Real machines stall and lose datagrams without an injected fault, so brief false positives are
 allowed.
 """
 Rows = NDArray[np.int64]
@@ -46,11 +51,12 @@ Rows = NDArray[np.int64]
 
 @dataclass(frozen=True, slots=True)
 class _Probe:
-    """The data of one probe at `now` (ns).
+    """The state that all agents reported for one scheduled snapshot time, `now` (ns).
 
-    `probed` is a bool array that marks the generations that took part. `sent` counts the
-    messages since the previous probe by (slot, predicted size, actual size). The other fields are
-    as in `Snapshot`, and come from each generation's latest snapshot.
+    A slot is the index of one generation of a node. `probed` is a bool array that marks the slots
+    that reported. `sent` counts the messages since the previous probe by (slot, predicted size,
+    actual size). The other fields are as in `Snapshot`, and come from each generation's latest
+    snapshot.
     """
 
     now: int
@@ -63,9 +69,9 @@ class _Probe:
 
 
 class History:
-    """The history of `cluster`, with one probe per `interval` (ns).
+    """The recorded state of a live `cluster`, with one snapshot of all agents per `interval` (ns).
 
-    It uses 3 bytes per probe and pair of generations.
+    Each snapshot takes 3 bytes per pair of node generations.
     """
 
     def __init__(self, cluster: ClusterInfo, actions: Sequence[TimedAction], interval: int) -> None:
@@ -81,10 +87,10 @@ class History:
     def record(
         self, now: int, probed: Collection[int], snapshots: Sequence[dict[str, Any]]
     ) -> None:
-        """Add a probe.
+        """Add the agents' snapshots for the time `now` (ns) to the history.
 
-        `probed` has the slots that took part. `snapshots` has the latest `TracedAgent.snapshot`
-        of every generation.
+        `probed` has the indexes of the node generations that reported at this time. `snapshots` has
+        the latest `TracedAgent.snapshot` of every generation.
         """
         slot_count = len(snapshots)
         versions, states = (
@@ -167,7 +173,7 @@ class History:
         return monitor.result()
 
     def _absent_nodes(self, attendance: NDArray[np.bool_]) -> list[int]:
-        """Return the nodes that missed the most recent probes."""
+        """Return the nodes that reported none of the last few scheduled snapshots."""
         recent = {*np.flatnonzero(attendance[-MISSED_PROBES_UNTIL_ABSENT:].any(axis=0)).tolist()}
         return [
             node
@@ -178,7 +184,7 @@ class History:
     def _align_versions(
         self, probe: _Probe, publications: PublicationLog, silent: NDArray[np.bool_]
     ) -> tuple[Rows, Rows]:
-        """Return the published and known versions as if all probes were simultaneous."""
+        """Return the published and the known versions, corrected for snapshot timing skew."""
         versions = probe.versions.astype(np.int64)
         own_versions = versions.diagonal()
         by_now, by_next_probe = (

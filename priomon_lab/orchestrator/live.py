@@ -84,7 +84,7 @@ def check_live_scenario(scenario: Scenario) -> None:
 
 
 class _LatestProbe(Observer):
-    """An observer that remembers its last probe."""
+    """An observer that keeps the latest cluster snapshot and traffic counters, for the web UI."""
 
     last: tuple[ClusterSnapshot, Traffic] | None = None
 
@@ -96,7 +96,7 @@ class _LatestProbe(Observer):
 
 
 class LiveRun:
-    """One run of `scenario` in which node i is `members[i]`.
+    """One run of `scenario` on real agents, in which the agent `members[i]` acts as node i.
 
     `progress` is called periodically with the run time in nanoseconds.
     """
@@ -176,7 +176,10 @@ class LiveRun:
         )
 
     def run(self, stop: Event) -> None:
-        """Run until the end, `stop` or Ctrl-C, then release the agents. Raises `PriomonError`."""
+        """Run the scenario until it ends, `stop` is set or Ctrl-C is pressed.
+
+        The experiment is then ended on all agents. Raises `PriomonError`.
+        """
         with ThreadPoolExecutor(len(self._members)) as threads:
             try:
                 start = self._assign(threads)
@@ -185,7 +188,7 @@ class LiveRun:
                 list(threads.map(self._release, self._members))
 
     def latest_probe(self) -> tuple[float, float, list[Json]] | None:
-        """Return the time (s), coverage and node details of the latest probe, if any."""
+        """Return the time (s), coverage and per-node details of the latest snapshot, or None."""
         if self.observer.last is None:
             return None
         (snapshot, traffic), now = self.observer.last, time.monotonic()
@@ -193,7 +196,7 @@ class LiveRun:
             "name": self._generations.names,
             "agent": [member.client.url.removeprefix("http://") for member in self._members],
             "live": snapshot.live.tolist(),
-            # The number of nodes that it has a value from, including itself.
+            # For each node, the number of nodes that it has a value from, including itself.
             "known": np.count_nonzero(snapshot.versions, axis=1).tolist(),
             "bytes_sent": traffic.bytes_sent,
             "unheard_seconds": [now - responded_at for responded_at in self._last_response],
@@ -365,7 +368,7 @@ class LiveRun:
         ]
 
     def _is_paused(self, now: float) -> bool:
-        """Return whether a fault explains missing responses, `now` seconds into the run."""
+        """Return whether a pause fault explains missing responses, `now` seconds into the run."""
         return any(begin <= now <= end + AGENT_TIMEOUT_SECONDS for begin, end in self._pauses)
 
     def _is_finished(self, node: int, deadline: float) -> bool:

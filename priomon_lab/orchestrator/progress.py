@@ -66,7 +66,7 @@ class Progress:
         )
 
     def with_probe(self, now: float, coverage: float, nodes: Sequence[Json]) -> Progress:
-        """Return a copy with the probe at `now` (s), and rates since the previous probe."""
+        """Return a copy updated with the measurements at `now` (s), including traffic rates."""
         elapsed, previous_nodes = (
             now - self.t_seconds,
             self.nodes or [{"bytes_sent": 0, "bytes_per_second": 0.0}] * len(nodes),
@@ -108,7 +108,7 @@ class Progress:
         }
 
     def update_document(self) -> Json:
-        """Return the state as JSON, without the layout and the earlier points."""
+        """Return the state as JSON for an update event, without the layout and chart history."""
         return {
             name: value
             for name, value in self.document().items()

@@ -1,6 +1,6 @@
 """Manages the orchestrator's runs, one at a time, in a background thread.
 
-Each scenario runs on real agents, is simulated, and is then compared.
+Each scenario is run on real agents and in the simulator, and the two results are compared.
 """
 
 from __future__ import annotations

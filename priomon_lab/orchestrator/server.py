@@ -95,7 +95,7 @@ def parse_start_request(body: Any) -> tuple[str, list[tuple[str, str]]]:
 
 
 class Site:
-    """The request handlers."""
+    """The HTTP request handlers of the orchestrator's web UI and API."""
 
     def __init__(
         self, runs: RunManager, scenarios: Path, results: Path, events: EventSource, tokens: Tokens

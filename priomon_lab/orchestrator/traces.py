@@ -1,10 +1,12 @@
 """Merges the agents' traces and feeds them to the observer in time order, like the simulator.
 
-A probe time is complete once every responsive node has reported it or a later one. A node that
-skipped a probe time was not running then.
+A *probe* is a snapshot that every agent takes of its own state at a scheduled time. The probes for
+one time are complete once every responsive node has reported that time or a later one. A node that
+skipped a probe is treated as not running at that time.
 
-Nodes probe a few milliseconds late, and not simultaneously. The origin's own probe defines what it
-had published. If an observer probed later and has a newer version, it is capped at that.
+Nodes take their probes a few milliseconds late, and not simultaneously. The origin's own probe
+defines what it had published. If another node took its probe later and holds a newer version, that
+version is capped at the one that the origin reported.
 
 The observer sees the latest generation of each node. Counters are summed over all generations.
 """
@@ -49,10 +51,11 @@ EMPTY_SNAPSHOT: dict[str, Any] = {
 
 
 class TraceMerger:
-    """Merges the traces of nodes that probe every `follow_every` and `probe_every` ns.
+    """Merges the traces of all agents into a time-ordered series of cluster snapshots.
 
-    Membership events go to `dispatcher`, snapshots to `history`, and known versions to
-    `recorder`.
+    Agents report their known versions every `follow_every` ns and their full state every
+    `probe_every` ns. Membership events go to `dispatcher`, snapshots to `history`, and known
+    versions to `recorder`.
     """
 
     def __init__(
@@ -102,7 +105,7 @@ class TraceMerger:
         self._sampled: list[list[list[float]]] = [[] for _ in range(nodes)]
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:
-        """Add the next entries of a node's trace."""
+        """Parse newly received entries of a node's trace, and queue its snapshots for merging."""
         slot = self._trace_slots[node]
         for kind, *content in entries:
             match kind:
@@ -143,7 +146,7 @@ class TraceMerger:
         rows += [[np.nan] * len(self._metrics)] * (count - len(rows))
 
     def feed_observer(self, observer: Observer, silent: Collection[int]) -> None:
-        """Feed all complete probes to the observer, without waiting for `silent` nodes."""
+        """Give `observer` each snapshot that all nodes except the `silent` ones have reported."""
         self._is_drained = False
         while True:
             due = min(
@@ -173,7 +176,7 @@ class TraceMerger:
             self.merged_until = due
 
     def _apply_probes(self, instant: int) -> NDArray[np.bool_]:
-        """Apply the probes at `instant`, and return which nodes were running."""
+        """Apply the nodes' snapshots for time `instant`, and return which nodes were running."""
         live = np.zeros(len(self._pending_probes), np.bool_)
         for node, probes in enumerate(self._pending_probes):
             slot, state = probes.pop(instant, (0, None))
@@ -255,9 +258,9 @@ class TraceMerger:
         )
 
     def timers(self) -> dict[str, float]:
-        """Return how late the agents' probes ran.
+        """Return statistics on how late the agents took their scheduled snapshots.
 
-        A very late probe is skipped, so there can be more late probes than recorded ones.
+        A very late snapshot is skipped, so there can be more late snapshots than recorded ones.
         """
         probes = max(1, self._probe_count, self._late_probe_count)
         return {
@@ -310,7 +313,7 @@ class TraceMerger:
         return [np.array(rows or no_samples) for rows in self._sampled]
 
     def lost(self) -> dict[str, int]:
-        """Return the number of datagrams that the modelled links dropped, by cause."""
+        """Return the number of datagrams that the emulated network links dropped, by cause."""
         total: Counter[str] = Counter()
         for snapshot in self._latest_snapshots():
             total.update(snapshot["lost"])

@@ -34,7 +34,7 @@ ProgressReporter = Callable[[Scenario, str], AbstractContextManager[Progress]]
 
 
 def expand_seeds(scenario: Scenario) -> list[Scenario]:
-    """Return one scenario per seed if the sweep varies only the seed, else the scenario."""
+    """Return one scenario per seed if its sweep varies only the seed, else `[scenario]`."""
     if scenario.sweep is None or scenario.sweep.paths():
         return [scenario]
     return [
@@ -87,7 +87,7 @@ def validate(
 
 
 def _with_same_warmup(scenario: Scenario, live: Summary) -> Scenario:
-    """Return the scenario with the live run's warm-up, so that both are comparable."""
+    """Return the scenario with the live run's warm-up length, so the two runs are comparable."""
     start = live["start_up"]
     after = 0 if start is None else round(start["seconds"] * SECOND)
     return scenario.model_copy(
