@@ -22,7 +22,9 @@ ME = Identity("me", 5, HOME)
 
 
 @given(st.lists(st.tuples(st.integers(0, 5), st.integers(1, 4)), max_size=30))
-def test_highest_generation_of_a_name_wins(introductions: list[tuple[int, int]]) -> None:
+def test_replica_keeps_only_the_highest_generation_of_each_node_name(
+    introductions: list[tuple[int, int]],
+) -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
     for name, generation in introductions:
@@ -47,7 +49,7 @@ def test_highest_generation_of_a_name_wins(introductions: list[tuple[int, int]])
         assert values.introduction[slot] == introduction_overhead(values.identity(slot))
 
 
-def test_refused_old_generation_leaves_no_slot() -> None:
+def test_rejecting_an_old_generation_frees_its_slot() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     old, new = Identity("other", 1, HOME), Identity("other", 2, Address("10.9.9.9", 1))
     introduce(replica, new, 1)
@@ -59,7 +61,7 @@ def test_refused_old_generation_leaves_no_slot() -> None:
     assert replica.latest.current("other") == new
 
 
-def test_conflicting_introduction_is_contested_and_not_applied() -> None:
+def test_conflicting_identity_for_a_known_node_is_flagged_and_not_applied() -> None:
     """Either identity could be false, and only the origin knows which."""
     replica = AgentReplica(ME, BUILT_IN)
     other = Identity(
@@ -79,7 +81,7 @@ def test_conflicting_introduction_is_contested_and_not_applied() -> None:
     assert replica.values.changes(slot, 0, 2) == ((0, 7), (4, 9))
 
 
-def test_own_identity_is_indexed_again_after_a_namesake_is_removed() -> None:
+def test_own_identity_stays_indexed_after_a_node_with_the_same_name_is_removed() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     younger = Identity("me", ME.generation + 4, Address("10.9.9.9", 1))
     introduce(replica, younger, 1)
@@ -90,7 +92,7 @@ def test_own_identity_is_indexed_again_after_a_namesake_is_removed() -> None:
 
 
 @pytest.mark.parametrize("generation", [4, 5, 6])
-def test_introduction_never_changes_the_own_identity(generation: int) -> None:
+def test_received_identity_never_overwrites_the_local_identity(generation: int) -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
     introduce(replica, Identity("me", generation, Address("6.6.6.6", 6)), 9)
@@ -109,7 +111,7 @@ def test_full_replica_refuses_new_origins(monkeypatch: pytest.MonkeyPatch) -> No
     assert introduce(replica, Identity("a", 2, HOME), 1) is not None
 
 
-def test_origin_with_only_a_slot_is_not_in_the_roster() -> None:
+def test_origin_with_a_slot_but_no_data_is_not_counted_as_known() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     assert replica.roster == (0, 0)
     replica.publish(((0, 1),), 0)
@@ -121,7 +123,7 @@ def test_origin_with_only_a_slot_is_not_in_the_roster() -> None:
         replica.values.identity(slot)
 
 
-def test_publish_numbers_and_stores_changes() -> None:
+def test_publish_assigns_increasing_versions_and_stores_the_changes() -> None:
     metrics = (CPU, Metric("t", "K", 1.0, signed=True))
     replica = AgentReplica(ME, metrics)
     assert [
@@ -134,7 +136,7 @@ def test_publish_numbers_and_stores_changes() -> None:
     assert values.age(0, 2, now=5) == 4
 
 
-def test_levels_of_unknown_metrics_are_dropped() -> None:
+def test_values_of_unknown_metrics_are_dropped() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     slot = replica.introduce(
         Identity("later", 1, Address("10.0.0.2", 1), "b\nu\tload\tof_the_future\tswap")
@@ -174,7 +176,7 @@ def test_each_metric_keeps_its_own_sample_time() -> None:
         (2, 50, 40, (0, 1, 2, 3)),
     ],
 )
-def test_repeated_levels_are_not_forwarded_as_changes(
+def test_unchanged_values_are_not_forwarded_as_changes(
     version: int, level: int, after: int, forwarded: tuple[int, ...]
 ) -> None:
     replica = AgentReplica(ME, BUILT_IN)
@@ -192,7 +194,7 @@ def test_repeated_levels_are_not_forwarded_as_changes(
     assert dict(replica.values.changes(slot, 0, version)) == dict(update.levels)
 
 
-def test_publish_raises_after_the_last_version() -> None:
+def test_publish_raises_when_version_numbers_are_exhausted() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.versions[0] = MAX_VERSION - 1
     assert replica.publish(((0, 1),), 0) == MAX_VERSION
@@ -206,7 +208,7 @@ def test_publish_raises_after_the_last_version() -> None:
     )
 
 
-def test_forgotten_origin_is_refused_until_admitted() -> None:
+def test_forgotten_origin_is_refused_until_it_is_readmitted() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
     other = Identity("other", 1, Address("10.0.0.2", 1))
@@ -225,7 +227,7 @@ def test_forgotten_origin_is_refused_until_admitted() -> None:
     assert list(replica.arrived) == [other, other]
 
 
-def test_address_belongs_to_the_origin_introduced_last() -> None:
+def test_shared_address_maps_to_the_most_recently_added_origin() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     address = Address("10.0.0.2", 1)
     first, second = Identity("first", 1, address), Identity("second", 1, address)
@@ -236,7 +238,7 @@ def test_address_belongs_to_the_origin_introduced_last() -> None:
     assert replica.key_at(address) == second.key
 
 
-def test_tidy_frees_slots_that_were_never_introduced() -> None:
+def test_tidy_frees_slots_whose_identity_never_arrived() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
     introduce(replica, Identity("other", 1, HOME), 1)
@@ -250,7 +252,7 @@ def test_tidy_frees_slots_that_were_never_introduced() -> None:
     assert replica.values.keys[replica.own] == ME.key
 
 
-def test_restart_is_reported_once() -> None:
+def test_peer_restart_is_reported_once_despite_repeated_announcements() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     old, new = Identity("other", 1, HOME), Identity("other", 2, Address("10.9.9.9", 1))
     for identity in (old, new, old, new):
@@ -278,7 +280,7 @@ def test_forgetting_a_generation_also_refuses_older_ones() -> None:
     assert introduce(replica, first, 1) is not None
 
 
-def test_forgetting_a_namesake_restores_the_own_generation() -> None:
+def test_forgetting_a_node_with_the_same_name_makes_the_local_generation_current_again() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     rival, former = (
         Identity("me", 9, Address("10.0.0.2", 1)),
@@ -309,7 +311,7 @@ def sizes(replica: AgentReplica) -> list[int]:
     ]
 
 
-def test_hostile_introductions_take_bounded_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flood_of_forged_identities_uses_bounded_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(replica_module, "MAX_ORIGINS", 50)
     replica = AgentReplica(ME, BUILT_IN)
     # Mix moved nodes, new names and new generations, some of them with a version.

@@ -17,7 +17,9 @@ from priomon_core.swim import MAX_AWARENESS_SCORE, Awareness
         ([5, 5, -1], MAX_AWARENESS_SCORE - 1),
     ],
 )
-def test_score_stays_within_its_limits_and_scales_timeouts(happened: list[int], score: int) -> None:
+def test_local_health_score_stays_within_its_limits_and_scales_timeouts(
+    happened: list[int], score: int
+) -> None:
     awareness = Awareness()
     for what in happened:
         if what < 0:

@@ -17,7 +17,7 @@ def alive(key: int, incarnation: int = 1) -> Claim:
 @pytest.mark.parametrize(
     ("nodes", "times"), [(1, 2), (2, 2), (9, 2), (10, 4), (99, 4), (100, 6), (1000, 8)]
 )
-def test_claim_is_sent_a_logarithmic_number_of_times(nodes: int, times: int) -> None:
+def test_membership_claim_is_gossiped_a_logarithmic_number_of_times(nodes: int, times: int) -> None:
     claims = ClaimQueue(2)
     claims.add(alive(1))
     sent = [claims.take(ROOM, nodes) for _ in range(times + 3)]
@@ -25,7 +25,7 @@ def test_claim_is_sent_a_logarithmic_number_of_times(nodes: int, times: int) -> 
     assert claims.count == 0
 
 
-def test_least_sent_claims_go_first() -> None:
+def test_claim_queue_returns_the_least_transmitted_claims_first() -> None:
     claims = ClaimQueue(4)
     room = 2 + 2 * claim_size(alive(1))
     for key in (1, 2):
@@ -36,7 +36,7 @@ def test_least_sent_claims_go_first() -> None:
     assert claims.take(room, 100) == [alive(2), alive(3)]
 
 
-def test_stronger_claim_replaces_weaker_ones() -> None:
+def test_higher_precedence_claim_replaces_queued_claims_about_the_same_node() -> None:
     claims = ClaimQueue(4)
     accusations = [Claim(1, State.SUSPECT, 0, accuser) for accuser in (7, 8)]
     for claim in accusations:
@@ -46,7 +46,7 @@ def test_stronger_claim_replaces_weaker_ones() -> None:
     assert claims.take(ROOM, 10) == [alive(1)] and claims.count == 1
 
 
-def test_adding_a_queued_claim_does_not_reset_its_count() -> None:
+def test_adding_a_queued_claim_again_does_not_reset_its_transmit_count() -> None:
     claims = ClaimQueue(1)
     for _ in range(3):
         claims.add(alive(1))
@@ -86,7 +86,9 @@ def test_full_queue_drops_the_most_sent_claim() -> None:
     ),
     st.integers(-5, 400),
 )
-def test_taken_claims_fit_in_the_free_space(claims: list[Claim], room: int) -> None:
+def test_claims_taken_from_the_queue_fit_in_the_given_number_of_bytes(
+    claims: list[Claim], room: int
+) -> None:
     queue = ClaimQueue(4)
     for claim in claims:
         queue.add(claim)

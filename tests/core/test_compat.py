@@ -17,7 +17,7 @@ def resolve(path):
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 @pytest.mark.parametrize("old_path", aliases.MOVED_MODULES)
-def test_moved_module_has_the_names_of_its_replacement(old_path):
+def test_old_module_path_exports_all_names_of_the_new_module(old_path):
     old, new = import_module(old_path), import_module(aliases.MOVED_MODULES[old_path])
     overridden = {*aliases.MOVED_NAMES, *aliases.MOVED_MODULES}
     if old is not new:  # a new module may have taken the old path
@@ -37,7 +37,7 @@ def is_hidden_by_cython(path):
     return not module.__file__.endswith(".py") and name not in vars(module)
 
 
-def test_moved_names_lead_to_their_replacements():
+def test_moved_names_resolve_to_their_new_location_with_a_warning():
     for old_path, new_path in aliases.MOVED_NAMES.items():
         if is_hidden_by_cython(new_path):
             continue
@@ -48,7 +48,7 @@ def test_moved_names_lead_to_their_replacements():
         assert f"{old_path} has moved to {new_path}" in [str(warning.message) for warning in caught]
 
 
-def test_module_at_a_reused_path_still_offers_the_names_that_moved_away(monkeypatch):
+def test_module_that_reuses_an_old_path_still_resolves_the_names_that_moved_away(monkeypatch):
     monkeypatch.setitem(aliases.MOVED_MODULES, "priomon_core.errors", "priomon_core.identity")
     with pytest.warns(DeprecationWarning, match="has moved to priomon_core.identity.Address"):
         assert resolve("priomon_core.errors.Address") is resolve("priomon_core.identity.Address")
@@ -67,7 +67,7 @@ def run_python(code):
         "from priomon_core import codec",
     ],
 )
-def test_warning_points_at_the_importing_line(statement):
+def test_deprecation_warning_points_at_the_import_statement(statement):
     assert run_python(f"pass\n{statement}").stderr.startswith(
         "<string>:2: DeprecationWarning: priomon_core."
     )
@@ -80,14 +80,14 @@ def test_submodule_of_a_moved_package_can_be_imported_by_name():
     assert done.stdout == "priomon_core.repair\n"
 
 
-def test_old_submodule_does_not_replace_a_current_name():
+def test_importing_an_old_submodule_does_not_shadow_a_function_of_the_same_name():
     done = run_python(
         "import priomon_node.cli.main; from priomon_node.cli import main; print(callable(main))"
     )
     assert done.stdout == "True\n"
 
 
-def test_table_is_not_loaded_by_imports_that_succeed():
+def test_alias_table_is_not_loaded_by_imports_of_current_paths():
     done = run_python(
         "import sys, priomon_node.run; from priomon_core import wire; "
         "print('priomon_core.compat.aliases' in sys.modules)"

@@ -79,7 +79,9 @@ def converged(cluster: CoreCluster) -> bool:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_forged_version_does_not_silence_a_node(strategy: str) -> None:
+def test_node_recovers_from_a_forged_maximum_version_by_starting_a_new_generation(
+    strategy: str,
+) -> None:
     cluster = settled(strategy)
     victim = cluster.members["n2"]
     liar, deceived = cluster.members["n1"].identity.key, cluster.members["n0"]
@@ -107,7 +109,7 @@ def test_forged_version_does_not_silence_a_node(strategy: str) -> None:
         ("leave", 70, None),
     ],
 )  # after 70 s it is forgotten
-def test_restart_succeeds_after_a_start_with_the_clock_ahead(
+def test_node_rejoins_even_if_its_previous_run_had_a_clock_that_was_ahead(
     strategy: str, end: str, down: int, host: str | None
 ) -> None:
     cluster = settled(strategy, tombstone=60 * SECOND)
@@ -159,7 +161,7 @@ def test_two_machines_with_one_name_are_both_visible(strategy: str) -> None:
         } == {f"n{i}" for i in range(5)}
 
 
-def test_original_takes_its_name_back_when_its_clone_dies() -> None:
+def test_renamed_node_takes_its_name_back_when_the_duplicate_dies() -> None:
     cluster = settled()
     original = cluster.members["n2"]
     cluster.start("n7", 9, called="n2")
@@ -175,7 +177,7 @@ def test_original_takes_its_name_back_when_its_clone_dies() -> None:
     assert original.renewal.namesake is None
 
 
-def test_isolated_node_does_not_take_the_name_of_a_living_namesake() -> None:
+def test_isolated_node_does_not_take_its_name_back_from_a_live_duplicate() -> None:
     cluster = settled()
     original = cluster.members["n2"]
     cluster.start("n7", 9, called="n2")
@@ -185,7 +187,7 @@ def test_isolated_node_does_not_take_the_name_of_a_living_namesake() -> None:
     assert len(original.renewals) == 1
 
 
-def test_restart_at_a_new_address_is_no_conflict() -> None:
+def test_restart_at_a_new_address_is_not_a_name_conflict() -> None:
     cluster = settled()
     cluster.leave("n2")
     member = cluster.start("n2", 2, host="10.9.9.9")
@@ -216,7 +218,9 @@ GHOST = format_description(BUILT_IN, budget=1)
 
 
 @pytest.mark.parametrize("lost", [0, 10])  # seconds for which the renewed node is cut off
-def test_node_gives_up_a_generation_that_was_forged_in_advance(lost: int) -> None:
+def test_node_recovers_if_the_identity_of_its_next_generation_was_forged_in_advance(
+    lost: int,
+) -> None:
     """Others already have the node's next generation, with a different description."""
     cluster = settled()
     victim, liar = cluster.members["n2"], cluster.members["n1"].identity.key
@@ -278,7 +282,7 @@ def test_forged_values_for_the_next_generation_are_overwritten() -> None:
     cluster.until(lambda: {levels(member) for member in cluster.everybody} == {len(BUILT_IN)}, SOON)
 
 
-def test_renewed_node_skips_an_unpredictable_number_of_versions(
+def test_new_generation_skips_an_unpredictable_number_of_versions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.undo()
@@ -298,7 +302,7 @@ def test_renewed_node_skips_an_unpredictable_number_of_versions(
     cluster.until(lambda: converged(cluster), SOON)
 
 
-def test_outdated_node_is_corrected_even_if_a_third_node_introduced_it() -> None:
+def test_node_with_an_outdated_generation_is_corrected_even_if_learned_of_indirectly() -> None:
     cluster = settled()
     victim, deceived, other = (cluster.members[name].identity for name in ("n2", "n0", "n1"))
     member, ghost = cluster.members["n0"], Identity("n2", 1000, Address("10.9.9.9", 7946), GHOST)
@@ -319,7 +323,7 @@ def test_outdated_node_is_corrected_even_if_a_third_node_introduced_it() -> None
     cluster.until(lambda: converged(cluster) and cluster.well(), 2 * SOON)
 
 
-def test_contested_identity_is_checked_a_limited_number_of_times() -> None:
+def test_conflicting_identity_is_checked_with_its_origin_a_limited_number_of_times() -> None:
     cluster = settled()
     victim, deceived = cluster.members["n2"], cluster.members["n0"]
     slot, source = deceived.replica.known(victim.identity.key), victim.identity.address
@@ -355,7 +359,7 @@ def test_forged_identity_of_a_known_node_changes_nothing() -> None:
     assert deceived.replica.peer_of(victim.identity.key) == victim.identity.address
 
 
-def test_name_is_taken_back_from_a_machine_that_never_answers() -> None:
+def test_node_takes_its_name_back_from_a_duplicate_that_never_answers() -> None:
     cluster = settled()
     victim, liar = cluster.members["n2"], cluster.members["n1"].identity.key
     ghost = Identity("n2", 9, Address("10.9.9.9", 7946), GHOST)
@@ -371,7 +375,7 @@ def test_name_is_taken_back_from_a_machine_that_never_answers() -> None:
     assert (victim.identity.name, victim.identity.generation) == ("n2", 10)
 
 
-def test_silent_metered_node_is_eventually_declared_dead() -> None:
+def test_silent_node_with_a_data_budget_is_eventually_declared_dead() -> None:
     cluster = settled()
     liar = cluster.members["n1"].identity.key
     ghost = Identity(
@@ -388,7 +392,7 @@ def test_silent_metered_node_is_eventually_declared_dead() -> None:
     cluster.until(lambda: all(len(view) == 5 for view in seen(cluster)), 1000)
 
 
-def test_key_collision_makes_one_node_renew() -> None:
+def test_key_collision_makes_exactly_one_node_start_a_new_generation() -> None:
     keys: dict[int, str] = {}
     for number in count():
         name = f"{number}"
@@ -406,7 +410,7 @@ def test_key_collision_makes_one_node_renew() -> None:
     assert len(first.renewals) + len(second.renewals) == 1
 
 
-def test_constant_forgeries_cause_only_rate_limited_renewals() -> None:
+def test_generation_changes_caused_by_repeated_forgeries_are_rate_limited() -> None:
     cluster = settled()
     victim = cluster.members["n2"]
     for _ in range(600):
@@ -422,7 +426,7 @@ def test_constant_forgeries_cause_only_rate_limited_renewals() -> None:
     )
 
 
-def test_node_without_a_generation_left_appends_a_number_to_its_name() -> None:
+def test_node_at_the_maximum_generation_appends_a_number_to_its_name() -> None:
     """Each name that the node takes is then forged with the maximum generation."""
     cluster = settled()
     victim = cluster.members["n2"]
@@ -437,7 +441,7 @@ def test_node_without_a_generation_left_appends_a_number_to_its_name() -> None:
     assert len(victim.renewals) == 3 and converged(cluster)
 
 
-def test_node_without_an_incarnation_left_starts_a_new_generation() -> None:
+def test_node_at_the_maximum_incarnation_starts_a_new_generation() -> None:
     cluster = settled()
     victim = cluster.members["n2"]
     accusation = Claim(
@@ -449,7 +453,7 @@ def test_node_without_an_incarnation_left_starts_a_new_generation() -> None:
     assert victim.detection.membership.incarnation == 0
 
 
-def test_long_name_is_truncated_to_fit_its_address() -> None:
+def test_long_duplicate_name_is_truncated_to_make_room_for_the_address_suffix() -> None:
     cluster = settled()
     name = "é" * 31
     elder = cluster.start("n7", called=name)

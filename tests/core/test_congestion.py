@@ -58,7 +58,7 @@ def limited():
     return line
 
 
-def test_three_late_echoes_set_a_limit_below_what_was_arriving():
+def test_three_slow_round_trips_set_a_rate_limit_below_the_observed_throughput():
     line = Line()
     line.echo(SLOW, 2)
     assert line.congestion.state is State.CHECKING
@@ -67,21 +67,21 @@ def test_three_late_echoes_set_a_limit_below_what_was_arriving():
     assert 600 < line.congestion.rate < 800
 
 
-def test_varying_delays_below_a_second_are_jitter():
+def test_round_trip_jitter_below_a_second_sets_no_rate_limit():
     line = Line()
     for round_trip in (680, 1000, 720, 960, 680):
         line.echo(round_trip * SECOND // 1000)
     assert line.congestion.rate == 0
 
 
-def test_one_echo_in_time_ends_a_check():
+def test_one_fast_round_trip_ends_a_congestion_check():
     line = Line()
     line.echo(SLOW, 2)
     line.echo(FAST)
     assert (line.congestion.state, line.congestion.is_active) == (State.OPEN, False)
 
 
-def test_loss_alone_never_sets_a_limit():
+def test_packet_loss_alone_never_sets_a_rate_limit():
     line = Line()
     for _ in range(MAX_CHECK_NS // SECOND + 1):
         line.echo(SECOND, lost=True)
@@ -91,7 +91,7 @@ def test_loss_alone_never_sets_a_limit():
     assert line.congestion.state is State.OPEN
 
 
-def test_echoes_in_flight_during_a_stall_are_ignored():
+def test_round_trips_that_span_a_process_stall_are_ignored():
     line = Line()
     for _ in range(3):
         line.congestion.note_echo(line.now)
@@ -101,7 +101,7 @@ def test_echoes_in_flight_during_a_stall_are_ignored():
     assert line.congestion.rate == 0
 
 
-def test_rate_falls_with_a_queue_and_rises_without():
+def test_rate_limit_falls_with_queueing_delay_and_rises_without_it():
     line = limited()
     line.wait(DRAIN_NS)
     first = line.congestion.rate
@@ -111,20 +111,20 @@ def test_rate_falls_with_a_queue_and_rises_without():
     assert line.congestion.rate > first
 
 
-def test_rate_does_not_grow_far_beyond_what_is_used():
+def test_rate_limit_does_not_grow_far_beyond_the_actual_throughput():
     line = limited()
     line.congestion.count_received(1000, line.now + SECOND // 100)  # the line can do 100 kB/s
     line.echo(FAST, 100)
     assert 1000 < line.congestion.rate < 3000
 
 
-def test_rate_stays_below_the_measured_capacity():
+def test_rate_limit_stays_below_the_measured_capacity():
     line = limited()
     line.echo(FAST, 100)
     assert line.congestion.rate == 950
 
 
-def test_delay_that_does_not_follow_the_rate_is_distance():
+def test_rate_limit_is_lifted_if_sending_less_does_not_reduce_the_delay():
     line = Line()
     line.echo(FAST)
     line.wait(5 * SECOND)
@@ -135,7 +135,7 @@ def test_delay_that_does_not_follow_the_rate_is_distance():
     assert line.congestion.state is State.OPEN
 
 
-def test_limit_ends_when_it_is_not_needed():
+def test_rate_limit_expires_when_it_is_no_longer_needed():
     line = limited()
     line.congestion.note_backlog(7, 3 * SECOND, line.now)
     assert line.congestion.status(line.now) == LineStatus(
@@ -149,7 +149,7 @@ def report(number, rate):
     return LineReport(7, number, rate, 1, 0, 0, True, False)
 
 
-def test_newer_report_replaces_hearsay_and_older_ones():
+def test_newer_congestion_report_replaces_older_and_second_hand_reports():
     reports = LineReports()
     assert reports.add(report(HEARSAY, 300), 0)
     assert reports.add(report(2, 900), 0)
@@ -159,7 +159,7 @@ def test_newer_report_replaces_hearsay_and_older_ones():
     assert not reports.limited
 
 
-def test_report_is_forwarded_a_few_times_and_stays_expired():
+def test_congestion_report_is_forwarded_a_few_times_and_not_revived_after_expiry():
     reports = LineReports()
     reports.add(report(1, 500), 0)
     assert sum(len(reports.take_unforwarded(4)) for _ in range(20)) == FORWARD_COUNT

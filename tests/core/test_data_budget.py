@@ -20,7 +20,7 @@ INTERVAL = 100 * SECOND
 
 
 @given(st.integers(10_000, 10**12), st.integers(2, 1000), st.data())
-def test_budget_for_is_the_inverse_of_send_interval(
+def test_budget_calculation_is_the_inverse_of_the_send_interval_calculation(
     budget: int, nodes: int, data: st.DataObject
 ) -> None:
     metered = data.draw(st.integers(1, nodes))
@@ -34,7 +34,7 @@ def test_budget_for_is_the_inverse_of_send_interval(
     )
 
 
-def test_metered_leaf_has_a_shorter_interval() -> None:
+def test_metered_nodes_may_send_more_often_if_the_cluster_has_an_unmetered_node() -> None:
     assert 3 * send_interval(10 * MB, 20, 19) == pytest.approx(send_interval(10 * MB, 20, 20))
 
 
@@ -51,7 +51,9 @@ def test_metered_leaf_has_a_shorter_interval() -> None:
         (9.9, 10, 12),
     ],
 )
-def test_overspending_node_skips_pulses(spent: float, share: float, expected: int) -> None:
+def test_throttle_factor_slows_a_node_that_overspends_its_data_budget(
+    spent: float, share: float, expected: int
+) -> None:
     assert throttle_factor(spent * MB, share * MB, 10 * MB) == expected
 
 
@@ -65,7 +67,7 @@ def test_token_bucket_allows_a_burst_and_refills_slowly() -> None:
     assert not alarms.has_token(INTERVAL, now + REFILL_INTERVALS * INTERVAL)
 
 
-def test_rate_limit_lengthens_each_pause() -> None:
+def test_rate_limiter_waits_longer_after_each_attempt() -> None:
     limit = RateLimit(4, 10)
     assert [now for now in range(1000, 1200) if limit.try_acquire(now)] == [1000, 1010, 1030, 1060]
     limit.reset(2)

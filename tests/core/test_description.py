@@ -82,7 +82,9 @@ def test_extra_fields_of_the_release_line_are_ignored() -> None:
 @pytest.mark.parametrize(
     ("others", "shared"), [((1, 1), 1), ((1, 9), 3), ((2, 2), 2), ((3, 4), 3), ((4, 5), 0)]
 )
-def test_releases_share_their_highest_common_format(others: tuple[int, int], shared: int) -> None:
+def test_two_releases_negotiate_their_highest_common_wire_format(
+    others: tuple[int, int], shared: int
+) -> None:
     here, there = Release("1.0", 1, 3), Release("2.0", *others)
     assert here.shares(there) == there.shares(here) == shared
 
@@ -93,7 +95,7 @@ def test_metrics_round_trip(linear: Metric, log: Metric, usual: bool) -> None:
     assert parse_description(format_description(metrics)).metrics == metrics
 
 
-def test_description_says_only_whether_a_filter_keeps_the_bound() -> None:
+def test_description_records_whether_each_filter_guarantees_the_error_bound() -> None:
     metrics = [Metric("a", "", 1.0, filter="none"), Metric("b", "", 1.0, filter="schedule")]
     assert [
         metric.keeps_bound for metric in parse_description(format_description(metrics)).metrics
@@ -154,7 +156,7 @@ def test_standard_metrics_match_the_wire_docs() -> None:
     assert parse_description(names).metrics == parse_description(written_out).metrics
 
 
-def test_standard_metric_of_a_later_release_is_written_in_full(
+def test_standard_metric_unknown_to_older_releases_is_described_in_full(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Older releases then show it like a custom metric."""

@@ -47,7 +47,7 @@ def test_all_nodes_detect_a_crash_in_time(detector: str, bound: float, seed: int
 
 
 @pytest.mark.parametrize("seed", seeds(4))
-def test_old_name_dies_when_a_machine_returns_under_a_new_one(seed: int) -> None:
+def test_old_name_is_declared_dead_when_a_machine_restarts_under_a_new_name(seed: int) -> None:
     cluster = settled(4, seed)
     cluster.crash("n2")
     cluster.start("n7", host="10.0.0.3", called="renamed")
@@ -80,7 +80,7 @@ def test_healthy_cluster_costs_one_ack_per_exchange_and_no_claims(detector: str)
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-def test_loss_and_one_way_links_cause_no_deaths(seed: int) -> None:
+def test_packet_loss_and_one_way_links_cause_no_false_deaths(seed: int) -> None:
     cluster = settled(12, seed, loss=0.3, seconds=0)
     one_way = {("n0", "n1"), ("n2", "n3"), ("n4", "n5"), ("n5", "n4"), ("n6", "n1"), ("n7", "n8")}
     cluster.cut = lambda source, target: (source, target) in one_way
@@ -96,7 +96,7 @@ def test_one_way_link_causes_no_suspicion() -> None:
     assert cluster.events(Suspected) == []
 
 
-def test_node_that_cannot_receive_is_declared_dead_and_kills_no_others() -> None:
+def test_node_that_cannot_receive_is_declared_dead_and_causes_no_false_deaths() -> None:
     cluster = settled(10)
     cluster.cut = lambda source, target: target == "n3"
     cluster.run(120)
@@ -157,7 +157,7 @@ def test_stalled_node_accuses_no_others(detector: str) -> None:
     cluster.until(cluster.well, 30)
 
 
-def test_stall_postpones_a_running_suspicion() -> None:
+def test_process_stall_postpones_the_timeout_of_an_active_suspicion() -> None:
     cluster = settled(10)
     cluster.members["n2"].detection.accuse(
         cluster.members["n3"].identity.key, cluster.now, "a grudge"
@@ -230,7 +230,7 @@ def test_node_that_leaves_is_never_suspected() -> None:
     )
 
 
-def test_goodbyes_arrive_when_most_nodes_leave_together() -> None:
+def test_leave_messages_arrive_when_most_nodes_leave_at_once() -> None:
     cluster = settled(24)
     leaving = [f"n{i}" for i in range(2, 24)]
     for name in leaving:
@@ -374,7 +374,7 @@ def test_new_node_does_not_learn_of_departed_nodes() -> None:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_ping_from_an_unknown_node_starts_an_exchange_but_no_round(strategy: str) -> None:
+def test_ping_from_an_unknown_node_is_answered_with_only_an_ack_and_a_digest(strategy: str) -> None:
     cluster = settled(8, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
     node = cluster.members["n0"].node
     for key in range(5):
@@ -383,7 +383,7 @@ def test_ping_from_an_unknown_node_starts_an_exchange_but_no_round(strategy: str
         node.outbox.clear()
 
 
-def test_node_that_joined_during_a_partition_meets_the_other_side() -> None:
+def test_node_that_joined_during_a_partition_discovers_the_other_side_after_it_heals() -> None:
     cluster = settled(8)
     names = cluster.live()
     cluster.split(names[:4], [*names[4:], "n9"])

@@ -57,7 +57,7 @@ def swim(**settings: int) -> tuple[Swim, RecordingMeans]:
     return Swim(means, DetectionSettings(**settings), SECOND), means
 
 
-def test_swim_retries_and_asks_helpers_three_times_before_it_accuses() -> None:
+def test_swim_retries_direct_and_indirect_probes_three_times_before_suspecting() -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, HALF // 2 - 1)
@@ -78,7 +78,7 @@ def test_swim_retries_and_asks_helpers_three_times_before_it_accuses() -> None:
 
 
 @pytest.mark.parametrize("heard_at", [1, HALF, SECOND - 1])
-def test_swim_closes_a_probe_on_any_message(heard_at: int) -> None:
+def test_swim_accepts_any_message_from_the_target_as_a_probe_reply(heard_at: int) -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, heard_at - 1)
@@ -89,7 +89,7 @@ def test_swim_closes_a_probe_on_any_message(heard_at: int) -> None:
 
 
 @pytest.mark.parametrize(("spoke", "score"), [((), 1), ((1, 4), 1), ((1, 2, 4), 0)])
-def test_swim_worsens_its_own_health_when_most_helpers_are_silent(
+def test_swim_worsens_local_health_when_most_indirect_probers_do_not_reply(
     spoke: tuple[int, ...], score: int
 ) -> None:
     detector, means = swim()
@@ -103,7 +103,7 @@ def test_swim_worsens_its_own_health_when_most_helpers_are_silent(
     } == {1, 2, 3, 4}
 
 
-def test_swim_waits_longer_in_bad_health() -> None:
+def test_swim_lengthens_its_timeouts_when_local_health_is_poor() -> None:
     detector, means = swim()
     means.awareness.worsen(3)
     detector.contacted(TARGET, 0)
@@ -114,14 +114,14 @@ def test_swim_waits_longer_in_bad_health() -> None:
     assert means.awareness.score == 2
 
 
-def test_swim_accuses_without_helpers() -> None:
+def test_swim_suspects_a_silent_node_when_indirect_probes_are_disabled() -> None:
     detector, means = swim(indirect_probes=0)
     detector.contacted(TARGET, 0)
     pass_time(detector, SECOND)
     assert means.accused == [(TARGET, SECOND)] and means.done == [("ping", TARGET)] * 4
 
 
-def test_swim_does_not_accuse_if_it_woke_too_late_to_retry() -> None:
+def test_swim_suspects_no_node_if_its_timer_fired_too_late_to_retry() -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     detector.wake(SECOND)
@@ -129,7 +129,7 @@ def test_swim_does_not_accuse_if_it_woke_too_late_to_retry() -> None:
 
 
 @pytest.mark.parametrize("kind", [Swim, Count])
-def test_stall_cancels_open_probes(kind: type[Swim] | type[Count]) -> None:
+def test_process_stall_cancels_pending_probes(kind: type[Swim] | type[Count]) -> None:
     means = RecordingMeans()
     detector = kind(means, DetectionSettings(failures=1), SECOND)
     detector.contacted(TARGET, 0)
@@ -138,7 +138,7 @@ def test_stall_cancels_open_probes(kind: type[Swim] | type[Count]) -> None:
     assert means.accused == means.condemned == []
 
 
-def test_swim_does_not_restart_an_open_probe() -> None:
+def test_swim_does_not_reset_the_timeout_of_a_pending_probe() -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     detector.contacted(TARGET, SECOND - 1)
@@ -146,7 +146,7 @@ def test_swim_does_not_restart_an_open_probe() -> None:
     assert means.accused == [(TARGET, SECOND)]
 
 
-def test_count_declares_dead_after_consecutive_failures() -> None:
+def test_count_detector_declares_a_node_dead_after_consecutive_failures() -> None:
     means = RecordingMeans()
     detector = Count(means, DetectionSettings(failures=3), SECOND)
     for i in range(6):
@@ -208,14 +208,14 @@ def test_phi_waits_longer_with_a_higher_threshold() -> None:
     assert first == sorted(set(first))
 
 
-def test_phi_ignores_nodes_without_a_version() -> None:
+def test_phi_detector_ignores_nodes_that_have_published_nothing() -> None:
     detector, means, _ = phi()
     for now in range(0, 1000 * SECOND, SECOND):
         detector.wake(now)
     assert means.accused == []
 
 
-def test_phi_does_not_count_the_time_of_a_stall() -> None:
+def test_phi_detector_does_not_count_a_local_stall_as_silence_of_its_peers() -> None:
     detector, means, replica = phi()
     replica.versions[0] = replica.versions[2] = 1
     detector.wake(0)
@@ -224,7 +224,7 @@ def test_phi_does_not_count_the_time_of_a_stall() -> None:
     assert means.accused == []
 
 
-def test_phi_publishes_a_heartbeat_after_a_silence() -> None:
+def test_phi_detector_publishes_a_heartbeat_when_the_node_has_been_idle() -> None:
     detector, _, replica = phi(heartbeat=5 * SECOND)
     replica.publish(((0, 1),), 0)
     versions = []
@@ -237,7 +237,7 @@ def test_phi_publishes_a_heartbeat_after_a_silence() -> None:
     assert replica.values.changes(replica.own, 4, 5) == ()
 
 
-def test_phi_tracks_nodes_when_slots_move() -> None:
+def test_phi_detector_suspects_the_right_node_after_slots_are_renumbered() -> None:
     detector, means, replica = phi()
     assert isinstance(replica, AgentReplica)
     watched = replica.values.keys[2]

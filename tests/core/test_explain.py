@@ -18,7 +18,7 @@ def cluster() -> CoreCluster:
     return cluster
 
 
-def test_healthy_node_is_explained_by_its_last_contact(cluster: CoreCluster) -> None:
+def test_explanation_of_a_healthy_node_gives_its_last_contact(cluster: CoreCluster) -> None:
     explanation = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
     assert (
         explanation["state"] == "alive"
@@ -78,7 +78,9 @@ def test_dead_node_keeps_its_explanation_until_it_is_forgotten(cluster: CoreClus
     assert format_explanation(explanation)[0] == "n3 was down or left, and has been forgotten"
 
 
-def test_explanation_mentions_a_return_from_the_dead(cluster: CoreCluster) -> None:
+def test_explanation_mentions_that_a_node_recovered_after_being_declared_dead(
+    cluster: CoreCluster,
+) -> None:
     cluster.cut = lambda source, target: "n3" in (source, target)
     cluster.until(lambda: cluster.all_hold(State.DEAD, "n3"), 40)
     cluster.heal()
@@ -94,7 +96,7 @@ def test_explanation_mentions_a_return_from_the_dead(cluster: CoreCluster) -> No
     )
 
 
-def test_explanation_names_the_helper_of_an_indirect_contact(cluster: CoreCluster) -> None:
+def test_explanation_names_the_node_that_relayed_an_indirect_probe(cluster: CoreCluster) -> None:
     cluster.cut = lambda source, target: (source, target) == ("n3", "n0")
     cluster.run(40)
     paths = {
@@ -104,7 +106,7 @@ def test_explanation_names_the_helper_of_an_indirect_contact(cluster: CoreCluste
     assert paths & {"n1", "n2", "n4", "n5"}
 
 
-def test_explanations_of_the_node_itself_and_of_an_unknown_name(cluster: CoreCluster) -> None:
+def test_explanation_covers_the_local_node_and_unknown_names(cluster: CoreCluster) -> None:
     detection = cluster.members["n0"].detection
     assert format_explanation(explain_state(detection, "n0", cluster.now)) == [
         "n0 is fine: it answered you itself",

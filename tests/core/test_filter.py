@@ -67,7 +67,9 @@ def errors(metric: Metric, samples: Sequence[float]) -> list[float]:
 
 
 @given(JUMPS | WALKS | DRIFTS)
-def test_bounded_keeps_a_linear_error_below_one_bound(samples: list[float]) -> None:
+def test_bounded_filter_keeps_the_error_within_the_bound_on_a_linear_scale(
+    samples: list[float],
+) -> None:
     assert max(errors(LINEAR, samples)) < 1
 
 
@@ -76,12 +78,16 @@ def test_bounded_keeps_a_linear_error_below_one_bound(samples: list[float]) -> N
         lambda samples: [math.exp(min(abs(value), 300)) for value in samples]
     )
 )
-def test_bounded_keeps_a_log_error_below_one_bound(samples: list[float]) -> None:
+def test_bounded_filter_keeps_the_error_within_the_bound_on_a_log_scale(
+    samples: list[float],
+) -> None:
     assert max(errors(LOG, samples)) < 1
 
 
 @given(st.floats(0.05, 0.95), st.sampled_from([Priority.MEDIUM, Priority.LOW]))
-def test_schedule_misses_a_drift_that_bounded_follows(slope: float, priority: Priority) -> None:
+def test_schedule_filter_lags_behind_a_slow_drift_that_the_bounded_filter_tracks(
+    slope: float, priority: Priority
+) -> None:
     bound = 2.0
     drift = [bound * slope * i for i in range(40)]
     schedule = Metric("m", "u", bound, priority, filter="schedule")
@@ -92,14 +98,14 @@ def test_schedule_misses_a_drift_that_bounded_follows(slope: float, priority: Pr
     assert max(errors(replace(schedule, filter="bounded"), drift)) < 1
 
 
-def test_schedule_can_exceed_three_bounds_on_a_drift() -> None:
+def test_schedule_filter_error_can_exceed_three_times_the_bound_on_a_slow_drift() -> None:
     drift = [0.9 * 5 * i for i in range(20)]
     assert max(errors(replace(CPU, filter="schedule"), drift)) > 3
     assert max(errors(CPU, drift)) < 1
 
 
 @given(st.floats(0, 100), st.integers(1, 20), st.integers(1, 30))
-def test_constant_is_published_once_per_longest_silence(
+def test_constant_value_is_republished_once_per_maximum_silence_interval(
     value: float, silence: int, count: int
 ) -> None:
     found = levels(replace(CPU, silence=float(silence)), [value] * count)
@@ -108,12 +114,12 @@ def test_constant_is_published_once_per_longest_silence(
     )
 
 
-def test_silence_counts_from_the_last_publication() -> None:
+def test_maximum_silence_interval_is_measured_from_the_last_publication() -> None:
     found = levels(replace(CPU, silence=3.0), [10, 10, 20, 20, 20, 20])
     assert [level is not None for level in found] == [True, False, True, False, False, True]
 
 
-def test_early_republishing_skips_the_last_quarter_of_a_silence() -> None:
+def test_early_republishing_happens_after_three_quarters_of_the_maximum_silence() -> None:
     publisher = Publisher((replace(CPU, silence=8.0),))
     assert [bool(publisher.select((50,), now * SECOND, early=now != 0)) for now in range(13)] == [
         now % 6 == 0 for now in range(13)
@@ -121,7 +127,9 @@ def test_early_republishing_skips_the_last_quarter_of_a_silence() -> None:
 
 
 @pytest.mark.parametrize(("first", "second"), [(79, 80), (80, 79), (79, 81), (81, 79)])
-def test_crossing_the_alarm_is_published_at_once(first: float, second: float) -> None:
+def test_value_that_crosses_the_alarm_threshold_is_published_at_once(
+    first: float, second: float
+) -> None:
     assert levels(replace(CPU, alarm=80.0), [first, second]) == [
         CPU.level(first),
         CPU.level(second),
@@ -129,14 +137,14 @@ def test_crossing_the_alarm_is_published_at_once(first: float, second: float) ->
 
 
 @pytest.mark.parametrize(("first", "second"), [(81, 83), (80, 82), (76, 78)])
-def test_small_change_on_one_side_of_the_alarm_is_not_published(
+def test_small_change_that_does_not_cross_the_alarm_threshold_is_not_published(
     first: float, second: float
 ) -> None:
     assert levels(replace(CPU, alarm=80.0), [first, second]) == [CPU.level(first), None]
 
 
 @given(alarmed())
-def test_published_value_is_on_the_samples_side_of_the_alarm(
+def test_published_value_and_sample_are_on_the_same_side_of_the_alarm_threshold(
     case: tuple[Metric, list[float]],
 ) -> None:
     metric, samples = case
@@ -152,7 +160,7 @@ def test_published_value_is_on_the_samples_side_of_the_alarm(
 
 
 @given(alarmed())
-def test_constant_next_to_the_alarm_is_published_once_per_longest_silence(
+def test_constant_value_near_the_alarm_threshold_causes_no_extra_publications(
     case: tuple[Metric, list[float]],
 ) -> None:
     metric, samples = case
@@ -163,31 +171,33 @@ def test_constant_next_to_the_alarm_is_published_once_per_longest_silence(
 @pytest.mark.parametrize(
     ("alarm", "value", "shown"), [(90.0, 89.9, 89.5), (90.1, 90.2, 90.5), (90.0, 90.0, 90.0)]
 )
-def test_rounding_never_crosses_the_alarm(alarm: float, value: float, shown: float) -> None:
+def test_quantization_never_moves_a_value_across_the_alarm_threshold(
+    alarm: float, value: float, shown: float
+) -> None:
     metric = replace(CPU, alarm=alarm)
     (level, *later) = levels(metric, [value] * 10)
     assert level is not None and metric.value(level) == shown
     assert later == [None] * 9
 
 
-def test_bounded_publishes_a_change_of_exactly_one_bound() -> None:
+def test_bounded_filter_publishes_a_change_equal_to_the_error_bound() -> None:
     assert levels(CPU, [50, 54.999, 55]) == [100, None, 110]
     assert levels(CPU, [50, 45.001, 45]) == [100, None, 90]
 
 
 @pytest.mark.parametrize(("priority", "every"), SCHEDULE.items())
-def test_schedule_publishes_every_nth_sample(priority: Priority, every: int) -> None:
+def test_schedule_filter_publishes_every_nth_sample(priority: Priority, every: int) -> None:
     found = levels(Metric("m", "u", 5.0, priority, filter="schedule"), [50.0] * 31)
     assert [i for i, level in enumerate(found) if level is not None] == list(range(0, 31, every))
 
 
-def test_schedule_compares_with_the_previous_sample() -> None:
+def test_schedule_filter_compares_with_the_previous_sample_not_the_published_value() -> None:
     metric = replace(CPU, filter="schedule")
     assert levels(metric, [50, 53, 56]) == [100, None, None]
     assert levels(metric, [50, 53, 58]) == [100, None, 116]
 
 
-def test_none_publishes_every_sample() -> None:
+def test_filter_none_publishes_every_sample() -> None:
     assert levels(replace(CPU, filter="none"), [50, 50, 50.1]) == [100, 100, 100]
 
 
@@ -203,7 +213,9 @@ def test_none_publishes_every_sample() -> None:
     ),
     st.sampled_from(["none", "schedule", "bounded"]),
 )
-def test_every_sample_is_counted_once(samples: list[tuple[float, ...]], name: str) -> None:
+def test_every_sample_is_counted_as_published_filtered_or_missing(
+    samples: list[tuple[float, ...]], name: str
+) -> None:
     metrics = [replace(metric, filter=name) for metric in BUILT_IN]
     publisher = Publisher(metrics)
     changes = [
@@ -243,7 +255,7 @@ def test_reset_republishes_an_absent_metric() -> None:
     assert publisher.select((math.nan,), 10 * SECOND) == [(0, ABSENT + 9)]
 
 
-def test_metric_without_any_value_is_absent_only_if_one_was_expected() -> None:
+def test_never_measured_metric_is_published_as_absent_only_if_a_value_was_expected() -> None:
     assert levels(CPU, [math.nan] * 100 + [50]) == [None] * 100 + [100]
     assert levels(CPU, [math.inf] * 7 + [50]) == [None] * 5 + [ABSENT + 5, None, 100]
 
@@ -274,7 +286,7 @@ def test_refused_sample_changes_nothing(values: tuple[float, ...], message: str)
 @given(st.floats(allow_nan=False, allow_infinity=False))
 @example(1.7e308)
 @example(MAX_LEVEL * 0.3)
-def test_every_published_level_has_a_finite_value(value: float) -> None:
+def test_every_published_quantized_value_decodes_to_a_finite_number(value: float) -> None:
     for metric in (LINEAR, LOG, replace(LOG, floor=1e-6), replace(LINEAR, bound=1e-12)):
         try:
             ((_, level),) = Publisher((metric,)).select((value,), 0)

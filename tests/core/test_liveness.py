@@ -87,7 +87,7 @@ PRECEDENCE = [
 
 
 @pytest.mark.parametrize(("held", "heard", "then"), PRECEDENCE)
-def test_stronger_claim_wins(
+def test_membership_claim_with_higher_precedence_wins(
     held: tuple[State, int], heard: tuple[State, int], then: tuple[State, int]
 ) -> None:
     node = new_membership()
@@ -110,7 +110,7 @@ TWO_ORDERS = st.lists(CLAIMS, max_size=12).flatmap(
 
 
 @given(TWO_ORDERS)
-def test_order_of_claims_matters_only_if_an_accuser_is_accused(
+def test_order_of_claims_affects_the_result_only_if_an_accuser_is_itself_accused(
     orders: tuple[list[Claim], list[Claim]],
 ) -> None:
     first, second = (after_claims(order) for order in orders)
@@ -125,7 +125,7 @@ def test_order_of_claims_matters_only_if_an_accuser_is_accused(
 
 
 @given(TWO_ORDERS, st.sampled_from((accusation(A, ALIVE, 4), accusation(A, DEAD, 3, E))))
-def test_states_converge_after_a_refutation_or_a_credible_death(
+def test_node_states_converge_after_a_refutation_or_a_credible_death_claim(
     orders: tuple[list[Claim], list[Claim]], last: Claim
 ) -> None:
     first, second = (after_claims([*order, last]) for order in orders)
@@ -156,7 +156,7 @@ def test_node_does_not_suspect_itself() -> None:
     assert node.state(ME) == ALIVE
 
 
-def test_suspicion_times_out_into_death() -> None:
+def test_suspect_is_declared_dead_when_the_suspicion_times_out() -> None:
     node = new_membership()
     assert node.suspect(A, 0, "silent")
     assert node.deadline == 18 * SECOND
@@ -168,7 +168,7 @@ def test_suspicion_times_out_into_death() -> None:
     assert node.claims.take(100, 10) == [Claim(A, DEAD, 0, ME)]
 
 
-def test_three_confirmations_cut_the_timeout_to_a_sixth() -> None:
+def test_three_confirmations_cut_the_suspicion_timeout_to_a_sixth() -> None:
     node = new_membership()
     node.suspect(A, 0, "silent")
     for accuser in (B, B, C, D):
@@ -177,7 +177,7 @@ def test_three_confirmations_cut_the_timeout_to_a_sixth() -> None:
     assert {claim.accuser for claim in node.claims.take(100, 10)} == {ME, B, C, D}
 
 
-def test_repeated_accusation_is_no_confirmation() -> None:
+def test_repeated_accusation_from_the_same_node_does_not_count_as_a_confirmation() -> None:
     node = new_membership()
     assert node.suspect(A, 0, "silent")
     assert not node.suspect(A, 1, "silent")
@@ -188,7 +188,7 @@ def test_repeated_accusation_is_no_confirmation() -> None:
     assert node.state(A) == DEAD
 
 
-def test_accused_node_refutes() -> None:
+def test_accused_node_refutes_the_accusation() -> None:
     node = new_membership()
     assert node.apply_claim(Claim(ME, SUSPECT, 0, B), 5) == Claim(ME, ALIVE, 1)
     assert node.incarnation == 1
@@ -222,7 +222,7 @@ def test_incarnation_stops_at_its_maximum() -> None:
     assert node.incarnation == MAX_INCARNATION
 
 
-def test_weaker_claim_is_answered_with_the_stronger_one() -> None:
+def test_outdated_claim_is_answered_with_the_claim_that_overrides_it() -> None:
     node = new_membership()
     node.apply_claim(Claim(A, ALIVE, 3), 0)
     for _ in range(50):
@@ -233,7 +233,7 @@ def test_weaker_claim_is_answered_with_the_stronger_one() -> None:
 
 
 @pytest.mark.parametrize("state", [SUSPECT, DEAD])
-def test_accuser_that_is_not_alive_is_ignored(state: State) -> None:
+def test_accusation_from_a_node_that_is_not_alive_is_ignored(state: State) -> None:
     node = new_membership()
     node.apply_claim(accusation(B, state, 0), 0)
     node.apply_claim(Claim(A, SUSPECT, 0, B), 1)
@@ -247,7 +247,9 @@ def test_accuser_that_is_not_alive_is_ignored(state: State) -> None:
 
 
 @pytest.mark.parametrize("state", [SUSPECT, DEAD])
-def test_node_that_just_refuted_ignores_accusations_of_live_nodes(state: State) -> None:
+def test_node_that_just_refuted_an_accusation_ignores_accusations_against_live_peers(
+    state: State,
+) -> None:
     """A was cut off together with this node, and is about to refute too."""
     node = new_membership()
     node.apply_claim(Claim(ME, state, 0, B), 1)
@@ -257,7 +259,7 @@ def test_node_that_just_refuted_ignores_accusations_of_live_nodes(state: State) 
     assert node.state(A) == DEAD
 
 
-def test_node_that_refuted_its_death_holds_back_accusations() -> None:
+def test_node_that_refuted_its_own_death_delays_gossiping_its_accusations() -> None:
     node = new_membership()
     node.declare_dead(A, 0, "silent")
     node.apply_claim(Claim(ME, DEAD, 0, B), SECOND)
@@ -274,7 +276,7 @@ def test_node_that_refuted_its_death_holds_back_accusations() -> None:
 
 
 @pytest.mark.parametrize("held", [(ALIVE, 0), (SUSPECT, 0), (DEAD, 0), (ALIVE, 1), (LEFT, 1)])
-def test_question_is_answered_but_never_adopted(
+def test_query_about_a_death_is_answered_but_does_not_change_the_receivers_state(
     held: tuple[State, int],
 ) -> None:
     asking, asked = new_membership(), new_membership()
@@ -289,7 +291,7 @@ def test_question_is_answered_but_never_adopted(
         assert outcome(asking, A) == before
 
 
-def test_accusations_of_a_new_node_are_ignored_at_first() -> None:
+def test_accusations_made_by_a_newly_seen_node_are_ignored_at_first() -> None:
     """It may be returning from a partition, and consider all other nodes dead."""
     node, newcomer = new_membership(3), identity(8)
     node.note_stranger(newcomer.key, 0)
@@ -325,7 +327,7 @@ def test_leaving_overrides_a_suspicion() -> None:
     assert kinds(other.events) == [Suspected, Left]
 
 
-def test_tombstones_and_refusals_expire() -> None:
+def test_tombstone_expires_and_the_forgotten_node_may_rejoin_later() -> None:
     node = new_membership()
     node.declare_dead(A, 0, "silent")
     node.expire(TOMBSTONE - 1)
@@ -360,7 +362,7 @@ def test_refutation_readmits_a_forgotten_node() -> None:
     assert node.refused_until("n1") is None
 
 
-def test_departed_nodes_are_not_introduced_until_they_return() -> None:
+def test_departed_nodes_are_not_announced_to_peers_until_they_return() -> None:
     node = new_membership()
     row, slot = node.replica.versions, node.replica.known(A)
     assert slot is not None
@@ -393,7 +395,7 @@ def test_new_generation_clears_the_state_of_the_old_one() -> None:
     assert node.departed == {}
 
 
-def test_flapping_is_counted_and_lengthens_suspicions() -> None:
+def test_flapping_is_counted_and_lengthens_the_suspicion_timeout() -> None:
     node = new_membership()
     lasted = []
     for i in range(8):
@@ -417,7 +419,7 @@ def test_flapping_is_counted_and_lengthens_suspicions() -> None:
     assert node.peer_state(A).suspicion.min_timeout == (1 + 2) * 3 * SECOND
 
 
-def test_postpone_delays_the_timeout() -> None:
+def test_postpone_delays_the_suspicion_timeout() -> None:
     node = new_membership()
     node.suspect(A, 0, "silent")
     node.postpone(4 * SECOND)
@@ -427,7 +429,7 @@ def test_postpone_delays_the_timeout() -> None:
     assert node.state(A) == DEAD
 
 
-def test_final_check_rebroadcasts_the_accusation() -> None:
+def test_accusation_is_rebroadcast_shortly_before_the_suspicion_times_out() -> None:
     node = new_membership()
     node.suspect(A, 0, "silent")
     for _ in range(50):
@@ -437,7 +439,7 @@ def test_final_check_rebroadcasts_the_accusation() -> None:
     assert node.claims.take(100, 10) == [Claim(A, SUSPECT, 0, ME)]
 
 
-def test_final_checks_are_limited_per_round() -> None:
+def test_last_chance_probes_of_suspects_are_limited_per_round() -> None:
     node = new_membership()
     for key in KEYS[1:]:
         node.suspect(key, 0, "silent")
@@ -450,7 +452,9 @@ def test_suspicion_in_a_cluster_of_two_has_the_minimum_timeout() -> None:
     assert node.deadline == 3 * SECOND
 
 
-def test_departed_and_refused_nodes_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lists_of_departed_and_refused_nodes_have_a_maximum_size(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(module, "MAX_DEPARTED", 4)
     node = new_membership()
     for now, key in enumerate(KEYS[1:]):

@@ -29,14 +29,18 @@ def linear(bound: float) -> Metric:
 
 
 @given(BOUNDS, st.floats(-1e9, 1e9))
-def test_linear_level_is_within_half_a_step(bound: float, value: float) -> None:
+def test_quantization_error_is_at_most_half_a_step_on_a_linear_scale(
+    bound: float, value: float
+) -> None:
     metric = linear(bound)
     assert metric.error(metric.level(value), value) <= 0.5 / STEPS_PER_BOUND * (1 + 1e-3)
     assert abs(metric.value(metric.level(value)) - value) <= bound * 0.0501 + abs(value) * 1e-12
 
 
 @given(FACTORS, st.floats(1e-3, 1e6), st.floats(0, 1e15))
-def test_log_level_is_within_half_a_step(bound: float, floor: float, value: float) -> None:
+def test_quantization_error_is_at_most_half_a_step_on_a_log_scale(
+    bound: float, floor: float, value: float
+) -> None:
     metric = Metric("m", "u", bound, scale="log", floor=floor)
     level = metric.level(value)
     assert level >= 0
@@ -47,24 +51,28 @@ def test_log_level_is_within_half_a_step(bound: float, floor: float, value: floa
 
 
 @given(BOUNDS, st.floats(-1e6, 1e6))
-def test_linear_bound_has_length_one(bound: float, value: float) -> None:
+def test_adding_the_error_bound_moves_a_value_one_unit_on_a_linear_scale(
+    bound: float, value: float
+) -> None:
     metric = linear(bound)
     assert metric.position(value + bound) - metric.position(value) == pytest.approx(1, abs=1e-5)
 
 
 @given(FACTORS, st.floats(1, 1e6))
-def test_log_bound_has_length_one(bound: float, value: float) -> None:
+def test_multiplying_by_the_error_bound_moves_a_value_one_unit_on_a_log_scale(
+    bound: float, value: float
+) -> None:
     metric = Metric("m", "u", bound, scale="log")
     assert metric.position(value * bound) - metric.position(value) == pytest.approx(1, abs=1e-5)
 
 
 @given(st.floats(MIN_BOUND, 1e300), st.booleans(), st.floats(allow_nan=False, allow_infinity=False))
-def test_every_finite_value_has_a_level(bound: float, signed: bool, value: float) -> None:
+def test_every_finite_value_can_be_quantized(bound: float, signed: bool, value: float) -> None:
     metric = Metric("m", "u", bound, signed=signed)
     assert metric.level(value) <= metric.largest_level
 
 
-def test_built_in_metrics_have_the_expected_levels() -> None:
+def test_built_in_metrics_quantize_to_the_expected_values() -> None:
     assert [metric.name for metric in BUILT_IN] == ["cpu", "memory", "network", "storage"]
     assert CPU.level(52.4) == 105 and CPU.value(105) == 52.5
     assert CPU.error(105, 57.5) == pytest.approx(1)
@@ -73,7 +81,7 @@ def test_built_in_metrics_have_the_expected_levels() -> None:
     assert NETWORK.error(30, 160_000) == pytest.approx(1)
 
 
-def test_longest_silence_defaults_by_priority() -> None:
+def test_default_maximum_silence_interval_depends_on_the_priority() -> None:
     assert [Metric("m", "u", 1, priority).longest_silence for priority in Priority] == list(
         DEFAULT_SILENCE_SECONDS.values()
     )
@@ -81,17 +89,17 @@ def test_longest_silence_defaults_by_priority() -> None:
 
 
 @given(st.floats(1.0001, 1e300), st.floats(1e-300, 1e300))
-def test_largest_log_level_has_a_finite_value(bound: float, floor: float) -> None:
+def test_largest_quantized_value_on_a_log_scale_is_finite(bound: float, floor: float) -> None:
     metric = Metric("m", "u", bound, scale="log", floor=floor)
     assert 0 <= metric.value(metric.largest_level) < math.inf
     assert metric.largest_level <= MAX_LEVEL
 
 
-def test_largest_network_level_exceeds_1e300() -> None:
+def test_network_metric_can_represent_values_above_1e300() -> None:
     assert NETWORK.value(NETWORK.largest_level) > 1e300
 
 
-def test_largest_linear_level_is_an_exact_double() -> None:
+def test_largest_quantized_value_on_a_linear_scale_is_exact_as_a_double() -> None:
     assert linear(1).largest_level == MAX_LEVEL == int(float(MAX_LEVEL))
 
 

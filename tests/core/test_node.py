@@ -83,13 +83,13 @@ def test_nodes_that_reload_together_do_not_republish_together() -> None:
     assert len({first_repeat(seed) for seed in range(5)}) > 1
 
 
-def test_waking_early_does_nothing() -> None:
+def test_wake_before_the_deadline_starts_no_round() -> None:
     gossip, strategy = node()
     gossip.wake(FIRST - 1)
     assert strategy.rounds == [] and gossip.deadline == FIRST
 
 
-def test_waking_late_keeps_the_schedule() -> None:
+def test_late_wake_does_not_shift_the_next_round() -> None:
     gossip, _ = node()
     gossip.wake(FIRST + PERIOD - 1)
     assert gossip.deadline == FIRST + PERIOD
@@ -228,7 +228,7 @@ def drain(gossip: GossipNode) -> list[tuple[Peer, Any]]:
     return messages
 
 
-def test_partners_rotate_and_are_probed() -> None:
+def test_gossip_partners_are_chosen_round_robin_and_probed() -> None:
     gossip, _ = node_with_detection()
     partners = []
     for _ in range(6):
@@ -252,7 +252,7 @@ def test_answered_probe_cancels_its_timeout() -> None:
     assert gossip.deadline == gossip.round_due == FIRST + PERIOD and drain(gossip) == []
 
 
-def test_unanswered_probe_is_retried_directly_and_then_through_helpers() -> None:
+def test_unanswered_probe_is_retried_directly_and_then_indirectly() -> None:
     gossip, _ = node_with_detection()
     gossip.wake(FIRST)
     ((peer, _),) = drain(gossip)
@@ -295,7 +295,7 @@ def test_unanswered_probe_is_retried_directly_and_then_through_helpers() -> None
         (Call(KEYS[0], Ask.PING_REQUEST, KEYS[0], 12345), [(0, Ask.ACK, 0, 0)]),
     ],
 )
-def test_calls_are_answered_and_forwarded_one_hop(
+def test_pings_are_answered_and_indirect_probes_are_forwarded_one_hop(
     call: Call, answers: list[tuple[int, Ask, int, int]]
 ) -> None:
     gossip, replica = node_with_detection()
@@ -313,7 +313,7 @@ def test_calls_are_answered_and_forwarded_one_hop(
     assert drain(gossip) == expected
 
 
-def test_probe_without_another_reply_is_acked() -> None:
+def test_probe_gets_an_explicit_ack_if_there_is_no_other_reply() -> None:
     gossip, replica = node_with_detection()
     digest = Digest(KEYS[0], 0, 4, row_of(replica.versions), replica.roster, 20)
     gossip.receive(digest, gossip.peers[0], 1)
@@ -360,7 +360,7 @@ def test_accusation_against_this_node_is_refuted_at_once() -> None:
     ]
 
 
-def test_contested_dead_node_is_pinged_once_in_the_next_round() -> None:
+def test_dead_node_that_a_peer_still_lists_is_pinged_once_in_the_next_round() -> None:
     """A ping per message would cause a storm when many nodes restart at once."""
     gossip, replica = node_with_detection()
     assert gossip.detection is not None
@@ -373,13 +373,13 @@ def test_contested_dead_node_is_pinged_once_in_the_next_round() -> None:
     assert [type(message) for peer, message in drain(gossip) if peer == dead] == [Call]
 
 
-def test_own_messages_are_ignored() -> None:
+def test_node_ignores_messages_from_itself() -> None:
     gossip, replica = node_with_detection()
     gossip.receive(Call(replica.key, Ask.PING), gossip.peers[0], 1)
     assert drain(gossip) == []
 
 
-def test_node_sends_nothing_after_its_goodbye() -> None:
+def test_node_sends_nothing_after_its_leave_message() -> None:
     gossip, replica = node_with_detection()
     gossip.leave()
     goodbyes = drain(gossip)
@@ -392,7 +392,7 @@ def test_node_sends_nothing_after_its_goodbye() -> None:
     assert drain(gossip) == [] and gossip.deadline == NEVER
 
 
-def test_node_without_detection_sends_no_goodbye() -> None:
+def test_node_without_failure_detection_sends_no_leave_message() -> None:
     gossip, strategy = node()
     gossip.leave()
     gossip.wake(100 * PERIOD)
@@ -446,14 +446,14 @@ def sampled(
 @pytest.mark.parametrize(
     "every", [SECOND - 1_000_000, SECOND, SECOND + 1_000_000, 5 * SECOND, 3 * SECOND // 2]
 )
-def test_samples_coincide_with_rounds(every: int) -> None:
+def test_samples_are_taken_at_the_start_of_gossip_rounds(every: int) -> None:
     samples, rounds = sampled(SECOND, every)
     assert {*samples} <= {*rounds}
     assert len(samples) == pytest.approx(60 * SECOND / every, abs=2)
 
 
 @pytest.mark.parametrize("every", [SECOND // 10, SECOND // 3, 7 * SECOND // 10])
-def test_frequent_samples_include_the_start_of_most_rounds(every: int) -> None:
+def test_sampling_faster_than_gossip_still_samples_at_the_start_of_most_rounds(every: int) -> None:
     samples, rounds = sampled(SECOND, every)
     assert len(samples) == pytest.approx(60 * SECOND / every, rel=0.1)
     assert len({*rounds[2:]} - {*samples}) < 0.1 * len(rounds)

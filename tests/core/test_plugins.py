@@ -21,7 +21,7 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("kind", [STRATEGIES, DETECTORS, FILTERS], ids=lambda kind: kind.group)
-def test_every_built_in_name_loads_a_class(kind: PluginKind) -> None:
+def test_every_built_in_plugin_name_loads_a_class(kind: PluginKind) -> None:
     assert all(isinstance(kind.load(name), type) for name, place in kind.built_in.items() if place)
 
 

@@ -109,7 +109,7 @@ def test_idle_cluster_sends_little(strategy: Factory) -> None:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
-def test_critical_update_is_sent_immediately_and_low_one_waits_for_the_round(
+def test_critical_update_is_sent_at_once_and_low_priority_update_waits_for_the_round(
     strategy: Factory,
 ) -> None:
     network = LossyNetwork(8, strategy, GossipSettings())
@@ -196,7 +196,7 @@ def test_tree_reconnects_after_its_root_crashes() -> None:
 
 
 @pytest.mark.parametrize("hot", [1, 3])
-def test_higher_hot_setting_leaves_less_to_repair(hot: int) -> None:
+def test_rumor_with_a_higher_hot_setting_reaches_more_nodes_without_anti_entropy(hot: int) -> None:
     network = LossyNetwork(40, Rumor, GossipSettings(repair=1000, hot=hot))
     network.run(60)
     assert network.converged()
@@ -237,7 +237,7 @@ def flow_with_updates(
     return flow
 
 
-def test_oversized_flush_keeps_the_urgent_updates() -> None:
+def test_flush_over_the_size_limit_keeps_the_urgent_updates() -> None:
     flow = flow_with_updates(
         METRICS, TIGHT, lambda number, version: [(0 if number % 2 else 2, version)]
     )
@@ -251,7 +251,7 @@ def test_oversized_flush_keeps_the_urgent_updates() -> None:
     assert len(changed) == len(chosen) < 40 and changed.count(0) == 20
 
 
-def test_each_push_of_a_flush_has_its_own_number() -> None:
+def test_each_push_of_a_flush_has_its_own_sequence_number() -> None:
     """Otherwise the peer would not notice the loss of the last one."""
     metrics = [Metric(f"m{i}", "B", 1.0) for i in range(56)]
     flow = flow_with_updates(
@@ -367,7 +367,7 @@ def test_new_node_requests_the_next_batch_as_soon_as_one_arrives() -> None:
         ("digest delta request delta", SyncState.IN_SYNC),
     ],
 )
-def test_only_the_answer_to_a_digest_completes_a_comparison(events, expected):
+def test_anti_entropy_exchange_completes_only_when_the_digest_is_answered(events, expected):
     link = Link(1, "peer", 2, sent=0, now=0, expected=1)
     actions = {
         "digest": link.note_digest,
@@ -381,7 +381,7 @@ def test_only_the_answer_to_a_digest_completes_a_comparison(events, expected):
     assert link.sync is expected
 
 
-def test_critical_updates_of_a_delta_are_queued_for_an_acknowledged_push():
+def test_critical_updates_sent_in_a_delta_are_also_queued_for_a_reliable_push():
     flow = flow_with_updates(
         METRICS, GossipSettings(), lambda number, version: [(0 if number else CRITICAL, version)]
     )
@@ -394,7 +394,7 @@ def test_critical_updates_of_a_delta_are_queued_for_an_acknowledged_push():
     assert [flow.replica.values.identity(slot).name for slot, *_ in part] == ["n0"]
 
 
-def test_links_are_rebalanced_after_trees_merge() -> None:
+def test_tree_links_are_rebalanced_after_two_trees_merge() -> None:
     network = LossyNetwork(1, Tree, GossipSettings())
     (seed,) = network.nodes
     for number in range(1, 20):

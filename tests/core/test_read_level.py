@@ -13,7 +13,7 @@ LEVELS = st.sampled_from(("local", "majority", "all")).map(Level) | st.builds(
 
 
 @given(LEVELS)
-def test_level_round_trips_as_text(level: Level) -> None:
+def test_consistency_level_round_trips_as_text(level: Level) -> None:
     assert parse_level(f" {level} ") == level
 
 
@@ -33,7 +33,7 @@ def test_level_round_trips_as_text(level: Level) -> None:
         "from(9999999)",
     ],
 )
-def test_invalid_level_is_refused_with_the_valid_choices(text: str) -> None:
+def test_invalid_consistency_level_is_refused_with_the_valid_choices(text: str) -> None:
     with pytest.raises(
         SettingError, match=r"expected local, from\(n\), majority, all or agree\(n\)"
     ):
@@ -55,7 +55,9 @@ def test_invalid_level_is_refused_with_the_valid_choices(text: str) -> None:
         ("all", 7, 6),
     ],
 )
-def test_level_needs_the_right_number_of_answers(level: str, nodes: int, others: int) -> None:
+def test_consistency_level_determines_the_number_of_answers_required(
+    level: str, nodes: int, others: int
+) -> None:
     assert parse_level(level).others(nodes) == others
 
 
@@ -65,6 +67,6 @@ def test_two_majorities_have_a_node_in_common(nodes: int) -> None:
 
 
 @pytest.mark.parametrize("kind", ["from", "agree"])
-def test_level_that_needs_more_nodes_than_exist_is_refused(kind: str) -> None:
+def test_consistency_level_that_needs_more_nodes_than_exist_is_refused(kind: str) -> None:
     with pytest.raises(QueryError, match=rf"level {kind}\(4\): expected at most 3"):
         Level(kind, 4).others(4)

@@ -15,18 +15,18 @@ def after(trips: list[int]) -> int:
     return timer.delay
 
 
-def test_delay_has_a_default_before_the_first_round_trip() -> None:
+def test_retry_delay_has_a_default_before_the_first_round_trip() -> None:
     assert after([]) == INITIAL_RETRY_NS
 
 
-def test_constant_round_trips_give_one_and_a_half_times_as_long() -> None:
+def test_retry_delay_converges_to_one_and_a_half_times_a_constant_round_trip_time() -> None:
     assert after([40 * MILLISECOND] * 60) in range(60 * MILLISECOND, 60 * MILLISECOND + 100)
 
 
-def test_varying_round_trips_lengthen_the_delay() -> None:
+def test_varying_round_trip_times_lengthen_the_retry_delay() -> None:
     assert after([20 * MILLISECOND, 60 * MILLISECOND] * 60) > 100 * MILLISECOND
 
 
 @given(st.lists(st.integers(0, 10**10), min_size=1, max_size=50))
-def test_delay_stays_between_its_minimum_and_six_round_trips(trips: list[int]) -> None:
+def test_retry_delay_stays_between_its_minimum_and_six_round_trips(trips: list[int]) -> None:
     assert MIN_RETRY_NS <= after(trips) <= max(MIN_RETRY_NS, 6 * max(trips))

@@ -108,13 +108,15 @@ def test_local_read_sends_no_queries() -> None:
 @pytest.mark.parametrize(
     ("level", "asked"), [("from(3)", 3), ("agree(2)", 2), ("majority", 5), ("all", 9)]
 )
-def test_read_queries_as_many_nodes_as_its_level_needs(level: str, asked: int) -> None:
+def test_read_queries_as_many_nodes_as_its_consistency_level_requires(
+    level: str, asked: int
+) -> None:
     reader = Reader(9)
     reader.begin(level)
     assert len({key for key, _ in reader.asked()}) == asked
 
 
-def test_freshest_answer_is_merged_with_the_own_copy() -> None:
+def test_read_merges_the_freshest_answer_with_the_local_copy() -> None:
     reader = Reader(9)
     reader.begin("from(3)")
     queries = reader.asked()
@@ -135,7 +137,7 @@ def test_freshest_answer_is_merged_with_the_own_copy() -> None:
     ]
 
 
-def test_node_without_the_target_is_replaced_at_once() -> None:
+def test_read_queries_another_node_at_once_if_one_does_not_know_the_target() -> None:
     reader = Reader(9)
     reader.begin("from(2)")
     (first, query), _ = reader.asked()
@@ -144,7 +146,7 @@ def test_node_without_the_target_is_replaced_at_once() -> None:
     assert third != first and reader.reads.outcomes == []
 
 
-def test_agreement_needs_equal_versions_and_equal_values() -> None:
+def test_agreement_read_requires_equal_versions_and_equal_values() -> None:
     reader = Reader(9)
     reader.begin("agree(2)")
     queries = reader.asked()
@@ -160,7 +162,7 @@ def test_agreement_needs_equal_versions_and_equal_values() -> None:
     assert outcome.met and (outcome.result.version, outcome.result.levels) == (6, ((0, 2),))
 
 
-def test_late_answers_double_the_number_of_queries() -> None:
+def test_read_doubles_the_number_of_queries_after_each_timeout() -> None:
     reader = Reader(60)
     reader.begin("from(3)")
     seen: list[int] = []
@@ -225,7 +227,7 @@ def test_read_does_not_wait_for_a_node_that_has_died() -> None:
     assert not reader.outcome().met
 
 
-def test_node_that_dies_before_answering_is_replaced() -> None:
+def test_read_queries_another_node_if_one_dies_before_answering() -> None:
     reader = Reader(9)
     reader.begin("from(3)")
     (one, _), (other, _), (third, query) = reader.asked()
@@ -238,7 +240,7 @@ def test_node_that_dies_before_answering_is_replaced() -> None:
     assert reader.outcome().met and reader.outcome().ended == 2000
 
 
-def test_node_that_restarts_before_answering_is_replaced() -> None:
+def test_read_queries_another_node_if_one_restarts_before_answering() -> None:
     """The queried key then disappears without ever being suspected."""
     reader = Reader(9)
     reader.begin("from(2)")
@@ -289,7 +291,7 @@ def test_impossible_read_is_refused_without_sending() -> None:
 
 
 @pytest.mark.parametrize("since", [0, 4, 5, 9])
-def test_answer_carries_only_the_changes_since_the_query(since: int) -> None:
+def test_answer_carries_only_changes_newer_than_the_version_in_the_query(since: int) -> None:
     reader = Reader(3)
     reader.reads.receive(Query(7, 3, TARGET.key, since), "asker", SECOND)
     ((peer, answer),) = reader.outbox

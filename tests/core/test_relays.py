@@ -111,7 +111,7 @@ def test_nodes_of_older_releases_are_not_relays() -> None:
     assert relays.relays_of(EAST.key) == [OPEN[4].key]
 
 
-def test_placeholder_address_encodes_router_and_machine() -> None:
+def test_nat_placeholder_address_encodes_the_router_and_the_private_address() -> None:
     machine = Address("192.168.1.1", 7946)
     assert (local_address_of(EAST.address), describe_router(EAST.address)) == (
         machine,
@@ -136,5 +136,5 @@ def test_placeholder_address_encodes_router_and_machine() -> None:
 @pytest.mark.parametrize(
     ("router", "machine"), [("2001:db8::1", "192.168.1.1"), ("203.0.113.7", "fd00::1")]
 )
-def test_placeholder_address_needs_ipv4(router: str, machine: str) -> None:
+def test_nat_placeholder_address_requires_ipv4(router: str, machine: str) -> None:
     assert nat_address(router, Address(machine, 1)) is None

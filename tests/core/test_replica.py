@@ -43,7 +43,7 @@ def held(node: Replica) -> list[int]:
         st.dictionaries(st.sampled_from((FIRST, SECOND, THIRD)), st.integers(1, 9)), max_size=8
     )
 )
-def test_only_the_newest_generation_is_known(deltas: list[dict[int, int]]) -> None:
+def test_replica_keeps_only_the_newest_generation_of_a_node(deltas: list[dict[int, int]]) -> None:
     node, youngest = replica(), -1
     for updates in deltas:
         learn(node, updates)
@@ -53,7 +53,7 @@ def test_only_the_newest_generation_is_known(deltas: list[dict[int, int]]) -> No
         assert node.roster[0] == 1 + len(known)
 
 
-def test_newer_generation_replaces_the_older_for_good() -> None:
+def test_newer_generation_permanently_replaces_the_older_one() -> None:
     node = replica()
     learn(node, {FIRST: 5})
     learn(node, {THIRD: 1})
@@ -68,7 +68,7 @@ def test_newer_generation_replaces_the_older_for_good() -> None:
     ]
 
 
-def test_forgotten_origin_is_refused_until_admitted() -> None:
+def test_forgotten_origin_is_refused_until_it_is_readmitted() -> None:
     node = replica()
     learn(node, {FIRST: 5})
     roster = node.roster
@@ -81,7 +81,7 @@ def test_forgotten_origin_is_refused_until_admitted() -> None:
     assert node.known(GENERATIONS[0].key) == FIRST and node.roster == roster
 
 
-def test_companion_rows_are_cleared_with_their_origin() -> None:
+def test_per_origin_strategy_state_is_cleared_when_the_origin_is_removed() -> None:
     """Otherwise a strategy could send an origin that the node no longer knows."""
     node = replica()
     learn(node, {FIRST: 5})
@@ -94,7 +94,7 @@ def test_companion_rows_are_cleared_with_their_origin() -> None:
     assert (beside[SECOND], beside[SLOT[ME]]) == (0, 8)
 
 
-def test_withheld_origin_is_not_introduced_until_it_returns() -> None:
+def test_departed_origin_is_not_announced_to_peers_until_it_returns() -> None:
     node = replica()
     learn(node, {SECOND: 300})
 
@@ -114,7 +114,7 @@ def test_withheld_origin_is_not_introduced_until_it_returns() -> None:
     assert (is_left, made.row[SECOND], made.introductions, made.size) == (True, 300, 1, 2)
 
 
-def test_departed_origin_stays_known_but_leaves_the_roster() -> None:
+def test_departed_origin_keeps_its_data_but_is_not_counted_as_present() -> None:
     node = replica()
     alone = node.roster
     learn(node, {SECOND: 300})

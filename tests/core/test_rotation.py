@@ -10,7 +10,7 @@ from priomon_core.detection import PeerRotation
 
 
 @given(st.integers(1, 60), st.integers(0, 1000))
-def test_pass_visits_every_peer_once(count: int, seed: int) -> None:
+def test_each_rotation_cycle_visits_every_peer_once(count: int, seed: int) -> None:
     rotation, peers = PeerRotation(Random(seed)), [f"peer{i}" for i in range(count)]
     for _ in range(3):
         assert sorted(peer for _ in range(count) for peer in rotation.next(peers, 1)) == sorted(
@@ -41,7 +41,7 @@ def test_peer_list_may_change_at_any_time() -> None:
         assert set(rotation.next(range(count), 2)) <= set(range(count))
 
 
-def test_each_position_of_a_pass_is_uniformly_random() -> None:
+def test_peer_at_each_position_of_a_rotation_cycle_is_uniformly_random() -> None:
     """Over many seeds, the tenth peer of a pass is as uniform as an independent draw."""
     visits = [0] * 50
     for seed in range(5000):

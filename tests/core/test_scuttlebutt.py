@@ -70,7 +70,7 @@ def test_large_cluster_converges_with_small_datagrams(gossip: GossipSettings) ->
     network.seconds_to_converge(120)
 
 
-def test_stable_cluster_sends_positional_digests() -> None:
+def test_cluster_with_stable_membership_omits_node_keys_from_digests() -> None:
     network = LossyNetwork(6, Scuttlebutt, GossipSettings(settling=2), seed=5)
     network.seconds_to_converge(30)
     network.run(4)

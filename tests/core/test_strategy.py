@@ -100,7 +100,7 @@ def test_sent_messages_are_attributed_to_their_strategy(name: str) -> None:
     assert name == "scuttlebutt" or (name,) in network.senders
 
 
-def test_strategies_that_send_recognises_each_message() -> None:
+def test_each_message_type_maps_to_the_strategies_that_send_it() -> None:
     def push(got: int = 0, begin: bool = False) -> Push:
         return Push(1, 2, 1, got, 0, False, Entries(0), 20, begin=begin)
 

@@ -48,7 +48,7 @@ def test_row_resizes_like_a_list(numbers: list[int], changes: list[tuple[int, in
             assert list(row) == expected and len(row) == len(expected)
 
 
-def test_row_part_checks_bounds_and_shares_memory() -> None:
+def test_row_slice_checks_bounds_and_shares_memory_with_the_row() -> None:
     memory = array("i", range(9))
     row = Row(9, memory)
     part = row.part(2, 4)
@@ -74,7 +74,7 @@ def test_copy_versions_and_compute_roster_count_known_origins(
 
 
 @given(st.lists(VERSION, min_size=1, max_size=40), st.integers(0, 4), st.integers(10, 60))
-def test_digest_end_finds_the_longest_interval_that_fits(
+def test_digest_covers_the_longest_range_of_origins_that_fits_the_byte_budget(
     versions: list[int], entry: int, budget: int
 ) -> None:
     sizes = [entry + size(v) if v else 0 for v in versions]
@@ -113,7 +113,7 @@ def test_serve_requests_sends_only_newer_versions(pairs: list[tuple[int, int]]) 
 
 
 @given(st.lists(st.tuples(ENTRY, ENTRY, st.booleans()), max_size=40))
-def test_drop_introductions_removes_only_withheld_origins(
+def test_drop_introductions_removes_only_departed_origins_unknown_to_the_recipient(
     entries: list[tuple[int, int, bool]],
 ) -> None:
     """Requests, and updates of origins that the recipient knows, are kept."""
@@ -137,7 +137,7 @@ def test_drop_introductions_removes_only_withheld_origins(
 
 
 @given(st.lists(st.tuples(VERSION, st.booleans()), max_size=40))
-def test_copy_present_and_clear_barred_zero_the_marked_origins(
+def test_origins_marked_as_absent_or_barred_get_version_zero(
     pairs: list[tuple[int, bool]],
 ) -> None:
     versions, marks, out = (
@@ -174,7 +174,9 @@ def test_merge_is_monotone_idempotent_and_commutative(triples: list[tuple[int, i
 
 
 @given(PAIRS)
-def test_exchange_makes_both_sides_equal_to_their_maximum(pairs: list[tuple[int, int]]) -> None:
+def test_exchange_leaves_both_sides_with_the_maximum_version_of_each_origin(
+    pairs: list[tuple[int, int]],
+) -> None:
     a, b = row_of(p for p, _ in pairs), row_of(p for _, p in pairs)
     digest, delta, reply = (Row(len(pairs)) for _ in range(3))
     table.copy_versions(a, digest)
@@ -297,7 +299,7 @@ def test_parts_of_a_delta_add_up_to_the_whole(case: Case, budget: int) -> None:
 @given(
     cases(), st.integers(0, 11), st.integers(0, 600), st.integers(1000, 5000), st.integers(1, 2000)
 )
-def test_shed_keeps_within_its_budget(
+def test_load_shedding_keeps_a_delta_within_its_byte_budget(
     case: Case, offset: int, budget: int, now: int, ageing: int
 ) -> None:
     length, found = case.shed(offset % len(case.delta), budget, now, ageing)
@@ -320,7 +322,9 @@ def queue(priorities: Sequence[int], published: Sequence[int]) -> Case:
 
 
 @given(st.permutations([0, 0, 1, 1, 2, 2, 3, 3]), st.integers(0, 7), st.integers(0, 8))
-def test_shed_keeps_urgent_updates_first(priorities: list[int], offset: int, room: int) -> None:
+def test_load_shedding_keeps_the_most_urgent_updates(
+    priorities: list[int], offset: int, room: int
+) -> None:
     _, delta = queue(priorities, [0] * 8).shed(offset, 8 * room, now=0, ageing=1000)
     assert (
         sorted(p for p, entry in zip(priorities, delta, strict=True) if entry)
@@ -329,7 +333,7 @@ def test_shed_keeps_urgent_updates_first(priorities: list[int], offset: int, roo
 
 
 @given(st.integers(0, 4))
-def test_waiting_makes_a_low_update_urgent(classes: int) -> None:
+def test_low_priority_update_gains_priority_while_it_waits(classes: int) -> None:
     # A low update has waited for `classes` ageing steps, and competes with a fresh update of each
     # class. Find the budgets at which it is kept.
     case = queue([3, 0, 1, 2, 3], [0, *[classes * 1000] * 4])
@@ -340,7 +344,9 @@ def test_waiting_makes_a_low_update_urgent(classes: int) -> None:
 
 
 @given(st.integers(2, 40), st.integers(1, 3))
-def test_low_update_does_not_starve_behind_endless_critical_ones(count: int, room: int) -> None:
+def test_low_priority_update_is_not_starved_by_a_stream_of_critical_updates(
+    count: int, room: int
+) -> None:
     """All other origins have a new critical update in every round."""
     for turn in range(200):
         now = turn * 1000
@@ -374,7 +380,7 @@ def test_drop_superseded_keeps_only_the_newest_generation(origins: list[tuple[in
     assert list(dropped)[:count] == [i for i, v in enumerate(known) if v and not expected[i]]
 
 
-def test_find_silent_averages_the_intervals_between_updates() -> None:
+def test_find_silent_keeps_a_moving_average_of_the_intervals_between_updates() -> None:
     """Only the first of two origins keeps publishing."""
     heard, last, mean, deviation = (long_row_of([fill] * 2) for fill in (1, 0, 5000, 2500))
     silent = Row(2)

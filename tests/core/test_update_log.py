@@ -78,7 +78,7 @@ def send_push(group: PeerGroup, number: int, budget: int = 1 << 20) -> update_lo
 
 
 @given(COLUMNS, st.integers(0, 3), st.integers(1, 500), st.integers(0, 10**6), st.booleans())
-def test_pending_lists_unsent_updates_with_class_and_size(
+def test_pending_lists_unsent_updates_with_their_urgency_and_size(
     columns: Columns, worst: int, ageing: int, late: int, keyed: bool
 ) -> None:
     versions, previous, sources, _ = columns
@@ -132,7 +132,9 @@ def test_trim_to_budget_keeps_urgent_entries_first(
 
 
 @given(st.lists(st.integers(1, 30), min_size=1, max_size=40), st.integers(0, 100))
-def test_take_part_takes_what_fits_and_at_least_one_entry(sizes: list[int], budget: int) -> None:
+def test_take_part_returns_the_entries_that_fit_the_budget_but_at_least_one(
+    sizes: list[int], budget: int
+) -> None:
     begin = len(sizes) // 3
     entries = new_entries(len(sizes))
     for i, size in enumerate(sizes):
@@ -145,7 +147,7 @@ def test_take_part_takes_what_fits_and_at_least_one_entry(sizes: list[int], budg
 
 
 @given(COLUMNS, st.integers(0, 3), st.booleans())
-def test_without_drops_the_entries_that_came_from_a_link(
+def test_push_can_exclude_the_entries_received_from_a_given_neighbour(
     columns: Columns, link: int, keyed: bool
 ) -> None:
     versions, source, n = [max(v, 2) for v in columns[0]], columns[2], len(columns[0])
@@ -169,7 +171,9 @@ def test_without_drops_the_entries_that_came_from_a_link(
 
 
 @given(COLUMNS)
-def test_apply_entries_leaves_no_gap(columns: Columns) -> None:
+def test_apply_entries_skips_and_reports_updates_whose_base_version_is_missing(
+    columns: Columns,
+) -> None:
     own, versions, bases, n = (
         [v % 5 for v in columns[0]],
         [v % 6 + 1 for v in columns[1]],
@@ -196,7 +200,7 @@ def test_apply_entries_leaves_no_gap(columns: Columns) -> None:
     st.lists(st.integers(0, 300), min_size=40, max_size=40),
     st.integers(1, 6),
 )
-def test_hashes_differ_exactly_where_rows_do(
+def test_bucket_hashes_differ_exactly_where_the_version_vectors_differ(
     versions: list[int], others: list[int], bits: int
 ) -> None:
     n = len(versions)
@@ -214,7 +218,7 @@ def test_hashes_differ_exactly_where_rows_do(
 @given(
     st.lists(st.integers(0, 300), min_size=1, max_size=40), st.integers(1, 6), st.integers(0, 2**64)
 )
-def test_selection_covers_marked_buckets_and_is_filled_elsewhere(
+def test_copy_marked_and_fill_unmarked_together_restore_the_version_vector(
     versions: list[int], bits: int, chosen: int
 ) -> None:
     own, keys, shift, row = (
@@ -269,7 +273,7 @@ STEPS = st.lists(
 
 
 @given(STEPS)
-def test_lost_pushes_leave_no_gap_and_retransmissions_deliver_everything(
+def test_lost_pushes_cause_no_version_gaps_and_retransmissions_deliver_everything(
     steps: list[tuple[list[int], int, bool, bool]],
 ) -> None:
     own, theirs = row_of([1] * 40), row_of([1] * 40)
@@ -305,7 +309,7 @@ def test_lost_pushes_leave_no_gap_and_retransmissions_deliver_everything(
     assert group.unsent.count == group.unacked.count == 0
 
 
-def test_base_is_the_newest_acknowledged_version() -> None:
+def test_push_is_encoded_relative_to_the_newest_acknowledged_version() -> None:
     own = row_of([1])
     group, bases = PeerGroup(own, tables([1])), []
     for number in range(1, 6):  # acks are always two pushes late
@@ -316,7 +320,7 @@ def test_base_is_the_newest_acknowledged_version() -> None:
     assert bases == [1, 1, 1, 2, 3]
 
 
-def test_logs_stay_short_without_sends_or_acks() -> None:
+def test_update_logs_stay_small_even_if_nothing_is_sent_or_acknowledged() -> None:
     own = row_of([1, 1])
     ignored, deaf = PeerGroup(own, tables([1, 1])), PeerGroup(own, tables([1, 1]))
     for number in range(1, 1000):
@@ -329,13 +333,13 @@ def test_logs_stay_short_without_sends_or_acks() -> None:
     assert pending_by_slot(ignored) == {1: (1, 0)}
 
 
-def test_updates_of_a_departed_origin_wait_for_its_return() -> None:
+def test_updates_of_a_departed_origin_stay_pending_until_it_returns() -> None:
     group = lacking([5, 5], [2, 3], [0, 0])
     assert pending_by_slot(group, row_of([1, 0])) == {1: (3, 0)}
     assert pending_by_slot(group) == {0: (2, 0), 1: (3, 0)}
 
 
-def test_records_follow_their_origins_when_slots_move() -> None:
+def test_pending_updates_stay_with_their_origins_when_slots_are_renumbered() -> None:
     group = lacking([9] * 5, [1, 2, 3, 9, 9], [0] * 5)
     for slot, by, bases in [(1, 1, {0: 1, 2: 2, 3: 3}), (0, -1, {1: 2, 2: 3}), (1, 0, {2: 3})]:
         group.vacate(slot, by)
@@ -384,7 +388,9 @@ def test_updates_of_a_delta_go_to_all_neighbours_but_its_sender(
 
 
 @given(COLUMNS, st.integers(0, 3))
-def test_split_group_inherits_the_logs_without_its_own_updates(columns: Columns, link: int) -> None:
+def test_neighbour_split_from_a_group_inherits_its_logs_except_the_updates_it_sent(
+    columns: Columns, link: int
+) -> None:
     versions, before, sources, _ = columns
     one, several = PeerGroup(row_of(versions), tables(versions)), lacking(versions, before, sources)
     part = send_push(several, 1, 30)

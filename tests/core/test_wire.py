@@ -108,7 +108,9 @@ def test_trailing_bytes_are_refused(case: Case, tail: bytes) -> None:
 
 
 @given(cases(), EDITS)
-def test_mutated_bytes_are_refused_or_canonical(case: Case, edits: list[tuple[int, int]]) -> None:
+def test_mutated_datagram_is_rejected_or_reencodes_to_the_same_bytes(
+    case: Case, edits: list[tuple[int, int]]
+) -> None:
     data = bytearray(case.data)
     for at, byte in edits:
         data[at % len(data)] = byte
@@ -116,7 +118,7 @@ def test_mutated_bytes_are_refused_or_canonical(case: Case, edits: list[tuple[in
 
 
 @given(st.integers(1, 20), st.sampled_from((4, 5)), st.integers(0, 15), st.binary(max_size=80))
-def test_random_body_is_refused_or_canonical(
+def test_datagram_with_a_random_body_is_rejected_or_reencodes_to_the_same_bytes(
     metrics: int, form: int, kind: int, body: bytes
 ) -> None:
     check_refused_or_canonical(
@@ -125,7 +127,7 @@ def test_random_body_is_refused_or_canonical(
 
 
 @given(st.binary(max_size=60))
-def test_random_bytes_are_refused_or_canonical(data: bytes) -> None:
+def test_random_bytes_are_rejected_or_reencode_to_the_same_bytes(data: bytes) -> None:
     check_refused_or_canonical(Case(20, []), data)
 
 
@@ -340,14 +342,16 @@ def test_custom_message_cannot_be_encoded() -> None:
 
 @settings(max_examples=30)
 @given(cases(), CLAIMS)
-def test_claims_lengthen_a_message_by_their_size(case: Case, claims: tuple[Claim, ...]) -> None:
+def test_piggybacked_claims_add_exactly_their_computed_size_to_a_message(
+    case: Case, claims: tuple[Claim, ...]
+) -> None:
     message = case.codec.decode(case.data, listener := case.listener())
     bare, laden = (case.repeat(message.with_claims(riding), listener) for riding in ((), claims))
     assert bare is not None and laden is not None
     assert len(laden) - len(bare) == claims_size(claims)
 
 
-def test_direct_calls_take_7_bytes_and_indirect_ones_15() -> None:
+def test_direct_probe_messages_take_7_bytes_and_indirect_ones_15() -> None:
     assert [
         len(Codec("test").encode(Call(1, kind), AgentReplica(ME, METRICS), 0)) for kind in Ask
     ] == [7, 7, 15, 15]
@@ -360,7 +364,7 @@ def test_varint_size_is_one_byte_per_seven_bits(number: int) -> None:
 
 
 @given(IDENTITIES, VERSIONS, st.data())
-def test_computed_sizes_of_updates_and_introductions_match_the_encoding(
+def test_computed_sizes_of_updates_and_identities_match_the_encoding(
     identity: Identity, version: int, data: st.DataObject
 ) -> None:
     update = Update(version, 0, data.draw(changes(len(METRICS))))
@@ -395,7 +399,7 @@ def test_encoded_age_is_accurate_to_one_step(age: int) -> None:
 
 
 @given(st.integers(0, 255))
-def test_age_codes_are_stable_across_hops(code: int) -> None:
+def test_decoding_and_reencoding_an_age_gives_the_same_code(code: int) -> None:
     assert encode_age(decode_age(code)) == code
 
 

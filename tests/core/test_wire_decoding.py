@@ -73,14 +73,14 @@ def test_keyed_digest_creates_slots_for_its_origins() -> None:
     assert (message.start, message.count, message.roster) == (0, 3, None)
 
 
-def test_partial_digest_is_aligned_to_its_interval() -> None:
+def test_partial_digest_is_mapped_to_the_slots_in_its_key_range() -> None:
     receiver = replica(2, [4, 6, 8])
     message = decode_digest(digest({KEYS[6]: 9}, KEYS[3], KEYS[7]), receiver)
     assert (message.start, message.count) == (1, 2)
     assert message.versions is not None and list(message.versions) == [0, 9]
 
 
-def test_positional_digest_is_readable_with_the_same_roster() -> None:
+def test_digest_without_keys_is_decoded_if_the_receiver_knows_the_same_nodes() -> None:
     receiver = replica(2, [4, 6, 8])
     receiver.slot(KEYS[5])  # has a slot but no version, so it is not in the roster
     message = decode_digest(positional([KEYS[4], KEYS[6]], KEYS[3], KEYS[7]), receiver)
@@ -89,7 +89,9 @@ def test_positional_digest_is_readable_with_the_same_roster() -> None:
 
 
 @pytest.mark.parametrize("other", [[2, 4], [2, 4, 7], [2, 4, 6, 8]])
-def test_positional_digest_is_unreadable_with_another_roster(other: list[int]) -> None:
+def test_digest_without_keys_cannot_be_decoded_if_the_receiver_knows_other_nodes(
+    other: list[int],
+) -> None:
     message = decode_digest(positional([KEYS[i] for i in other]), replica(2, [4, 6]))
     assert message.versions is None and message.roster is not None
 
@@ -106,7 +108,7 @@ def test_positional_digest_is_unreadable_with_another_roster(other: list[int]) -
     ],
 )
 @pytest.mark.parametrize("known", [[], [4], [4, 6], [0, 8]])
-def test_reply_to_an_unreadable_digest_covers_its_interval(
+def test_reply_to_an_undecodable_digest_covers_the_same_key_range(
     low: int, last: int, known: list[int]
 ) -> None:
     """This holds even if the node knows no origin in the interval, so that it learns of them."""
@@ -125,7 +127,7 @@ def test_reply_to_an_unreadable_digest_covers_its_interval(
     assert set(covered) >= {key for key in KEYS if low <= key <= last}
 
 
-def test_split_positional_digests_repair_a_missing_interval() -> None:
+def test_digests_split_across_datagrams_repair_a_missing_range_of_origins() -> None:
     """One node lacks 100 adjacent origins of 400, and datagrams have 256 B."""
     gossip = GossipSettings(datagram_limit=256, settling=0)
     full, holed = (
@@ -227,7 +229,7 @@ def test_request_for_an_unknown_origin_creates_no_slot() -> None:
     assert versions(receiver) == {2: 1, 4: 1}
 
 
-def test_introduction_carries_all_values_and_update_only_changes() -> None:
+def test_delta_carries_all_values_of_a_new_origin_and_only_changes_of_a_known_one() -> None:
     receiver = replica(2, [4], now=SECOND)
     receiver.publish(((1, 25),), 3 * SECOND)
     strategy = Scuttlebutt(receiver, GossipSettings())

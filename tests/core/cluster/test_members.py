@@ -46,7 +46,9 @@ def test_last_seen_is_never_in_the_future_when_the_clock_is_behind() -> None:
         cluster.run(60)
 
 
-def test_full_registry_drops_the_longest_missing_members(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_registry_evicts_the_members_that_have_been_absent_longest(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("priomon_core.cluster.members.MAX_MEMBERS", 4)
     cluster = CoreCluster(2)
     gone = [
@@ -73,7 +75,7 @@ def test_nodes_without_saved_state_learn_of_missing_members() -> None:
     assert harness.registries["n4"].absent()[0].heard == pytest.approx(NOON + 20, abs=30)
 
 
-def test_member_outlives_its_tombstone() -> None:
+def test_dead_node_stays_a_member_after_its_tombstone_expires() -> None:
     harness = MemberCluster(3, tombstone=30 * SECOND)
     harness.run(10)
     harness.cluster.crash("n2")
@@ -82,7 +84,7 @@ def test_member_outlives_its_tombstone() -> None:
     assert [member.name for member in harness.registries["n0"].absent()] == ["n2"]
 
 
-def test_removed_member_returns_only_by_starting_again() -> None:
+def test_removed_member_rejoins_only_when_it_restarts() -> None:
     harness = MemberCluster(5)
     harness.run(20)
     harness.cluster.crash("n3", "n4")
@@ -105,7 +107,7 @@ def test_removed_member_returns_only_by_starting_again() -> None:
     assert harness.agree("n0", "n1", "n2", "n3", "n4")
 
 
-def test_live_node_cancels_its_removal_after_a_partition() -> None:
+def test_member_removed_during_a_partition_is_restored_when_the_partition_heals() -> None:
     harness = MemberCluster(5)
     harness.run(20)
     harness.cluster.split(["n0", "n1", "n2", "n3"], ["n4"])
@@ -120,7 +122,7 @@ def test_live_node_cancels_its_removal_after_a_partition() -> None:
     assert harness.agree("n0", "n1", "n2", "n3", "n4")
 
 
-def test_leaving_ends_membership_only_with_a_removal() -> None:
+def test_node_that_leaves_stays_a_member_unless_it_is_also_removed() -> None:
     harness = MemberCluster(4)
     harness.run(20)
     harness.cluster.leave("n2")
@@ -131,7 +133,7 @@ def test_leaving_ends_membership_only_with_a_removal() -> None:
     assert harness.registries["n0"].members["n2"].away
 
 
-def test_guest_is_dropped_after_leaving_or_timing_out() -> None:
+def test_guest_member_is_dropped_after_leaving_or_timing_out() -> None:
     harness = MemberCluster(3)
     harness.run(10)
     registry = harness.registries["n0"]
@@ -150,14 +152,14 @@ def test_guest_is_dropped_after_leaving_or_timing_out() -> None:
     assert sorted(registry.members) == ["n0", "n1", "n2", "n3"]
 
 
-def test_nothing_is_stored_while_all_members_are_present() -> None:
+def test_registry_writes_no_shared_state_while_all_members_are_present() -> None:
     harness = MemberCluster(5)
     harness.run(60)
     assert not any(member.node.notes for member in harness.cluster.members.values())
 
 
 @pytest.mark.parametrize("tags", [(), ("role=db", "site=a b", "rack=" + "x" * 150, "room=1")])
-def test_member_text_round_trips_with_the_tags_that_fit(tags: tuple[str, ...]) -> None:
+def test_member_round_trips_as_text_except_for_tags_that_do_not_fit(tags: tuple[str, ...]) -> None:
     member = Member("Größe", 7, "[fd00::1]:7946", tags, NOON, NOON + 1, away=True)
     parsed = Member.from_text(member.name, member.to_text())
     assert parsed == member._replace(
@@ -192,7 +194,7 @@ def test_absent_member_is_suspect_first_and_then_dead() -> None:
     assert states("n4")["n3"] == State.DEAD, "others have missed it for long"
 
 
-def test_node_without_a_majority_writes_no_missing_members() -> None:
+def test_node_without_a_majority_does_not_publish_missing_members() -> None:
     harness = MemberCluster(2)
     harness.run(20)
     harness.cluster.crash("n1")

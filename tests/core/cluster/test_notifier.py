@@ -84,7 +84,7 @@ def test_node_that_missed_the_lease_does_not_notify_while_another_is_sending() -
     assert len(tried) == 1
 
 
-def test_incident_fires_again_if_its_node_is_cut_off_with_the_resolving_sender() -> None:
+def test_recovered_node_is_reported_down_again_if_it_and_the_notifier_are_partitioned() -> None:
     inbox = settled(9)
     inbox.cluster.crash("n5")
     inbox.run(40)
@@ -107,7 +107,7 @@ def test_incident_fires_again_if_its_node_is_cut_off_with_the_resolving_sender()
     )
 
 
-def test_majority_sends_the_resolution_if_the_owner_is_cut_off() -> None:
+def test_majority_sends_the_resolved_notification_if_the_incident_owner_is_partitioned() -> None:
     inbox = settled(9)
     inbox.rules = lambda name: {"down web": True}
     inbox.run(15)
@@ -128,7 +128,7 @@ def test_majority_sends_the_resolution_if_the_owner_is_cut_off() -> None:
     assert inbox.changes.count(("down web", False)) == 1
 
 
-def test_incident_is_notified_again_after_an_uncertain_resolution() -> None:
+def test_recurring_incident_is_notified_even_if_its_resolution_was_never_confirmed() -> None:
     """The sender is cut off after a resolution, and the incident then fires again."""
     inbox = settled(9)
     inbox.rules = lambda name: {"down web": True}
@@ -208,7 +208,7 @@ def test_nodes_that_die_one_by_one_are_all_reported() -> None:
 @pytest.mark.parametrize(
     ("count", "sides"), [(2, [["n0"], ["n1"]]), (4, [["n0", "n1"], ["n2", "n3"]])]
 )
-def test_even_split_has_one_majority_except_in_a_cluster_of_two(
+def test_even_partition_has_exactly_one_majority_side_except_in_a_cluster_of_two(
     count: int, sides: list[list[str]]
 ) -> None:
     inbox = settled(count)
@@ -225,7 +225,7 @@ def test_even_split_has_one_majority_except_in_a_cluster_of_two(
 
 
 @pytest.mark.verify
-def test_nodes_with_different_evaluations_do_not_contradict_each_other() -> None:
+def test_nodes_that_disagree_on_a_rule_send_no_contradictory_notifications() -> None:
     inbox = settled(6)
     inbox.rules = lambda name: {"disk n1": name == "n3"}
     inbox.run(600)
@@ -293,7 +293,7 @@ def test_daily_reminder_is_sent_even_if_the_owner_has_died() -> None:
     assert inbox.changes == [("down web", False)]
 
 
-def test_orphaned_incident_is_adopted_by_one_node_of_its_own_audience() -> None:
+def test_incident_of_a_dead_owner_is_adopted_by_exactly_one_eligible_node() -> None:
     inbox = settled(6)
     inbox.rules = lambda name: {"disk n1": True}
     inbox.run(10)
@@ -338,7 +338,7 @@ def test_incident_with_an_overlong_key_is_refused() -> None:
         inbox.run(3)
 
 
-def test_waiting_resolution_does_not_delay_new_incidents() -> None:
+def test_pending_resolved_notification_does_not_delay_new_incidents() -> None:
     inbox = settled(5)
     inbox.rules = lambda name: {"disk n1": True}
     inbox.run(10)

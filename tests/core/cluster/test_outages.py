@@ -13,7 +13,7 @@ from tests.support.member_cluster import MemberCluster
 from tests.support.notifying_cluster import Inbox, settled
 
 
-def test_roll_call_fails_on_a_node_that_was_just_cut_off() -> None:
+def test_majority_check_fails_on_a_node_that_was_just_partitioned_into_a_minority() -> None:
     cluster = CoreCluster(7, loss=0.1)
     cluster.until(cluster.well, 60)
     cluster.split(["n0", "n1", "n2"], ["n3", "n4", "n5", "n6"])
@@ -33,7 +33,7 @@ def test_roll_call_fails_on_a_node_that_was_just_cut_off() -> None:
     assert confirmed == {"n0": False, "n3": True}
 
 
-def test_roll_call_takes_at_most_a_second_with_packet_loss() -> None:
+def test_majority_check_usually_succeeds_within_a_second_despite_packet_loss() -> None:
     cluster = CoreCluster(20, loss=0.2)
     cluster.until(cluster.well, 60)
     cluster.crash("n1", "n2", "n3", "n4", "n5", "n6")
@@ -47,7 +47,9 @@ def test_roll_call_takes_at_most_a_second_with_packet_loss() -> None:
 
 
 @pytest.mark.parametrize("lasts", [2, 5, 30])
-def test_node_stays_quiet_for_as_long_as_it_lacked_a_majority(lasts: int) -> None:
+def test_node_that_regains_a_majority_holds_back_alerts_for_as_long_as_it_had_none(
+    lasts: int,
+) -> None:
     cluster = CoreCluster(7)
     cluster.until(cluster.well, 60)
     node = cluster.members["n0"].node
@@ -121,7 +123,7 @@ class NotifyingMemberCluster(MemberCluster):
             self.start(name, generation)
 
 
-def test_returned_nodes_count_towards_the_majority_before_their_resolution() -> None:
+def test_recovered_nodes_count_towards_the_majority_before_their_incidents_resolve() -> None:
     harness = NotifyingMemberCluster(9)
     harness.run(20)
     harness.cluster.split(["n0", "n2", "n4", "n6"], ["n1", "n3", "n5", "n7", "n8"])
@@ -170,7 +172,7 @@ def test_minority_after_a_power_cut_reports_being_cut_off() -> None:
 
 
 @pytest.mark.verify
-def test_long_dead_members_do_not_cost_restarted_nodes_their_majority() -> None:
+def test_restarted_nodes_keep_their_majority_despite_long_dead_members() -> None:
     harness = NotifyingMemberCluster(7)
     harness.run(20)
     for name in ("n3", "n4", "n5", "n6"):
@@ -185,7 +187,7 @@ def test_long_dead_members_do_not_cost_restarted_nodes_their_majority() -> None:
 
 
 @pytest.mark.verify
-def test_machine_that_left_is_reported_down_after_the_away_limit() -> None:
+def test_machine_that_left_is_reported_down_if_it_stays_away_too_long() -> None:
     harness = NotifyingMemberCluster(4)
     harness.run(20)
     harness.cluster.leave("n3")

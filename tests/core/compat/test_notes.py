@@ -45,7 +45,7 @@ def texts(cluster: CoreCluster, key: str, but: str = "") -> set[str | None]:
     return {None if note is None else note.text for note in found}
 
 
-def test_note_reaches_all_nodes_despite_loss_and_the_death_of_its_writer() -> None:
+def test_legacy_entry_reaches_all_nodes_despite_packet_loss_and_the_death_of_its_writer() -> None:
     cluster = CoreCluster(20, loss=0.2)
     cluster.until(cluster.well, 60)
     writer = cluster.members["n3"].node.notes
@@ -61,7 +61,7 @@ def test_note_reaches_all_nodes_despite_loss_and_the_death_of_its_writer() -> No
     cluster.until(lambda: texts(cluster, "k") == {None}, 6)
 
 
-def test_notes_converge_after_a_partition() -> None:
+def test_legacy_tables_converge_after_a_partition() -> None:
     cluster = CoreCluster(8, loss=0.1)
     cluster.until(cluster.well, 60)
     cluster.split(["n0", "n1", "n2"], ["n3", "n4", "n5", "n6", "n7"])
@@ -74,7 +74,7 @@ def test_notes_converge_after_a_partition() -> None:
     assert len(texts(cluster, "both")) == 1
 
 
-def test_note_table_is_not_used_while_there_are_no_notes(
+def test_legacy_table_is_not_called_while_it_is_empty(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster = CoreCluster(5)
@@ -85,7 +85,7 @@ def test_note_table_is_not_used_while_there_are_no_notes(
 
 
 @pytest.mark.parametrize("seed", seeds(8))
-def test_new_node_fetches_existing_notes(seed: int) -> None:
+def test_new_node_fetches_existing_legacy_entries(seed: int) -> None:
     cluster = CoreCluster(20, seed=seed, loss=0.2)
     cluster.until(cluster.well, 60)
     cluster.members["n3"].node.notes.put({"k": "text"}, cluster.now, HOUR)
@@ -95,7 +95,7 @@ def test_new_node_fetches_existing_notes(seed: int) -> None:
     cluster.until(lambda: texts(cluster, "k") == {"text"}, 10)
 
 
-def test_unchanged_notes_cost_only_an_occasional_hash() -> None:
+def test_unchanged_legacy_table_sends_only_an_occasional_hash() -> None:
     table, outbox = new_table()
     table.young = 0
     table.put({"k": "text"}, 0, HOUR)
@@ -108,7 +108,7 @@ def test_unchanged_notes_cost_only_an_occasional_hash() -> None:
     assert {message.size for _, message in hashes} == {13}
 
 
-def test_newest_note_wins_in_any_order() -> None:
+def test_newest_legacy_entry_wins_in_any_order_of_arrival() -> None:
     notes = [Note("k", "a", 1, 9, 60), Note("k", "b", 2, 1, 60), Note("k", "c", 2, 5, 60)]
     for order in permutations(notes):
         table, _ = new_table()
@@ -120,7 +120,7 @@ def test_newest_note_wins_in_any_order() -> None:
         assert [note.text for note in table.find("", 0)] == ["mine"]
 
 
-def test_outdated_note_is_answered_with_the_newer_one() -> None:
+def test_outdated_legacy_entry_is_answered_with_the_newer_one() -> None:
     table, outbox = new_table()
     table.put({"k": "old"}, 0, HOUR)
     table.put({"k": "new"}, 0, HOUR)
@@ -133,7 +133,7 @@ def test_outdated_note_is_answered_with_the_newer_one() -> None:
     ] == [("peer", ["new"])]
 
 
-def test_note_expires_on_time_despite_being_forwarded() -> None:
+def test_legacy_entry_expires_on_time_despite_being_forwarded() -> None:
     cluster = CoreCluster(10, loss=0.1)
     cluster.until(cluster.well, 60)
     cluster.members["n0"].node.notes.put({"k": "text"}, cluster.now, 30 * SECOND)
@@ -145,7 +145,7 @@ def test_note_expires_on_time_despite_being_forwarded() -> None:
     assert not any(member.node.notes for member in cluster.everybody)
 
 
-def test_full_table_evicts_notes_and_sends_the_rest_in_bursts() -> None:
+def test_full_legacy_table_evicts_entries_and_sends_the_rest_in_limited_bursts() -> None:
     table, outbox = new_table()
     for i in range(2 * MAX_NOTES):
         table.receive(Notes(1, (Note(f"k{i:04}", "t" * 180, i + 1, 1, 1000 + i % 7),)), "peer", 0)
@@ -165,7 +165,7 @@ def test_full_table_evicts_notes_and_sends_the_rest_in_bursts() -> None:
     assert len(received) == MAX_NOTES
 
 
-def test_long_text_is_read_whole_or_not_at_all() -> None:
+def test_text_split_across_several_entries_is_read_atomically() -> None:
     cluster, old, new = CoreCluster(8, loss=0.3), "o" * 700, "n" * 400
     cluster.until(cluster.well, 60)
     seen: set[str | None] = set()
@@ -190,7 +190,7 @@ def test_long_text_is_read_whole_or_not_at_all() -> None:
 
 
 @pytest.mark.parametrize(("key", "text"), [("", "text"), ("k" * 100, "t" * 100), ("k", "\n")])
-def test_invalid_note_is_refused_and_changes_nothing(key: str, text: str) -> None:
+def test_invalid_legacy_entry_is_refused_and_changes_nothing(key: str, text: str) -> None:
     table, outbox = new_table()
     with pytest.raises(SettingError, match="expected"):
         table.put({"a": "fine", key: text}, 0, HOUR)

@@ -9,7 +9,7 @@ from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Writer
 
 
-def test_reasons_are_made_valid_and_removed_on_recovery():
+def test_check_failure_reasons_are_sanitized_and_removed_on_recovery():
     status = StatusStore(Writer(lambda: 1, lambda *_: None), lambda: "a")
     publish_check_failures(status, {"blog": "two\nlines", "shop": "é" * 1000}, now=0)
     shortened = "é" * (MAX_REASON_BYTES // 2)

@@ -90,7 +90,7 @@ def test_full_incident_store_evicts_the_oldest_resolved_incident():
     ]
 
 
-def test_lease_always_fits():
+def test_full_lease_store_evicts_an_entry_to_accept_a_new_lease():
     leases = lone_stores().leases
     leases.put({f"telling {i}": "claimed" for i in range(leases.capacity)}, 0, YEAR)
     leases.put({"telling down": "claimed"}, 0, 4 * SECOND)
@@ -121,7 +121,7 @@ def test_write_wins_over_an_entry_from_a_clock_that_is_ahead():
     assert stores.config.get("other", 0).counter < 1 << 34 < stores.config.get("rule", 0).counter
 
 
-def test_restore_ages_entries_and_drops_incidents_after_a_long_downtime():
+def test_restoring_a_snapshot_ages_entries_and_drops_incidents_after_a_long_downtime():
     before = lone_stores()
     before.config.put({"rule": "x"}, 0, None)
     before.config.put({"silence": "x"}, 0, HOUR)
@@ -151,7 +151,7 @@ def test_later_change_wins_after_a_partition(earlier, later):
     cluster.until(lambda: config_texts(cluster, "rule") == {"later"}, 30)
 
 
-def test_comparison_sends_only_the_difference():
+def test_anti_entropy_sends_only_the_entries_that_differ():
     cluster = running(2)
     common = [Entry(f"rule {i}", f"text {i}", i + 1, 1, FOREVER) for i in range(3000)]
     for name in cluster.live():
@@ -191,7 +191,7 @@ def test_status_over_the_quota_drops_the_least_important_items():
     assert status.dropped("me") == 0 and not status.get("me", "many")
 
 
-def test_machine_overwrites_the_status_of_its_previous_run():
+def test_restarted_node_replaces_the_status_that_it_published_before_the_restart():
     cluster = running(3)
     for text in ("a", "b", "old"):
         stores_of(cluster, "n1").status.publish(
@@ -210,7 +210,7 @@ def test_machine_overwrites_the_status_of_its_previous_run():
     )
 
 
-def test_file_system_is_published_again_only_outside_its_error_bound():
+def test_file_system_usage_is_republished_only_when_it_changes_beyond_the_error_bound():
     status = lone_stores().status
     for used, published in ((500, 500), (504, 500), (496, 500), (506, 506)):
         publish_filesystems(status, [FileSystem("/", 1000, used, used / 10)], 0)
@@ -269,7 +269,7 @@ def test_old_and_new_agents_share_changes_both_ways():
     cluster.until(lambda: table.get("silence db-*", cluster.now) is None, 3)
 
 
-def test_new_agents_do_not_fill_the_table_of_an_old_one():
+def test_new_agents_do_not_overflow_the_legacy_table_of_an_old_agent():
     cluster = running(3)
     table = start_old_agent(cluster, "n3")
     cluster.run(10)
@@ -290,7 +290,7 @@ def test_new_agents_do_not_fill_the_table_of_an_old_one():
     assert cluster.members["n0"].node.notes.bridge.withheld == 2200 - EXPORT_LIMITS["incidents"]
 
 
-def test_cluster_without_old_agents_sends_no_notes():
+def test_cluster_without_old_agents_sends_no_legacy_table_messages():
     cluster = running(3)
     node = cluster.members["n0"].node
     node.stores.config.put({"silence db-*": "upgrade"}, cluster.now, HOUR)
