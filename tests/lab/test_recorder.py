@@ -104,7 +104,9 @@ def test_late_row_is_skipped_and_counted() -> None:
     st.integers(0, 40),
     st.lists(st.integers(0, 20 * SECOND), max_size=40),
 )
-def test_rows_and_skips_add_up_to_the_schedule(interval: int, due: int, delays: list[int]) -> None:
+def test_written_and_skipped_rows_add_up_to_the_number_scheduled(
+    interval: int, due: int, delays: list[int]
+) -> None:
     sink = io.StringIO()
     recording = record(sink, interval, due * interval, FakeClock(delays), machine())
     assert recording.rows + recording.skipped == due
@@ -124,7 +126,7 @@ def test_progress_is_reported_after_every_row() -> None:
     assert [update.rows for update in updates] == [1, 2, 3]
 
 
-def test_at_most_one_flush_interval_is_unflushed(tmp_path: Path) -> None:
+def test_output_file_is_never_more_than_one_flush_interval_behind(tmp_path: Path) -> None:
     path = tmp_path / "out.csv.gz"
     lag: list[float] = []
 

@@ -108,7 +108,7 @@ def test_difference_of_medians_is_relative_to_group_a(base_run: Run) -> None:
     )
 
 
-def test_difference_within_seed_noise_is_unsure(base_run: Run) -> None:
+def test_difference_within_the_variation_between_seeds_is_inconclusive(base_run: Run) -> None:
     """The medians differ by about 10%, which is twice the tolerance."""
     key = "bytes_per_node_per_second"
     for ours, theirs, inside, needed in (
@@ -141,7 +141,9 @@ def test_suggested_seed_count_gives_about_80_percent_power(base_run: Run) -> Non
     assert 0.7 < significant / 200 < 0.95
 
 
-def test_convergence_tolerance_is_one_round_and_never_differs_from_a_number(base_run: Run) -> None:
+def test_convergence_times_match_within_one_round_or_if_neither_run_converged(
+    base_run: Run,
+) -> None:
     def verdict(a: float | None, b: float | None) -> tuple[float | None, bool | None]:
         found = row(
             compare_summaries(
@@ -262,7 +264,7 @@ def test_latest_two_groups_are_compared_without_live_runs(base_run: Run) -> None
     assert [run.id for run in latest_group(runs, "a.db")] == [2, 4]
 
 
-def test_chosen_runs_have_to_be_complete_and_of_two_groups(base_run: Run) -> None:
+def test_selected_runs_must_be_complete_and_form_exactly_two_groups(base_run: Run) -> None:
     runs = [
         replace(base_run, id=1, scenario_hash="x"),
         replace(base_run, id=2),
@@ -319,7 +321,7 @@ def test_groups_with_different_size_or_duration_are_refused(base_run: Run) -> No
         ),
     ],
 )
-def test_labels_say_what_differs(
+def test_group_labels_name_what_differs_between_the_groups(
     base_run: Run, changes: dict[str, Any], expected: tuple[str, str]
 ) -> None:
     assert label_groups([base_run], [replace(base_run, **changes)], STORES) == expected
@@ -337,7 +339,7 @@ def groups(make_run: MakeRun) -> Groups:
 
 
 @pytest.mark.parametrize("draw", [pytest.param(draw, id=name) for name, draw in OVERLAYS.items()])
-def test_every_overlay_shows_both_groups_with_their_bands(
+def test_every_comparison_plot_shows_both_groups_with_their_bands(
     groups: Groups, draw: Callable[[Groups], Chart]
 ) -> None:
     chart = draw(groups)
@@ -352,7 +354,7 @@ def test_every_overlay_shows_both_groups_with_their_bands(
 
 
 @pytest.mark.parametrize("draw", [pytest.param(draw, id=name) for name, draw in OVERLAYS.items()])
-def test_overlay_without_data_gives_a_reason(
+def test_comparison_plot_without_data_explains_why_it_is_empty(
     groups: Groups, draw: Callable[[Groups], Chart]
 ) -> None:
     full = groups["after"][0]

@@ -43,7 +43,7 @@ def finish(
     return unpack(recorder.finish(ABOUT, publications, [(0, 0), (1, 0), (0, -1)], [(0, 1)]))
 
 
-def test_documents_and_columns_survive_packing() -> None:
+def test_metadata_and_columns_round_trip_through_pack_and_unpack() -> None:
     columns = {
         "odd": np.array([1, 2, 3], np.uint16),
         "table": np.array([[-5, 70_000]], np.int32),
@@ -68,7 +68,9 @@ def test_recorder_skips_own_updates_and_unchanged_versions() -> None:
     assert [track["learned"] for track in document["tracks"]] == [2, 0]
 
 
-def test_recorder_keeps_the_first_tracks_whole_when_full(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_recorder_keeps_the_complete_history_of_the_first_origins(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(recording, "MAX_ARRIVALS", 3)
     recorder = Recorder([CPU], [0, 1, 2], [0, 1, 2])
     for version in (1, 2):
@@ -103,7 +105,7 @@ def test_interrupted_snapshot_leaves_the_recording_intact(monkeypatch: pytest.Mo
     assert (document["looks"], columns["truth"].shape) == ([1.0], (1, 1, 3))
 
 
-def test_verdicts_count_from_the_next_snapshot() -> None:
+def test_recorded_liveness_changes_take_effect_at_the_next_snapshot() -> None:
     recorder = Recorder([CPU], [0, 1, 2], [0])
     for now in range(4):
         recorder.record_snapshot(
@@ -118,7 +120,7 @@ def test_verdicts_count_from_the_next_snapshot() -> None:
     assert columns["verdicts"].T.tolist() == [[500, 0, 2, 1], [500, 1, 2, 1], [2000, 1, 2, 0]]
 
 
-def test_to_levels_matches_the_published_levels() -> None:
+def test_recorded_values_are_quantized_like_published_values() -> None:
     truth = np.array([[12.3, 5.0], [99.9, 3e6], [np.nan, 1e4]])
     levels = [[CPU.level(cpu), NETWORK.level(network)] for cpu, network in truth[:2]]
     assert to_levels(truth, (CPU, NETWORK)).tolist() == [*levels, [NO_LEVEL, 0]]
@@ -134,14 +136,14 @@ def test_snapshot_interval_grows_with_duration_and_size(
     assert snapshot_interval(seconds * SECOND, nodes, metrics) == step * SECOND
 
 
-def test_all_instances_of_a_tracked_node_are_tracked() -> None:
+def test_all_generations_of_a_tracked_node_are_tracked() -> None:
     assert select_tracked_slots([[0, 1], [2]]) == [0, 1, 2]
     assert select_tracked_slots([[node] for node in range(10_000)]) == [
         round(i * 9999 / 11) for i in range(12)
     ]
 
 
-def test_recorder_drops_tracks_during_the_run_once_they_exceed_the_page(monkeypatch):
+def test_recorder_drops_origins_during_the_run_once_it_exceeds_its_size_limit(monkeypatch):
     monkeypatch.setattr("priomon_results.recording.MAX_ARRIVALS", 5)
     recorder = Recorder([], [0, 1, 2], [0, 1])
     for version in range(1, 5):

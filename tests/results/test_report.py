@@ -198,7 +198,7 @@ def test_detection_appears_in_the_overview_and_the_measures(make_run: MakeRun) -
     assert shown["false deaths"] == "1,002 (2 healthy, 1,000 starved subject)"
 
 
-def test_false_positives_are_said_to_be_counted_at_each_observer(make_run: MakeRun) -> None:
+def test_report_says_that_false_positives_are_counted_per_observer(make_run: MakeRun) -> None:
     with_detection = {
         **make_run().run.summary,
         "detection": DETECTION | {"accused": {"suspicion": 0, "death": 3}},
@@ -254,7 +254,7 @@ def test_alarm_entries_are_omitted_without_alarms(make_run: MakeRun) -> None:
     assert both["alarm"] == ("6 s (p50), 9 s (p99), 9.5 s (max)", "-")
 
 
-def test_summary_includes_the_checkers_verdict(make_run: MakeRun) -> None:
+def test_summary_includes_the_result_of_the_invariant_checks(make_run: MakeRun) -> None:
     run = make_run().run
     examined = {
         **run.summary,

@@ -169,7 +169,7 @@ def test_a_repeated_run_replaces_the_old_one_only_once_it_is_complete(
 @pytest.mark.parametrize(
     ("error", "status"), [(KeyboardInterrupt, "interrupted"), (ValueError, "failed")]
 )
-def test_a_run_left_by_an_exception_keeps_its_rows(
+def test_run_aborted_by_an_exception_keeps_its_rows(
     path: Path, make_header: MakeHeader, error: type[BaseException], status: str
 ) -> None:
     clock = FakeClock()
@@ -318,7 +318,7 @@ def newer(path: Path) -> None:
         ),
     ],
 )
-def test_foreign_or_newer_file_is_refused_and_unchanged(
+def test_file_of_another_application_or_a_newer_release_is_refused_and_unchanged(
     path: Path, make: Callable[[Path], None], message: str, readonly: bool
 ) -> None:
     make(path)
@@ -455,7 +455,7 @@ def test_a_failed_migration_changes_nothing(path: Path, monkeypatch: pytest.Monk
         assert list(store.columns("edge")) == ["a", "b"]
 
 
-def test_close_checkpoints_the_log(path: Path, make_header: MakeHeader) -> None:
+def test_close_checkpoints_the_write_ahead_log(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
         complete(store, make_header())
         wal = path.with_name("runs.sqlite-wal")

@@ -214,7 +214,7 @@ def test_runs_and_sweeps_can_be_saved_resumed_and_reopened(tmp_path: Path) -> No
     assert len(opened.runs["seed"]) == len(first.runs["seed"]) == 4
 
 
-def test_settings_apply_to_a_loaded_scenario_as_to_its_file():
+def test_overrides_apply_to_a_loaded_scenario_just_as_to_a_scenario_file():
     written = {
         "nodes": 6,
         "duration": "3 s",
@@ -234,7 +234,7 @@ def test_settings_apply_to_a_loaded_scenario_as_to_its_file():
     )
 
 
-def test_db_holds_only_this_run_and_its_views_name_the_nodes(tmp_path):
+def test_run_database_holds_only_that_run_and_its_views_include_node_names(tmp_path):
     settings = {
         "nodes": 5,
         "duration": "15 s",

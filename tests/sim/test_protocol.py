@@ -64,7 +64,7 @@ def test_example_protocols_reach_every_node_deterministically(protocol: type) ->
     assert one.dissemination_seconds["t50"] < 5
 
 
-def test_partial_views_converge_faster_than_a_ring_allows() -> None:
+def test_partial_view_example_converges_faster_than_gossip_along_a_ring() -> None:
     run = sim.run(**CLUSTER | {"nodes": 60}, topology={"kind": "ring"}, gossip={"strategy": Views})
     assert run.convergence_seconds < 15  # going halfway round the ring would take longer
 
@@ -82,7 +82,7 @@ def test_median_and_push_sum_examples_agree_on_a_value() -> None:
     assert [*PushSum.means.values()] == pytest.approx([42] * 20)
 
 
-def test_results_include_the_protocol_source_and_run_again(tmp_path: Path) -> None:
+def test_saved_results_include_the_custom_protocol_source_and_can_be_rerun(tmp_path: Path) -> None:
     (tmp_path / "own.py").write_text(
         "import priomon_sim as sim\n\n\nclass Silent(sim.Protocol):\n    def begin(self, peers):\n"
         "        pass\n"
@@ -266,7 +266,7 @@ class WrittenForFirstRelease(sim.Protocol):
         super().send(draft, peer, now)
 
 
-def test_subclass_written_for_0_1_keeps_its_attributes_and_its_send():
+def test_strategy_written_for_release_0_1_keeps_its_attributes_and_send_method():
     sim.run(
         **CLUSTER | {"duration": "5 s"}, start="known", gossip={"strategy": WrittenForFirstRelease}
     )
@@ -294,7 +294,7 @@ class WrittenForSecondRelease(sim.Protocol):
         super().send(peer, message, size)
 
 
-def test_subclass_written_for_0_2_is_joined_and_its_send_sees_only_its_own_messages():
+def test_protocol_written_for_release_0_2_still_gets_its_join_and_send_calls():
     sim.run(nodes=3, duration="3 s", gossip={"strategy": WrittenForSecondRelease}, quiet=True)
     assert (WrittenForSecondRelease.joined, WrittenForSecondRelease.sizes) == ([0, 1, 2], {7})
 
@@ -311,7 +311,7 @@ def test_subclass_written_for_0_2_is_joined_and_its_send_sees_only_its_own_messa
         ("filter", "priomon_core.knowledge.filter", "Schedule"),
     ],
 )
-def test_subclass_of_a_built_in_class_at_its_0_1_path_runs(
+def test_subclass_of_a_built_in_class_imported_from_its_0_1_path_still_runs(
     setting, module, name, scenario, tmp_path, monkeypatch
 ):
     source = (

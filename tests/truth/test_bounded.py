@@ -96,14 +96,14 @@ def filtered(filter: str) -> list[Metric]:
     st.sampled_from([0.0, 0.2, 0.5]),
     st.integers(0, 2**32 - 1),
 )
-def test_bounded_keeps_every_error_under_its_bound(
+def test_bounded_filter_keeps_every_error_within_the_error_bound(
     model: Any, step: float, loss: float, seed: int
 ) -> None:
     assert worst_error(filtered("bounded"), series_of(model, step, seed), loss, seed) < 1
 
 
 @pytest.mark.parametrize("step", [0.2, 0.5, 0.9])
-def test_schedule_lets_a_slow_drift_grow_past_the_bound(step: float) -> None:
+def test_schedule_filter_lets_a_slow_drift_exceed_the_error_bound(step: float) -> None:
     # Storage is published with every tenth sample, so nine steps of drift can go unseen.
     assert worst_error(filtered("schedule"), series_of(drift, step, 1), 0.0, 1) == pytest.approx(
         9 * step, abs=0.05 + 1e-9

@@ -155,7 +155,7 @@ def spread(cluster: Callable[..., Driver], rule: type[Pushing], hot: int, seed: 
 
 
 @pytest.mark.reference("demers_1987.csv", sample=0)
-def test_residue_traffic_and_delay_match_the_paper(
+def test_rumor_residue_traffic_and_delay_match_demers_et_al(
     row: dict[str, str], cluster: Callable[..., Driver]
 ) -> None:
     rule = Pulling if row["variant"].startswith("pull") else Pushing

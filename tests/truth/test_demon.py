@@ -18,7 +18,9 @@ start: known
 
 
 @pytest.mark.reference("seed_traffic.csv")
-def test_traffic_matches_the_prototype(row: dict[str, str], tmp_path: Path) -> None:
+def test_simulated_demon_traffic_matches_measurements_of_the_prototype(
+    row: dict[str, str], tmp_path: Path
+) -> None:
     path = tmp_path / "demon.yaml"
     path.write_text(SCENARIO.format(**row))
     scenario = load(path)

@@ -48,7 +48,7 @@ def mean_rounds(
 
 
 @pytest.mark.reference("full_state_rounds.csv", sample=1)
-def test_synchronous_rounds_match_the_reference(
+def test_convergence_with_synchronous_rounds_matches_the_reference_model(
     row: dict[str, str], cluster: Cluster, strategies: Strategies
 ) -> None:
     mean, tolerance = mean_rounds(cluster, strategies["pushpull"], row, together=True)
@@ -56,7 +56,7 @@ def test_synchronous_rounds_match_the_reference(
 
 
 @pytest.mark.reference("full_state_rounds.csv", sample=1)
-def test_sequential_contacts_match_the_reference(
+def test_convergence_with_sequential_contacts_matches_the_reference_model(
     row: dict[str, str], cluster: Cluster, strategies: Strategies
 ) -> None:
     mean, tolerance = mean_rounds(cluster, strategies["in turn"], row, together=False)
@@ -64,7 +64,7 @@ def test_sequential_contacts_match_the_reference(
 
 
 @pytest.mark.reference("full_state_rounds.csv", sample=1)
-def test_scuttlebutt_is_between_sequential_and_synchronous(
+def test_scuttlebutt_convergence_lies_between_the_sequential_and_synchronous_models(
     row: dict[str, str], cluster: Cluster, strategies: Strategies
 ) -> None:
     """Its nodes act one after another, but the contacts of one node's round are simultaneous."""

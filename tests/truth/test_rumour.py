@@ -18,7 +18,7 @@ MIN_REFERENCE_RUNS = 800  # of all rows; see the table's README
 
 @pytest.mark.reference("rumor_rounds.csv", sample=1)
 @pytest.mark.parametrize("style", ["push", "pull", "pushpull"])
-def test_mean_rounds_agree_with_theory(
+def test_mean_number_of_rounds_to_spread_a_rumor_matches_theory(
     row: dict[str, str],
     style: str,
     cluster: Callable[..., Driver],

@@ -122,7 +122,7 @@ def mean_wait(driver: Driver, start_times: NDArray[np.int64]) -> float:
 
 
 @pytest.mark.parametrize(("nodes", "rounds"), [(50, 800), long(200, 200), long(1000, 50)])
-def test_time_to_first_probe_matches_swim(nodes: int, rounds: int) -> None:
+def test_mean_time_to_first_probe_matches_the_swim_paper(nodes: int, rounds: int) -> None:
     """The mean is e / (e - 1) periods at any cluster size, including the probe's own period."""
     driver = members(nodes, 1, together=True, detector=RECORDING)
     driver.clock.run_to((rounds + EXTRA_ROUNDS) * PERIOD)
@@ -132,7 +132,9 @@ def test_time_to_first_probe_matches_swim(nodes: int, rounds: int) -> None:
 
 
 @pytest.mark.parametrize(("nodes", "rounds"), [(50, 800), long(200, 200), long(1000, 50)])
-def test_time_to_first_probe_is_a_period_with_random_phases(nodes: int, rounds: int) -> None:
+def test_mean_time_to_first_probe_is_one_period_when_timers_are_unsynchronized(
+    nodes: int, rounds: int
+) -> None:
     """Each of N - 1 nodes probes within t periods with chance t / (N - 1): a mean of 1 - 1/N."""
     driver = members(nodes, 1, detector=RECORDING)
     driver.clock.run_to((rounds + EXTRA_ROUNDS) * PERIOD)
@@ -177,7 +179,7 @@ def periods_to_first_suspicion(strategy: Any, seed: int, is_busy: bool) -> float
 
 @pytest.mark.verify
 @pytest.mark.parametrize(("is_busy", "documented"), [(False, 4), (True, 3)])
-def test_time_to_first_suspicion_with_the_default_strategy(is_busy, documented):
+def test_time_to_first_suspicion_with_the_tree_strategy_matches_the_docs(is_busy, documented):
     """`tree` probes only silent neighbours, so it is slower than SWIM. See docs/algorithm.md."""
     mean = np.mean([periods_to_first_suspicion(Tree, seed, is_busy) for seed in range(40)])
     print(f"\ntree, {'busy' if is_busy else 'idle'}: {mean:.2f} periods", end="")
@@ -238,7 +240,9 @@ def failed_probes(
 
 
 @pytest.mark.parametrize(("helpers", "periods"), [(1, 400), long(3, 1500)])
-def test_false_positives_match_swims_formula(helpers: int, periods: int) -> None:
+def test_false_positive_rate_matches_the_formula_in_the_swim_paper(
+    helpers: int, periods: int
+) -> None:
     """In a period in which a member is probed, (1 - p^2)(1 - p^4)^k e / (e - 1) probes fail."""
     nodes, p = 100, 0.95
     formula = (1 - p**2) * (1 - p**4) ** helpers * e / (e - 1)
@@ -250,7 +254,9 @@ def test_false_positives_match_swims_formula(helpers: int, periods: int) -> None
 
 
 @pytest.mark.parametrize(("helpers", "periods"), [(1, 100), long(3, 400)])
-def test_repeated_probes_fail_as_rarely_as_predicted(helpers: int, periods: int) -> None:
+def test_failure_rate_of_probes_with_retries_matches_the_formula(
+    helpers: int, periods: int
+) -> None:
     """PrioMon pings twice, then tries three times both directly and through helpers."""
     nodes, p = 100, 0.6
     through = p**2 * (1 - (1 - p) * (1 - p**2))
@@ -307,7 +313,9 @@ def model(nodes: int, seed: int) -> list[float]:
 
 
 @pytest.mark.parametrize(("nodes", "runs"), [(50, 40), long(200, 20), long(1000, 8)])
-def test_claims_spread_as_swim_predicts(nodes: int, runs: int) -> None:
+def test_membership_changes_spread_as_fast_as_the_swim_paper_predicts(
+    nodes: int, runs: int
+) -> None:
     """SWIM predicts x(t) = n / (1 + (n - 1) exp(-(2 - 1/n) t)) for meetings at random times.
 
     That is a mean. Chance in the early phase adds a delay of Euler's constant divided by the rate,
@@ -335,7 +343,7 @@ def test_claims_spread_as_swim_predicts(nodes: int, runs: int) -> None:
 
 
 @pytest.mark.parametrize("nodes", [50, 200, long(1000)])
-def test_load_does_not_grow_with_the_cluster(nodes: int) -> None:
+def test_failure_detection_traffic_per_node_is_independent_of_cluster_size(nodes: int) -> None:
     """A member sends two messages per period, as in SWIM: the usual digest, and a 35 B ack."""
 
     def sent(detector: str) -> tuple[float, float]:
@@ -360,7 +368,7 @@ def test_load_does_not_grow_with_the_cluster(nodes: int) -> None:
 
 
 @pytest.mark.verify
-def test_lifeguards_rules_prevent_most_false_deaths_where_nodes_are_blocked() -> None:
+def test_lifeguard_prevents_most_false_deaths_when_nodes_stall() -> None:
     """Run a small version of benchmarks/detection.py, which patches uncompiled nodes."""
     program = "import detection as it; it.ANOMALIES = ((4, 8192, 256),); it.blocked(size=16)"
     plain = os.environ | {"PRIOMON_PURE": "1"}

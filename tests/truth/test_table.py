@@ -81,7 +81,7 @@ ROUTES: dict[str, tuple[Callable[[], Links], Callable[[Random], tuple[int, int]]
 
 @pytest.mark.parametrize("load", [0.5, 0.8])
 @pytest.mark.parametrize("line", ROUTES)
-def test_datagrams_wait_for_a_shared_line_as_in_an_m_d_1_queue(line: str, load: float) -> None:
+def test_queueing_delay_on_a_shared_link_matches_an_m_d_1_queue(line: str, load: float) -> None:
     make, route = ROUTES[line]
     waits = [fmean(delays(make(), load, route, 5_000, seed)[500:]) - 0.1 for seed in range(10)]
     assert_mean_matches(load * 0.1 / (2 * (1 - load)), waits)  # Pollaczek and Khinchine
@@ -117,7 +117,7 @@ def test_full_queue_drops_as_much_as_an_m_d_1_k_queue() -> None:
 
 
 @pytest.mark.parametrize(("of", "lines"), [("link", 1), ("node", 2)])
-def test_burst_loss_has_the_configured_share_and_length(of: Any, lines: int) -> None:
+def test_burst_loss_has_the_configured_loss_rate_and_burst_length(of: Any, lines: int) -> None:
     step, model = SECOND // 50, Loss(lasts=SECOND // 2, apart=9 * SECOND // 2, of=of)
     lost, good = [], []
     for seed in range(20):

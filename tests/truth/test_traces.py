@@ -53,7 +53,9 @@ def trace_hash(scenario: Path, seed: int, hash_seed: str) -> str:
     ).stdout.strip()
 
 
-def test_trace_depends_on_the_seed_but_not_on_the_process(scenario: Path) -> None:
+def test_trace_hash_depends_on_the_seed_but_not_on_python_hash_randomization(
+    scenario: Path,
+) -> None:
     first, again, other = (
         trace_hash(scenario, 1, "1"),
         trace_hash(scenario, 1, "2"),
@@ -64,7 +66,9 @@ def test_trace_depends_on_the_seed_but_not_on_the_process(scenario: Path) -> Non
     assert first != other
 
 
-def test_measuring_does_not_change_the_trace(scenario: Path, tmp_path: Path) -> None:
+def test_measurement_interval_does_not_change_the_trace_hash(
+    scenario: Path, tmp_path: Path
+) -> None:
     hashes = set()
     with Store(tmp_path / "traced.db") as store:
         for every in ("100 ms", "1 s", "7 s"):

@@ -32,7 +32,7 @@ def test_record_writes_a_file_and_reports_the_row_count(tmp_path: Path) -> None:
     assert f"{report['rows']} rows" in result.stderr
 
 
-def test_dash_writes_only_rows_to_stdout() -> None:
+def test_dash_as_output_path_writes_only_csv_to_stdout() -> None:
     result = subprocess.run(
         [*RECORD, "--every", "0.01", "--seconds", "0.02", "-"],
         capture_output=True,

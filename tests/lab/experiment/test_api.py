@@ -242,7 +242,7 @@ def test_second_experiment_is_rejected(node: NodeFactory) -> None:
     assert agent.request("PUT", body=document(run="test 2"))[0] == 201
 
 
-def test_same_run_can_be_rescheduled(node: NodeFactory) -> None:
+def test_resubmitting_the_same_experiment_changes_its_start_time(node: NodeFactory) -> None:
     agent = node()
     agent.request("PUT", body=document(start=SECOND))
     agent.wait(1.5)
@@ -256,7 +256,7 @@ def test_same_run_can_be_rescheduled(node: NodeFactory) -> None:
     assert agent.program.agent is agent.regular
 
 
-def test_regular_agent_pauses_during_an_experiment(node: NodeFactory) -> None:
+def test_normal_monitoring_pauses_during_an_experiment(node: NodeFactory) -> None:
     agent = node()
     agent.wait(1)
     assert (before := agent.regular.counters["datagrams_sent"]) >= 9
@@ -387,7 +387,7 @@ def test_experiment_times_out_after_its_duration(node: NodeFactory) -> None:
 @pytest.mark.parametrize(
     "faults", [[(0.5, 3.5)], [(0.5, 3.5), (3.5, 6.5), (6.5, 9.5)]], ids=["once", "repeatedly"]
 )
-def test_paused_agent_times_out(
+def test_experiment_times_out_even_while_a_pause_fault_is_active(
     node: NodeFactory, monkeypatch: pytest.MonkeyPatch, faults: list[tuple[float, float]]
 ) -> None:
     agent = node()
@@ -409,7 +409,7 @@ def test_paused_agent_times_out(
 
 
 @pytest.mark.parametrize("started", [True, False])
-def test_once_agent_exits_after_its_experiment_or_when_idle(
+def test_agent_in_once_mode_exits_after_one_experiment_or_when_idle(
     node: NodeFactory, started: bool
 ) -> None:
     agent = node(once=True)

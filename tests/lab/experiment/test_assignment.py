@@ -298,7 +298,7 @@ def assert_rejected(invalid: object, *fragments: str) -> None:
         assert fragment in str(caught.value)
 
 
-def test_base_document_is_valid() -> None:
+def test_assignment_fixture_is_valid_and_every_field_has_invalid_test_values() -> None:
     assert read_assignment(document()).hops == (1, 0, 3)
     assert {"type"} | INVALID_VALUES.keys() == document().keys()
 
@@ -467,7 +467,7 @@ def test_invalid_assignment_is_rejected_with_a_reason(invalid: object, message: 
 
 
 @pytest.mark.parametrize(("part", "setting"), [("gossip", "strategy"), ("detection", "detector")])
-def test_class_names_require_may_import(part: str, setting: str) -> None:
+def test_custom_classes_are_rejected_unless_imports_are_allowed(part: str, setting: str) -> None:
     custom = document(**{part: document()[part] | {setting: "their_module:Theirs"}})
     assert_rejected(custom, "this agent does not import their_module:Theirs for an experiment")
     if setting == "strategy":
@@ -477,7 +477,7 @@ def test_class_names_require_may_import(part: str, setting: str) -> None:
         assert read_assignment(custom, may_import=True).detection.detector == "their_module:Theirs"
 
 
-def test_new_links_uses_the_link_models_and_hops() -> None:
+def test_emulated_links_use_the_assigned_link_models_and_hop_counts() -> None:
     links = read_assignment(document()).new_links()
     assert links.arrivals(1, 0, 100, 1_000) == (1_005,)
     (arrival,) = links.arrivals(1, 2, 100, 1_000)

@@ -458,7 +458,7 @@ def test_datagrams_from_another_run_are_dropped(virtual_loop: Any) -> None:
         assert len(ending["held"]) == 2  # only its own key and version
 
 
-def test_signal_interrupts_block_process() -> None:
+def test_signal_ends_an_injected_process_pause_and_still_reaches_its_handler() -> None:
     received: list[int] = []
     previous_handler = signal.signal(signal.SIGTERM, lambda number, frame: received.append(number))
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
@@ -616,7 +616,7 @@ def membership_events(participant: Participant) -> Iterator[tuple[int, int, Any]
 
 
 @pytest.mark.parametrize(("stall", "is_late"), [(0.0, False), (0.73, True)])
-def test_late_probe_is_recorded(virtual_loop, stall, is_late):
+def test_measurement_delayed_by_a_stall_is_recorded_as_late(virtual_loop, stall, is_late):
     def pause():
         virtual_loop.now += stall
 

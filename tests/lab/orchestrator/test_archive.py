@@ -74,7 +74,7 @@ def results(tmp_path: Path) -> Path:
     return tmp_path / "results"
 
 
-def test_all_lists_runs_and_files(results: Path) -> None:
+def test_archive_lists_runs_and_files(results: Path) -> None:
     (entry,) = Archive(results).all()
     assert (entry.name, entry.problem) == ("three", None)
     assert [(run.id, run.mode) for run in entry.runs] == [(2, "sim"), (1, "live")]
@@ -105,7 +105,7 @@ def test_corrupt_store_is_reported_without_hiding_others(results: Path) -> None:
     assert three.problem is None and len(three.runs) == 2
 
 
-def test_file_returns_the_media_type(results: Path) -> None:
+def test_archive_returns_a_file_with_its_media_type(results: Path) -> None:
     archive = Archive(results)
     assert archive.file("three", "report.html") == (results / "three/report.html", "text/html")
     assert archive.file("three", "compare/lag.svg")[1] == "image/svg+xml"
@@ -129,7 +129,9 @@ def test_file_returns_the_media_type(results: Path) -> None:
         ("three", "x" * 5000 + ".html"),
     ],
 )
-def test_file_rejects_paths_outside_the_results(results: Path, name: str, path: str) -> None:
+def test_archive_rejects_file_paths_outside_the_results_directory(
+    results: Path, name: str, path: str
+) -> None:
     outside = results.parent
     (results / "three" / "linked.html").symlink_to(outside / "secret.html")
     (results / "three" / "folder").symlink_to(outside / "elsewhere")
@@ -138,7 +140,7 @@ def test_file_rejects_paths_outside_the_results(results: Path, name: str, path: 
         Archive(results).file(name, path)
 
 
-def test_file_follows_symlinks_within_the_results(results: Path) -> None:
+def test_archive_follows_symlinks_within_the_results_directory(results: Path) -> None:
     (results / "three" / "again.html").symlink_to(results / "three" / "report.html")
     assert Archive(results).file("three", "again.html")[0].read_text() == "<p>report</p>"
 
@@ -146,7 +148,7 @@ def test_file_follows_symlinks_within_the_results(results: Path) -> None:
 @pytest.mark.parametrize(
     "name", ["..", ".", "", "four", "doorway", "../other/outside", "x" * 5000, "\0"]
 )
-def test_results_rejects_directories_outside_the_root(results: Path, name: str) -> None:
+def test_archive_rejects_result_directories_outside_its_root(results: Path, name: str) -> None:
     (results / "doorway").symlink_to(results.parent / "other" / "outside")
     archive = Archive(results)
     with pytest.raises(NotFoundError, match="there are no results called"):

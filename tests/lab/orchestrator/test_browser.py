@@ -65,7 +65,7 @@ def finished(pages: Any) -> None:
         pages.until("comparison finished")
 
 
-def test_run_from_start_to_report(
+def test_user_can_start_a_run_and_open_its_report_in_the_browser(
     orchestrating: Orchestrating, folder: Path, visitor: Visitor
 ) -> None:
     with orchestrating(folder, "--results", "elsewhere") as process:

@@ -141,7 +141,7 @@ def test_losing_own_updates_is_a_violation() -> None:
     )
 
 
-def test_probes_may_be_slightly_apart() -> None:
+def test_history_check_tolerates_small_timing_differences_between_node_snapshots() -> None:
     builder = valid_history().publish("a", 3.02)
     # Node b probed 30 ms late, and a published in the meantime.
     builder.probe_all(3, 3, b=builder.snapshot({"a": 4, "b": 3, "c": 3}))
@@ -153,7 +153,7 @@ def test_probes_may_be_slightly_apart() -> None:
     assert ahead.finding("a", "b", "c") == ("HeldWasPublished", 3.0)
 
 
-def test_lost_trace_of_a_killed_process_counts_as_published() -> None:
+def test_updates_missing_from_the_trace_of_a_killed_process_are_not_a_violation() -> None:
     builder = valid_history()
     beyond = builder.snapshot({"a": 5, "b": 3, "c": 3})
     builder.probe(3, b=beyond, c=beyond)
@@ -167,7 +167,7 @@ def test_lost_trace_of_a_killed_process_counts_as_published() -> None:
     assert early.finding("b", "c") == ("HeldWasPublished", 3.0)  # a probed after that
 
 
-def test_returning_old_generation_is_a_violation() -> None:
+def test_reappearance_of_an_old_generation_is_a_violation() -> None:
     builder = valid_history((3 * SECOND, StopNode(1)), (4 * SECOND, StartNode(1, 2))).publish(
         "b2", 4.5
     )
@@ -224,7 +224,7 @@ def test_absent_node_may_be_considered_dead() -> None:
     assert (result.finding, result.converged_after) == (None, None)
 
 
-def test_single_missed_probes_are_ignored() -> None:
+def test_node_that_misses_only_a_few_snapshots_is_not_treated_as_absent() -> None:
     builder = valid_history((int(2.5 * SECOND), StopNode(1)))
     dead = view_of_b(builder, State.DEAD)
     for second in range(3, 2 + MISSED_PROBES_UNTIL_ABSENT):

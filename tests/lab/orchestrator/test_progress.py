@@ -32,7 +32,7 @@ def add_probe(progress: Progress, seconds: float, *sent: int) -> Progress:
 
 @settings(max_examples=15)
 @given(st.integers(1, 6 * MAX_POINTS))
-def test_long_series_is_thinned_evenly(count: int) -> None:
+def test_long_progress_series_is_downsampled_evenly(count: int) -> None:
     progress = Progress(duration_seconds=float(count))
     for second in range(1, count + 1):
         progress = add_probe(progress, float(second), 0)
@@ -80,7 +80,7 @@ def test_log_keeps_only_the_newest_lines() -> None:
     assert progress.log[-1]["line"] == f"line {MAX_LOG_LINES + 4}"
 
 
-def test_update_document_omits_the_layout_and_points() -> None:
+def test_incremental_progress_update_omits_the_graph_layout_and_the_time_series() -> None:
     progress = add_probe(
         Progress(number=1, phase="live", picture={"names": ["node0", "node1"]}), 2.0, 100, 300
     )
@@ -90,6 +90,6 @@ def test_update_document_omits_the_layout_and_points() -> None:
     assert set(document) - set(progress.update_document()) == {"picture", "points"}
 
 
-def test_document_is_empty_before_the_first_probe() -> None:
+def test_progress_is_empty_before_the_first_measurement() -> None:
     assert Progress().document()["nodes"] == ()
     assert Progress().document()["point"] is None

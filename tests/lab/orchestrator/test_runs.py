@@ -121,7 +121,7 @@ def test_scenario_with_seeds_runs_each_seed_and_logs_a_link(tmp_path, monkeypatc
     assert lines[-1] == "see the comparison at http://localhost:4000/runs/live10-loss20"
 
 
-def test_invariant_violation_is_reported_as_the_problem(
+def test_invariant_violation_is_shown_in_the_run_progress(
     scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     examination = {
@@ -175,7 +175,7 @@ def test_second_start_is_rejected(scenario: Path, tmp_path: Path) -> None:
         assert runs.start(scenario).number == first.number + 1
 
 
-def test_stop_fails_when_idle(scenario: Path, tmp_path: Path) -> None:
+def test_stop_fails_when_no_run_is_active(scenario: Path, tmp_path: Path) -> None:
     with run_manager(no_agents, tmp_path) as runs:
         with pytest.raises(ConflictError, match="nothing is running"):
             runs.stop()
@@ -217,7 +217,7 @@ def test_missing_agents_fail_the_run(scenario: Path, tmp_path: Path) -> None:
         ([("start", "known")], SettingError, "real agents start with no state"),
     ],
 )
-def test_invalid_scenario_starts_nothing(
+def test_run_does_not_start_if_the_scenario_is_invalid(
     scenario: Path,
     tmp_path: Path,
     overrides: list[tuple[str, str]],
@@ -231,7 +231,9 @@ def test_invalid_scenario_starts_nothing(
         runs.start(scenario)
 
 
-def test_unwritable_results_start_nothing(scenario: Path, tmp_path: Path) -> None:
+def test_run_does_not_start_if_the_results_directory_is_unwritable(
+    scenario: Path, tmp_path: Path
+) -> None:
     (tmp_path / "results").write_text("a file where the folder should be")
     with run_manager(no_agents, tmp_path) as runs:
         with pytest.raises(OutputError, match=r"results/three: cannot write results \(.*--results"):

@@ -155,7 +155,7 @@ def test_form_starts_a_run_and_redirects(site: Site) -> None:
     )
 
 
-def test_repeated_set_fields_all_apply(site):
+def test_start_form_applies_every_repeated_set_field(site):
     site.request("/start", "POST", b"scenario=three&set=nodes=5&set=duration=4s")
     assert (site.runs.progress.node_count, site.runs.progress.duration_seconds) == (5, 4.0)
 
@@ -456,7 +456,9 @@ def test_health_check_and_static_files_need_no_token(protected_site: Site) -> No
     assert protected_site.request("/static/style.css")[0] == 200
 
 
-def test_internal_error_is_raised(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unexpected_exception_in_a_handler_is_not_swallowed(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(site.runs, "stop", lambda: 1 / 0)
     with pytest.raises(ZeroDivisionError):  # re-raised for the server's log
         site.request("/stop", "POST")

@@ -140,7 +140,7 @@ def published(version: int, now: int, level: int = 5) -> Entry:
     return ["published", version, now, [[0, level]]]
 
 
-def test_time_is_merged_once_all_nodes_have_reached_it() -> None:
+def test_traces_are_merged_only_up_to_the_time_that_all_nodes_have_reached() -> None:
     run = Run()
     run.feed(0, published(1, 40), run.held(1, 1, 0))
     assert run.observer.follows == []
@@ -155,7 +155,7 @@ def test_time_is_merged_once_all_nodes_have_reached_it() -> None:
     assert run.observer.follows[1]["versions"] == [[1, 0], [1, 0]]
 
 
-def test_full_probe_also_tracks_updates() -> None:
+def test_full_measurement_also_tracks_update_propagation() -> None:
     run = Run()
     for node in (0, 1):
         run.feed(node, run.probe(1, 0, 0, sent=100 * node))
@@ -195,7 +195,7 @@ def test_finished_node_does_not_block_merging() -> None:
     assert run.traces.endings.keys() == {0}
 
 
-def test_versions_are_capped_at_the_origins_own_probe() -> None:
+def test_observed_versions_are_capped_at_the_version_in_the_origins_own_snapshot() -> None:
     run = Run()
     run.feed(
         0,
@@ -212,7 +212,7 @@ def test_versions_are_capped_at_the_origins_own_probe() -> None:
     assert second["times"][0][1:] == [40, 101, 160]
 
 
-def test_update_published_during_a_late_probe_has_age_zero() -> None:
+def test_update_published_during_a_delayed_snapshot_has_age_zero() -> None:
     run = Run()
     run.feed(0, published(1, 104), run.held(1, 1, 0))
     run.feed(1, run.held(1, 0, 0))
@@ -220,7 +220,7 @@ def test_update_published_during_a_late_probe_has_age_zero() -> None:
     assert (snapshot["newest"], snapshot["times"][0][1]) == ([1, 0], 100)
 
 
-def test_origin_without_a_probe_counts_updates_by_time() -> None:
+def test_latest_version_is_derived_from_publish_times_if_the_origin_has_no_snapshot() -> None:
     run = Run()
     run.feed(0, published(1, 40), published(2, 90), published(3, 130), run.held(2, 3, 0))
     run.feed(1, run.held(1, 2, 0), run.held(2, 2, 0))
@@ -337,7 +337,7 @@ def test_counters_are_summed_over_generations() -> None:
     assert run.traces.traffic().bytes_sent == [1490]
 
 
-def test_history_separates_generations_and_knows_complete_traces() -> None:
+def test_history_separates_generations_and_records_which_traces_are_complete() -> None:
     run = Run(generations=[2, 1])
     (first, second), (other,) = run.slots
     run.feed(0, born(1, 0), ["look", PROBE, run.snapshot(sent=100)])
@@ -365,7 +365,7 @@ def test_history_separates_generations_and_knows_complete_traces() -> None:
     assert run.record.ended == {first, other}
 
 
-def test_final_snapshot_does_not_count_early() -> None:
+def test_final_snapshot_does_not_affect_earlier_measurements() -> None:
     run = Run(1, generations=[2])
     run.feed(
         0,
@@ -377,7 +377,7 @@ def test_final_snapshot_does_not_count_early() -> None:
     assert [probe["traffic"].bytes_sent for probe in run.observer.probes] == [[100], [1000]]
 
 
-def test_final_snapshot_counts_from_its_own_time() -> None:
+def test_final_snapshot_is_included_in_a_measurement_at_the_same_time() -> None:
     run = Run(1, generations=[2])
     run.feed(0, born(1, 0), ["over", PROBE, run.snapshot(sent=1000)], ["look", PROBE, None])
     assert [probe["traffic"].bytes_sent for probe in run.observer.probes] == [[1000]]
@@ -410,7 +410,7 @@ def test_samples_are_nan_while_a_node_is_down() -> None:
     )
 
 
-def test_observer_gets_the_live_counts() -> None:
+def test_observer_receives_the_number_of_peers_that_each_node_considers_alive() -> None:
     run = Run()
     live_counts: list[Any] = []
     run.observer.probe = lambda snapshot, truth, traffic: live_counts.append(

@@ -55,7 +55,7 @@ def counts(observer):
     }
 
 
-def test_a_newer_version_delivers_the_older_ones_at_its_arrival_time():
+def test_older_versions_count_as_delivered_when_a_newer_version_arrives():
     observer = new_observer()
     observe(observer, 9, [2, 2, 0], arrivals=[[5 * SECOND, 1, 0, 0, 2]])
     deliveries = observer.split().steady.deliveries
@@ -77,7 +77,7 @@ def test_warmup_updates_are_excluded_even_if_they_arrive_later():
     assert counts(observer) == {"CRITICAL": (1, 1)}
 
 
-def test_a_node_is_not_owed_updates_published_while_it_is_down():
+def test_delivery_rate_excludes_updates_published_while_the_receiver_is_down():
     observer = new_observer()
     observe(observer, 2, [1, 1, 0], live=(True, True, False))
     observe(observer, 5, [2, 2, 0])

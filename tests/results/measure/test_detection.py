@@ -46,7 +46,7 @@ def test_detection_times_are_measured_from_the_crash() -> None:
 
 
 @given(st.integers(1, 300), st.data())
-def test_detection_shares_are_relative_to_the_whole_audience(
+def test_detection_percentiles_are_relative_to_all_expected_observers(
     audience: int, data: st.DataObject
 ) -> None:
     noticed = data.draw(st.integers(0, audience))
@@ -63,7 +63,7 @@ def test_detection_shares_are_relative_to_the_whole_audience(
     assert found.first == (1.0 if noticed else None)
 
 
-def test_audience_excludes_stopped_unaware_and_partitioned_nodes() -> None:
+def test_expected_observers_exclude_stopped_unaware_and_partitioned_nodes() -> None:
     tracker = make_tracker(6)
     stop(tracker, 5, 1)
     tracker.on_partition(1, frozenset([0]), frozenset([4]))
@@ -74,7 +74,7 @@ def test_audience_excludes_stopped_unaware_and_partitioned_nodes() -> None:
     assert [(end.node, end.audience) for end in tracker.detections()] == [(5, 4), (4, 1)]
 
 
-def test_observer_leaves_audience_when_it_stops_or_sees_newer_generation() -> None:
+def test_observer_need_not_detect_a_crash_once_it_stops_or_sees_the_node_restart() -> None:
     tracker = make_tracker(5, restarts=1)
     stop(tracker, 0, 1)
     tracker.on_declared_dead(2 * SECOND, 1, 0)
@@ -104,7 +104,7 @@ def test_restarted_node_is_tracked_as_a_new_instance() -> None:
     ]
 
 
-def test_audience_excludes_observer_that_already_declared_the_node_dead() -> None:
+def test_expected_observers_exclude_nodes_that_already_declared_the_node_dead() -> None:
     tracker = make_tracker(4)
     tracker.on_declared_dead(SECOND, 0, 3)
     tracker.on_declared_dead(SECOND, 1, 3)
@@ -130,7 +130,7 @@ def test_false_positives_are_recorded_and_counted() -> None:
     assert tracker.summary(SECOND)["false_deaths"]["healthy"] == 1
 
 
-def test_accusing_a_paused_node_is_justified_and_a_recently_paused_one_is_starved() -> None:
+def test_suspecting_a_paused_node_is_no_false_positive_until_it_resumes() -> None:
     tracker = make_tracker(3)
     tracker.on_pause(2)
     tracker.on_suspicion(SECOND, 0, 2)
@@ -152,7 +152,7 @@ def test_accusing_a_paused_node_is_justified_and_a_recently_paused_one_is_starve
 
 
 @pytest.mark.parametrize("reverse", [False, True])
-def test_partition_justifies_accusations_across_it_and_marks_others_as_parted(
+def test_accusations_across_a_partition_are_not_false_positives_but_other_ones_are(
     reverse: bool,
 ) -> None:
     tracker = make_tracker(5)
@@ -207,7 +207,7 @@ def test_summary_has_no_detection_times_without_crashes() -> None:
     assert set(tracker.summary(SECOND)["seconds"].values()) == {None}
 
 
-def test_crash_without_an_audience_is_not_counted_as_unnoticed() -> None:
+def test_crash_without_expected_observers_is_not_counted_as_undetected() -> None:
     tracker = make_tracker()
     tracker.on_stop(0, SECOND, announced=False, knowing=[])
     found = tracker.summary(SECOND)

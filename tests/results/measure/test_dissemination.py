@@ -31,7 +31,7 @@ def observe(
     tracker.update(versions, newest, times, live, round(now * SECOND))
 
 
-def test_tracker_records_time_to_each_share_of_the_nodes() -> None:
+def test_tracker_records_the_time_to_reach_50_99_and_100_percent_of_the_nodes() -> None:
     tracker = DisseminationTracker([0], 5)
     observe(tracker, [1, 0, 0, 0, 0], [1.0], 1.0)
     assert np.isnan(tracker.updates()[0].reached).all()
@@ -41,7 +41,7 @@ def test_tracker_records_time_to_each_share_of_the_nodes() -> None:
     assert tracker.updates() == [TrackedUpdate(0, 1, SECOND, [1.0, 3.0, 3.0])]
 
 
-def test_newer_version_also_delivers_older_ones() -> None:
+def test_older_versions_count_as_delivered_with_a_newer_version() -> None:
     tracker = DisseminationTracker([0], 3)
     observe(tracker, [1, 0, 0], [0.0], 0.5)
     observe(tracker, [3, 3, 0], [0.0, 1.0, 2.0], 2.5)
@@ -51,7 +51,7 @@ def test_newer_version_also_delivers_older_ones() -> None:
     assert reached == {1: [2.5, 4.0, 4.0], 2: [1.5, 3.0, 3.0], 3: [0.5, 3.0, 3.0]}
 
 
-def test_undelivered_update_has_no_time() -> None:
+def test_undelivered_update_has_no_propagation_time() -> None:
     tracker = DisseminationTracker([0], 3)
     observe(tracker, [1, 1, 0], [0.0], 1.0)
     (update,) = tracker.updates()
@@ -69,7 +69,7 @@ def test_only_chosen_origins_are_tracked() -> None:
     assert [update.origin for update in tracker.updates()] == [2]
 
 
-def test_first_contact_is_when_a_node_first_knows_the_first_origin() -> None:
+def test_first_contact_time_is_when_a_node_learns_of_the_first_tracked_origin() -> None:
     tracker = DisseminationTracker([0], 4)
     observe(tracker, [1, 0, 0, 0], [1.0], 1.0)
     observe(tracker, [1, 1, 0, 0], [1.0], 2.0)
@@ -105,7 +105,7 @@ def test_updates_of_a_stopped_origin_keep_spreading() -> None:
     assert [update.reached for update in tracker.updates()] == [[2.0, 3.0, 3.0]]
 
 
-def test_update_reaches_no_share_while_all_other_nodes_are_down() -> None:
+def test_update_has_no_propagation_time_while_all_other_nodes_are_down() -> None:
     tracker = DisseminationTracker([0], 2)
     observe(tracker, [1, 1], [0.0], 1.0, stopped=(1,))
     assert all(math.isnan(seconds) for seconds in tracker.updates()[0].reached)
@@ -113,7 +113,7 @@ def test_update_reaches_no_share_while_all_other_nodes_are_down() -> None:
     assert tracker.updates()[0].reached == [2.0, 2.0, 2.0]
 
 
-def test_late_node_gets_its_first_contact_when_it_joins() -> None:
+def test_late_joiner_gets_its_first_contact_time_when_it_joins() -> None:
     tracker = DisseminationTracker([0], 3)
     observe(tracker, [1, 1, 0], [0.0], 1.0, stopped=(2,))
     observe(tracker, [1, 1, 1], [0.0], 5.0)  # by now no update is under way

@@ -74,7 +74,7 @@ def test_alarms_just_before_the_end_do_not_count_as_undelivered() -> None:
     )
 
 
-def test_the_first_value_crosses_no_alarm() -> None:
+def test_first_value_of_a_metric_does_not_count_as_an_alarm_threshold_crossing() -> None:
     assert (
         alarm_delays(
             [TrackedUpdate(1, 1, SECOND, [0.1, 0.2, 0.3])], TABLE, METRICS, 9 * SECOND, SECOND
@@ -83,7 +83,7 @@ def test_the_first_value_crosses_no_alarm() -> None:
     )
 
 
-def test_unmeasured_value_crosses_no_alarm() -> None:
+def test_absent_value_does_not_count_as_an_alarm_threshold_crossing() -> None:
     levels = TABLE.levels.copy()
     levels[0, 3, 1] = ABSENT + 5
     table = Publications(TABLE.newest, TABLE.times, TABLE.last_change, levels)

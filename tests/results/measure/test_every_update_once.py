@@ -40,7 +40,7 @@ def test_single_update_costs_five_bytes_plus_headers() -> None:
     )
 
 
-def test_level_sizes_match_the_wire_format() -> None:
+def test_sizes_of_quantized_values_match_the_wire_format() -> None:
     table = publications([[5, 6]], [[[1, 1], [1, 2]]], [[[200, -64], [200, 65]]])
     first = 1 + 1 + 1 + 1 + 2 + 8  # name, age, mask, version, 200 in two bytes, -64 in eight
     second = 1 + 1 + 1 + 1 + 1

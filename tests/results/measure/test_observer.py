@@ -239,7 +239,7 @@ def test_final_tables_list_the_nodes_even_without_snapshots() -> None:
     assert "update_spread" not in rows
 
 
-def test_live_only_does_not_copy_if_all_nodes_are_live() -> None:
+def test_filtering_a_snapshot_to_live_nodes_makes_no_copy_if_all_are_live() -> None:
     shown = snapshot([[1, 1], [1, 1]])
     assert shown.live_only() is shown
     assert math.prod(snapshot([[1, 1], [1, 1]], [True, False]).live_only().versions.shape) == 1

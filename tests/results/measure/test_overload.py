@@ -12,7 +12,9 @@ from priomon_results.overview import sentences
 @pytest.mark.parametrize(
     ("share", "longest", "overloaded"), [(0.01, 0.1, False), (0.2, 0.1, True), (0.01, 0.9, True)]
 )
-def test_late_timers_make_a_comparison_inconclusive(make_run, share, longest, overloaded):
+def test_overloaded_host_makes_a_live_versus_simulated_comparison_inconclusive(
+    make_run, share, longest, overloaded
+):
     simulated = make_run().run
     timers = {"late_after_seconds": 0.02, "late_share": share, "longest_delay_seconds": longest}
     live = replace(simulated, mode="live", summary={**simulated.summary, "timers": timers})

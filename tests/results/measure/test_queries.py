@@ -45,7 +45,9 @@ def test_warmup_queries_are_excluded() -> None:
     assert summarise_queries([ANSWERED], 3 * SECOND) is None
 
 
-def test_query_plot_shows_shares_of_all_reads(make_run: Callable[..., RunRows]) -> None:
+def test_query_plot_shows_fractions_of_all_reads_including_unanswered_ones(
+    make_run: Callable[..., RunRows],
+) -> None:
     panels = plot_queries({"fake": [make_run(nodes=10)]}).panels
     assert [panel.x.label for panel in panels] == [
         "latency (s)",

@@ -46,7 +46,7 @@ def saving_document(strategy: str, protocols: Mapping[tuple[str, bool], float]) 
     return found.document
 
 
-def test_rung_factors_multiply_to_the_total_saving() -> None:
+def test_bandwidth_saving_factors_of_all_steps_multiply_to_the_total() -> None:
     protocols = {
         ("tree", True): 50,
         ("tree", False): 400,
@@ -79,7 +79,7 @@ def test_rung_factors_multiply_to_the_total_saving() -> None:
     assert found["rungs"][0]["error_in_bounds"] == {"p50": 0.5, "p99": 1.5, "max": 2.0}
 
 
-def test_single_run_has_computed_rungs() -> None:
+def test_bandwidth_saving_of_a_single_run_uses_computed_baselines() -> None:
     found = saving_document("tree", {("tree", True): 50})
     assert [(rung["ideas"], rung["bytes_per_node_per_second"]) for rung in found["rungs"]] == [
         ((), 90_000),
@@ -98,20 +98,20 @@ def test_single_run_has_computed_rungs() -> None:
         ("tree", False, [(NO_RESEND_IDEA,), (NO_DIGEST_IDEA,)]),
     ],
 )
-def test_digest_and_unfiltered_runs_have_fewer_rungs(
+def test_bandwidth_saving_has_fewer_steps_for_digest_based_or_unfiltered_runs(
     strategy: str, filters: bool, ideas: list[tuple[str, ...]]
 ) -> None:
     found = saving_document(strategy, {("scuttlebutt", False): 20, (strategy, filters): 9})
     assert [rung["ideas"] for rung in found["rungs"][2:]] == ideas
 
 
-def test_baseline_and_silent_run_have_no_saving() -> None:
+def test_bandwidth_saving_is_omitted_for_the_baseline_and_for_runs_without_traffic() -> None:
     assert saving_findings("demon", {("demon", False): summary(50)}) is None
     assert saving_findings("tree", {("tree", True): summary(0)}) is None
     assert saving_findings("tree", {}) is None
 
 
-def test_saving_findings_have_a_sentence_and_a_table() -> None:
+def test_bandwidth_saving_is_reported_as_a_sentence_and_a_table() -> None:
     found = saving_findings("tree", {("tree", True): summary(50), ("tree", False): summary(400)})
     assert found is not None
     assert found.sentences[0].endswith(
@@ -130,7 +130,7 @@ def test_saving_findings_have_a_sentence_and_a_table() -> None:
     assert "python -m priomon_sim saving SCENARIO" not in section.note
 
 
-def test_costlier_protocol_has_a_factor_below_one() -> None:
+def test_protocol_that_sends_more_has_a_saving_factor_below_one() -> None:
     found = saving_findings("tree", {("tree", True): summary(4_050)})
     assert found is not None
     assert found.sections[0].rows[2][:3] == [

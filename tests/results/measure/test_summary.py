@@ -79,7 +79,7 @@ def test_summary_reports_observations_in_seconds_and_rounds() -> None:
     assert summary["dissemination_seconds"] == {"t50": 2, "t99": 2, "t100": 2}
 
 
-def test_summary_has_every_common_catalog_entry() -> None:
+def test_summary_has_a_value_for_every_common_measure() -> None:
     summary = summarise(converged(), FACTS)
     assert [entry.name for entry in COMMON_ENTRIES if entry.value(summary) is None] == []
 
@@ -146,7 +146,7 @@ def test_baseline_comparison_has_traffic_ratio_and_accuracy() -> None:
     }
 
 
-def test_a_run_that_sent_nothing_has_no_saving() -> None:
+def test_run_without_traffic_is_not_compared_with_the_baseline() -> None:
     silent = summarise(
         observer(), replace(FACTS, traffic=replace(FACTS.traffic, bytes_sent=[0, 0]))
     )

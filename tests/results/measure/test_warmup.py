@@ -41,14 +41,14 @@ def run(rates: np.ndarray[Any, Any], probe_every: float = 0.9, **settings: Any) 
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_warmup_ends_where_traffic_settles(seed: int) -> None:
+def test_warmup_ends_when_traffic_reaches_a_steady_state(seed: int) -> None:
     series = rounds([6000, 900, 400, 300, 300, 300, 300], 220, 40, noise=10, seed=seed)
     assert series[mser_truncation(series) :].mean() == pytest.approx(220, rel=0.02)
     series[8::16] += 200  # some rounds cost more than others, permanently
     assert series[mser_truncation(series) :].mean() == pytest.approx(220 + 200 / 16, rel=0.05)
 
 
-def test_unsettled_run_keeps_its_second_half() -> None:
+def test_run_that_never_reaches_a_steady_state_is_measured_over_its_second_half() -> None:
     split = run(np.linspace(4000, 100, 40)).split()
     assert split.settled is False
     assert split.warmup is not None

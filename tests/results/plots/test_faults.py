@@ -49,7 +49,7 @@ def marked(
     return spans, {shape.label: shape.x[:, 0].tolist() for shape in panel.shapes if shape.width}
 
 
-def test_lasting_faults_are_merged_spans_and_stops_are_lines(
+def test_overlapping_faults_are_drawn_as_one_span_and_node_stops_as_vertical_lines(
     with_faults: Callable[..., RunRows],
 ) -> None:
     cuts = [("partition", begin, end) for begin, end in ((5, 9), (5, 9), (8, 12), (20, NEVER))]
@@ -76,7 +76,7 @@ def test_only_faults_shared_by_all_runs_are_marked(
     assert (spans, times) == ({}, {"crash": [3.0]})
 
 
-def test_detection_plot_shows_reached_and_unreached_stages(make_run: MakeRun) -> None:
+def test_detection_plot_shows_stages_that_only_some_crashes_reached(make_run: MakeRun) -> None:
     (panel,) = plot_detection(make_run()).panels
     curves = {shape.label: (shape.x.tolist(), shape.y.tolist()) for shape in panel.shapes}
     assert curves["first suspicion: median 1.75 s"] == (
@@ -103,7 +103,9 @@ def test_curve_for_99_percent_is_drawn_only_if_it_differs(make_run: MakeRun) -> 
     assert [label for label in drawn[0] if label not in drawn[1]] == ["99% of the nodes"]
 
 
-def test_detection_plot_omits_crashes_without_an_audience(make_run: MakeRun) -> None:
+def test_detection_plot_omits_crashes_that_no_node_was_expected_to_detect(
+    make_run: MakeRun,
+) -> None:
     run = make_run()
     rows = run.rows("detection")
     rows["audience"][0] = 0

@@ -69,7 +69,7 @@ def test_every_plot_says_which_run_it_shows(
 
 
 @pytest.mark.parametrize("draw", ALL)
-def test_every_plot_without_data_gives_a_reason(
+def test_every_plot_without_data_explains_why_it_is_empty(
     make_run: MakeRun, draw: Callable[[Sequence[RunRows]], Chart]
 ) -> None:
     full = make_run()
@@ -242,7 +242,7 @@ def test_quartile_curves_keep_jumps_vertical() -> None:
     assert median[times == 2.0] == 1.0
 
 
-def test_traffic_is_the_slope_of_the_bytes_per_node(make_run: MakeRun) -> None:
+def test_traffic_plot_shows_the_rate_of_bytes_sent_per_node(make_run: MakeRun) -> None:
     run = make_run(nodes=10)
     (panel,) = plot_traffic({"fake": [run]}).panels
     times, rate = curve(panel, "fake")
@@ -387,7 +387,9 @@ def test_traffic_and_sample_plots_exclude_the_warmup(make_run: MakeRun) -> None:
     assert [bar.x.max() for bar in shapes(panel, "filtered")] == [40 * 10] * 4
 
 
-def test_both_sample_plots_show_the_same_published_share(make_run: MakeRun) -> None:
+def test_bar_chart_and_time_series_show_the_same_fraction_of_published_samples(
+    make_run: MakeRun,
+) -> None:
     fake = make_run()
     busy = fake.rows("metric_sample")  # all samples of the first 20 s were published
     rows = busy | {
@@ -404,7 +406,7 @@ def test_both_sample_plots_show_the_same_published_share(make_run: MakeRun) -> N
     assert plot_published_over_time(run).panels[0].title == f"cpu: {share} published"
 
 
-def test_published_over_time_has_a_panel_per_metric(make_run: MakeRun) -> None:
+def test_published_over_time_plot_has_a_panel_per_metric(make_run: MakeRun) -> None:
     panels = plot_published_over_time(make_run()).panels
     assert [panel.title for panel in panels] == [
         "cpu: 20.0% published",
@@ -417,7 +419,9 @@ def test_published_over_time_has_a_panel_per_metric(make_run: MakeRun) -> None:
 
 
 @pytest.mark.parametrize("measure", ["lag", "age"])
-def test_distribution_is_the_share_above_each_value(make_run: MakeRun, measure: str) -> None:
+def test_distribution_plot_shows_the_fraction_above_each_value(
+    make_run: MakeRun, measure: str
+) -> None:
     run = make_run()
     rows = run.rows("distribution")
     selected = rows["measure"] == measure
@@ -443,7 +447,7 @@ def test_error_plot_marks_the_bound(make_run: MakeRun) -> None:
     assert {"the bound", "median", "99th percentile"} <= {*texts(chart).splitlines()}
 
 
-def test_settled_error_curve_combines_all_metrics(make_run: MakeRun) -> None:
+def test_error_curve_for_up_to_date_nodes_combines_all_metrics(make_run: MakeRun) -> None:
     rows = {
         "measure": np.array(["error_in_bounds", "settled_error", "settled_error", "settled_error"]),
         "metric": np.array(["cpu", "cpu", "memory", "memory"]),
@@ -456,7 +460,7 @@ def test_settled_error_curve_combines_all_metrics(make_run: MakeRun) -> None:
     assert (values.tolist(), above.tolist()) == ([0.2, 0.5, 0.5, 1.0], [1.0, 0.5, 0.5, 0.0])
 
 
-def test_errors_in_units_name_the_unit(make_run: MakeRun) -> None:
+def test_error_plot_axes_name_the_unit_of_each_metric(make_run: MakeRun) -> None:
     assert [panel.x.label for panel in plot_errors(make_run()).panels] == [
         "error of cpu (%)",
         "error of memory (%)",
@@ -492,7 +496,9 @@ def test_dissemination_plot_counts_undelivered_updates(make_run: MakeRun) -> Non
     )
 
 
-def test_topology_colours_by_time_and_marks_the_unreached(make_run: MakeRun) -> None:
+def test_topology_plot_colours_nodes_by_arrival_time_and_marks_unreached_nodes(
+    make_run: MakeRun,
+) -> None:
     (panel,) = plot_topology(make_run()).panels
     edges, *reached, missed = panel.shapes
     assert edges.x.shape == (80, 2)

@@ -39,7 +39,9 @@ def test_quantile_lies_between_the_exact_value_and_the_maximum(
 
 
 @given(VALUES, st.data())
-def test_weight_equals_repeating_a_value(values: list[float], data: st.DataObject) -> None:
+def test_weighted_value_is_equivalent_to_a_repeated_value(
+    values: list[float], data: st.DataObject
+) -> None:
     weights = data.draw(st.lists(st.integers(0, 5), min_size=len(values), max_size=len(values)))
     repeated = histogram(np.repeat(values, weights).tolist())
     weighted = histogram(values, weights)
@@ -98,7 +100,7 @@ def test_add_spans_rounding_never_gives_negative_or_misplaced_counts() -> None:
         assert histogram.total == 10**9
 
 
-def test_compact_histogram_keeps_its_counts_when_merged_and_added_to():
+def test_compacted_histogram_keeps_its_counts_through_merge_and_add():
     histogram, total = Histogram(), Histogram()
     histogram.add(np.array([0.0, 3.0]), np.array([2, 5]))
     before = list(histogram.bins())

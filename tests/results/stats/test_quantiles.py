@@ -25,7 +25,9 @@ def test_quantiles_of_finite_values_match_numpy(values: list[float], share: floa
     st.lists(st.tuples(st.floats(0, 1e9), st.integers(0, 5)), min_size=1, max_size=20),
     st.floats(0, 1),
 )
-def test_weight_equals_repeating_a_value(counted: list[tuple[float, int]], share: float) -> None:
+def test_weighted_value_is_equivalent_to_a_repeated_value(
+    counted: list[tuple[float, int]], share: float
+) -> None:
     values, counts = zip(*counted, strict=True)
     assert quantile(values, share, counts) == pytest.approx(
         quantile(np.repeat(values, counts), share), nan_ok=True

@@ -35,7 +35,7 @@ def place(shape: Shape) -> tuple[float, float]:
     return float(shape.x.flat[0]), float(shape.y.flat[0])
 
 
-def test_scatter_draws_each_finite_point_once_and_hollow_if_unfilled() -> None:
+def test_scatter_plot_draws_each_finite_point_once_as_a_filled_or_hollow_marker() -> None:
     shapes = drawn().shapes
     assert sorted(
         place(shape) for shape in shapes if shape.label in ("scuttlebutt", "tree", "rumor")
@@ -51,13 +51,13 @@ def test_scatter_draws_each_finite_point_once_and_hollow_if_unfilled() -> None:
     }
 
 
-def test_scatter_draws_labelled_rings() -> None:
+def test_scatter_plot_highlights_points_with_labelled_rings() -> None:
     places = {shape.label: place(shape) for shape in drawn().shapes}
     assert (places["chosen"], places["the scenario's own"]) == ((2, 300), (4, 200))
 
 
 @pytest.mark.parametrize(("largest", "log"), [(500.0, False), (9000.0, True)])
-def test_a_wide_measure_gets_a_log_axis(largest: float, log: bool) -> None:
+def test_measure_with_a_wide_range_gets_a_log_axis(largest: float, log: bool) -> None:
     panel = drawn([*MARKS[:2], mark(1, largest, "tree")])
     assert (panel.x.label, panel.y.label, panel.y.log) == (
         "lag p99 (s)",
@@ -66,7 +66,7 @@ def test_a_wide_measure_gets_a_log_axis(largest: float, log: bool) -> None:
     )
 
 
-def test_scatter_without_finite_points_gives_a_reason() -> None:
+def test_scatter_plot_without_finite_points_explains_why_it_is_empty() -> None:
     assert (
         plot_scatter("Tuning of edge", "", {"": MARKS[4:]}, "x", "y").reason
         == "No point has a value for both measures."

@@ -78,7 +78,7 @@ def test_new_plan_keeps_results_and_hides_dropped_points(path: Path) -> None:
         assert [p.error for p in planned_points(store, sweep, ["failed"])] == ["why"]
 
 
-def test_sweep_key_is_scenario_settings_and_version(path: Path) -> None:
+def test_sweep_is_identified_by_its_scenario_swept_settings_and_code_version(path: Path) -> None:
     def with_(**changes: Any) -> Sweep:
         return replace(HEADER, **changes)
 
@@ -180,7 +180,7 @@ def test_store_from_before_sweeps_is_migrated(path: Path, monkeypatch: pytest.Mo
         assert begin_sweep(store, HEADER, plan(5)) == 1
 
 
-def test_plain_sqlite_reads_the_table(make_sweep: MakeSweep) -> None:
+def test_point_table_view_is_readable_with_plain_sqlite(make_sweep: MakeSweep) -> None:
     path = make_sweep({"n": [1, 2]}, lambda n, seed: 100.0 * n + seed)
     connection = sqlite3.connect(path)
     rows = connection.execute(

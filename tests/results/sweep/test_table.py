@@ -74,7 +74,7 @@ def test_settings_that_change_together_are_one_dimension(make_sweep: MakeSweep) 
     assert together.dimensions() == [bound, FANOUT]
 
 
-def test_a_setting_with_one_value_is_no_dimension(make_sweep: MakeSweep) -> None:
+def test_setting_with_a_single_value_is_not_a_sweep_dimension(make_sweep: MakeSweep) -> None:
     assert read(
         make_sweep({FANOUT: [1], LOSS: [0.0, 0.1]}, lambda fanout, loss, seed: 1.0)
     ).dimensions() == [LOSS]
@@ -169,7 +169,7 @@ def test_exports_contain_the_whole_table(table: SweepTable, tmp_path: Path) -> N
     ]
 
 
-def test_a_setting_of_numbers_and_texts_becomes_text(make_sweep: MakeSweep) -> None:
+def test_setting_with_both_numbers_and_strings_is_exported_as_text(make_sweep: MakeSweep) -> None:
     table = read(make_sweep({"n": [1, "auto"]}, lambda n, seed: 1.0))
     assert set(table_columns(table)["n"]) == {"1", "auto"}
     assert table.levels("n") == [1, "auto"]
@@ -202,7 +202,7 @@ def test_overview_layout_depends_on_the_settings(
     assert len(chart.panels[0].notes) == (49 if len(axes["a"]) == 7 else 0)
 
 
-def test_points_show_median_and_range_and_are_joined_if_numeric(
+def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis(
     table: SweepTable, make_sweep: MakeSweep
 ) -> None:
     chart = plot_measure(table, LOSS, "bytes per node", FANOUT)
@@ -227,7 +227,9 @@ def test_points_show_median_and_range_and_are_joined_if_numeric(
     ]
 
 
-def test_heat_map_distinguishes_never_from_not_run(make_sweep: MakeSweep) -> None:
+def test_heat_map_distinguishes_events_that_never_occurred_from_points_not_run(
+    make_sweep: MakeSweep,
+) -> None:
     def late(summary: dict[str, object], fanout: int, loss: float, seed: int) -> str | None:
         summary["convergence_rounds"] = None if loss else 3.0
         return "left out" if fanout == 2 and loss else None
@@ -263,7 +265,9 @@ def test_overview_has_a_panel_per_setting_for_three_settings(make_sweep: MakeSwe
     )
 
 
-def test_varying_bound_shows_the_error_in_the_metrics_unit(make_sweep: MakeSweep) -> None:
+def test_sweep_over_an_error_bound_shows_the_error_in_the_unit_of_the_metric(
+    make_sweep: MakeSweep,
+) -> None:
     def errors(summary: dict[str, dict[str, dict[str, float]]], bound: int, seed: int) -> None:
         summary["error"]["cpu"]["p99"] = bound
 
@@ -324,7 +328,7 @@ def test_report_has_points_sensitivities_and_failures(
     assert "repeat me" in html
 
 
-def test_a_sweep_without_results_draws_a_reason(make_sweep: MakeSweep) -> None:
+def test_plot_of_a_sweep_without_results_explains_why_it_is_empty(make_sweep: MakeSweep) -> None:
     table = read(
         make_sweep({"a": [1, 2]}, lambda a, seed: 1.0, change=lambda summary, a, seed: "all fail")
     )

@@ -123,7 +123,9 @@ def test_settings_have_their_units_in_the_table(make_sweep: MakeSweep) -> None:
         )
 
 
-def test_unfiltered_points_do_not_compete_but_give_the_filter_saving(make_sweep: MakeSweep) -> None:
+def test_unfiltered_runs_are_not_ranked_but_give_the_bandwidth_saved_by_the_filter(
+    make_sweep: MakeSweep,
+) -> None:
     tournament = run_tournament(make_sweep, filter=["bounded", "none"])
     assert tournament.paths == [NODES]
     assert len(tournament.entries) == 6
@@ -178,7 +180,7 @@ def test_report_has_the_verdict_all_entries_and_the_plots(
     assert html.count("<figure><svg") == 3
 
 
-def test_the_frontier_has_a_panel_per_setting_with_every_update_once_and_the_goal(
+def test_frontier_plot_has_a_panel_per_setting_with_the_reference_cost_and_the_goal(
     make_sweep: MakeSweep,
 ) -> None:
     panels = plot_frontier(run_tournament(make_sweep, **{LOSS: [0.0, 0.2]})).panels
@@ -199,7 +201,9 @@ def test_the_frontier_has_a_panel_per_setting_with_every_update_once_and_the_goa
     assert places == {"digests": (400.0, 4.0), "tree": (300.0, 1.0)}
 
 
-def test_growth_has_a_line_per_strategy_and_every_update_once(make_sweep: MakeSweep) -> None:
+def test_growth_plot_has_a_line_per_strategy_and_one_for_sending_every_update_once(
+    make_sweep: MakeSweep,
+) -> None:
     (panel,) = plot_growth(run_tournament(make_sweep)).panels
     drawn = {shape.label: np.unique(shape.y).tolist() for shape in panel.shapes if shape.label}
     assert drawn == {

@@ -94,7 +94,9 @@ def test_matching_live_and_simulated_runs_exit_with_0(scratch: Path, tmp_path: P
     assert {path.name for path in (tmp_path / "compare").iterdir()} == PLOT_FILES
 
 
-def test_json_has_groups_rows_and_plots(store: Path, scratch: Path, tmp_path: Path) -> None:
+def test_compare_json_output_has_groups_rows_and_plots(
+    store: Path, scratch: Path, tmp_path: Path
+) -> None:
     execute_sql(
         scratch,
         "UPDATE run SET summary = json_set(summary, '$.convergence_rounds', NULL) WHERE id > 2",
@@ -118,7 +120,9 @@ def test_json_has_groups_rows_and_plots(store: Path, scratch: Path, tmp_path: Pa
     assert {Path(path).name for path in document["pictures"]} == PLOT_FILES
 
 
-def test_difference_with_too_few_seeds_exits_with_3(scratch: Path, tmp_path: Path) -> None:
+def test_difference_that_needs_more_seeds_to_be_significant_exits_with_3(
+    scratch: Path, tmp_path: Path
+) -> None:
     execute_sql(
         scratch,
         (
@@ -139,7 +143,7 @@ def test_difference_with_too_few_seeds_exits_with_3(scratch: Path, tmp_path: Pat
     assert "seeds per group to decide" in result.stdout
 
 
-def test_two_databases_compare_the_latest_scenario_of_each(
+def test_comparing_two_databases_uses_the_latest_scenario_of_each(
     store: Path, scratch: Path, tmp_path: Path
 ) -> None:
     execute_sql(scratch, "DELETE FROM run WHERE id = 1 OR id > 2")
@@ -150,7 +154,7 @@ def test_two_databases_compare_the_latest_scenario_of_each(
     assert (document["b"]["database"], document["b"]["runs"]) == (str(scratch), [2])
 
 
-def test_equal_groups_are_labelled_by_database_path(
+def test_identical_run_groups_are_labelled_by_their_database_path(
     store: Path, scratch: Path, tmp_path: Path
 ) -> None:
     result = invoke("compare", store, scratch, "--json", "-o", tmp_path / "pictures")

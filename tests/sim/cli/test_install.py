@@ -82,7 +82,7 @@ def test_compiled_modules_work_and_are_added_to_the_package_record(
     assert result.stdout == f"{built} 42\n"
 
 
-def test_advice_under_uv_tool_keeps_the_extras_and_the_revision(tmp_path, monkeypatch):
+def test_install_hint_for_uv_tool_keeps_the_extras_and_the_git_revision(tmp_path, monkeypatch):
     source = {
         "url": "https://git.example/priomon",
         "vcs_info": {"vcs": "git", "commit_id": "abc123"},

@@ -193,7 +193,7 @@ def test_validate_prints_size_and_memory_without_running(
     assert "note: too large for this machine, which has 1 MB" in invoke("validate", small).stdout
 
 
-def test_validate_notes_a_missing_workload(small: Path) -> None:
+def test_validate_mentions_that_the_scenario_has_no_workload(small: Path) -> None:
     result = invoke("validate", small, "--set", "workload=none")
     assert result.exit_code == 0
     assert (
@@ -215,7 +215,7 @@ def test_bench_exchange_prints_its_counts() -> None:
 
 
 @pytest.mark.usefixtures("without_plots")
-def test_set_and_seed_change_the_scenario(small: Path, tmp_path: Path) -> None:
+def test_set_and_seed_options_override_the_scenario(small: Path, tmp_path: Path) -> None:
     result = invoke(
         small,
         "--set",
@@ -235,7 +235,7 @@ def test_set_and_seed_change_the_scenario(small: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("without_plots")
-def test_seeds_runs_once_per_seed(small: Path, tmp_path: Path) -> None:
+def test_seeds_option_runs_the_scenario_once_per_seed(small: Path, tmp_path: Path) -> None:
     result = invoke(small, "--seeds", "3..5", "-o", tmp_path / "out", "--json")
     summaries = json.loads(result.stdout)["runs"]
     assert [summary["seed"] for summary in summaries] == [3, 4, 5]
@@ -247,7 +247,7 @@ def test_seeds_runs_once_per_seed(small: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("without_plots")
-def test_summary_reports_more_traffic_than_the_baseline(small: Path, tmp_path: Path) -> None:
+def test_summary_says_when_traffic_is_higher_than_the_baseline(small: Path, tmp_path: Path) -> None:
     baseline = tmp_path / "old.yaml"
     baseline.write_text(small.read_text() + "filter: none\n")
     result = invoke(
@@ -298,7 +298,7 @@ def test_details_prints_all_measures_and_default_folder_is_named_after_the_scena
 
 
 @pytest.mark.usefixtures("without_plots")
-def test_summary_notes_the_replay_speed_of_a_trace(small: Path) -> None:
+def test_summary_mentions_the_replay_speed_of_a_trace(small: Path) -> None:
     (small.parent / "hourly.csv").write_text(
         CSV + "".join(f"{3600 * hour},{hour},2,3,4\n" for hour in range(9))
     )
@@ -478,7 +478,9 @@ def make_text_file(path: Path) -> None:
     ("make", "message"),
     [(make_foreign_database, "not made by PrioMon"), (make_text_file, "not an SQLite database")],
 )
-def test_foreign_database_is_not_modified(small: Path, make: Any, message: str) -> None:
+def test_database_of_another_application_is_rejected_and_not_modified(
+    small: Path, make: Any, message: str
+) -> None:
     make(small.parent / "small.db")
     before = (small.parent / "small.db").read_bytes()
     for result in (invoke(small, "-o", small.parent), invoke("show", small.parent / "small.db")):

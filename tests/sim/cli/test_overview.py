@@ -41,7 +41,7 @@ def run(folder, text, *options, command="run"):
     return done.stdout
 
 
-def test_summary_shows_conditions_saving_and_accuracy_in_few_lines(tmp_path):
+def test_summary_shows_conditions_bandwidth_saving_and_accuracy_in_a_few_lines(tmp_path):
     screen = run(tmp_path, SMALL)
     text = " ".join(screen.split())
     assert text.startswith(
@@ -73,7 +73,7 @@ def test_summary_shows_conditions_saving_and_accuracy_in_few_lines(tmp_path):
     assert order == sorted(order)
 
 
-def test_details_prints_all_rows(tmp_path):
+def test_details_option_prints_all_summary_rows(tmp_path):
     screen = run(tmp_path, SMALL, "--details")
     for row in (
         "bytes in the start",
@@ -86,7 +86,7 @@ def test_details_prints_all_rows(tmp_path):
         assert row in screen
 
 
-def test_critical_updates_overtake_low_ones_under_a_data_budget(tmp_path):
+def test_critical_updates_arrive_before_low_priority_ones_under_a_data_budget(tmp_path):
     assert "Latency, critical" in run(tmp_path, BUDGET)
     assert "critical" in (tmp_path / "plots/priorities.svg").read_text()
     known = goals.available_measures(sim.load(tmp_path / "it.yaml"))
@@ -96,7 +96,7 @@ def test_critical_updates_overtake_low_ones_under_a_data_budget(tmp_path):
 
 
 @pytest.mark.parametrize(("rate", "fits"), [(1.0, True), (0.4, False)])
-def test_saturated_line_is_reported_with_its_backlog(tmp_path, rate, fits):
+def test_saturated_network_link_is_reported_with_its_backlog(tmp_path, rate, fits):
     run(
         tmp_path,
         SMALL,
@@ -119,14 +119,14 @@ def test_saturated_line_is_reported_with_its_backlog(tmp_path, rate, fits):
 
 
 @pytest.mark.verify
-def test_the_priorities_scenario_shows_critical_updates_ahead_on_a_saturated_line():
+def test_priorities_scenario_delivers_critical_updates_first_on_a_saturated_link():
     result = sim.run(Path(__file__).parents[3] / "scenarios/priorities.yaml", quiet=True)
     latencies = result.delivery["by_priority"]
     assert 1.5 * latencies["critical"]["p50"] < latencies["low"]["p50"]
     assert "Bandwidth was the bottleneck" in repr(result)
 
 
-def test_maximum_lag_includes_origins_that_are_not_followed():
+def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
     result = sim.run(
         nodes=40,
         duration="20 s",
@@ -148,7 +148,7 @@ def test_delivery_rate_depends_on_the_deadline(tmp_path):
     assert [summary["delivery"]["rate"] for summary in summaries] == [0, 1]
 
 
-def test_sweeps_show_shares_in_percent_and_latency_by_priority(tmp_path):
+def test_sweep_output_shows_percentages_and_latency_by_priority(tmp_path):
     grid = "sweep: {seeds: 1, grid: {network.loss: [0%, 20%], metrics.cpu.priority: [critical]}}\n"
     screen = run(tmp_path, SMALL + grid, "--on", "serial", command="sweep")
     assert "│ 20% " in screen

@@ -29,7 +29,7 @@ def saving_variants(path: Path, *settings: tuple[str, str]) -> list[Scenario]:
     return [made.base.variant(point.values, seed) for point, seed in made.runs()]
 
 
-def test_saving_variants_differ_only_in_the_protocol(small: Path) -> None:
+def test_bandwidth_saving_variants_differ_only_in_their_protocol_settings(small: Path) -> None:
     settings = (
         ("gossip.strategy", "tree"),
         ("metrics.cpu.filter", "schedule"),
@@ -60,7 +60,7 @@ def test_saving_variants_differ_only_in_the_protocol(small: Path) -> None:
     } == {(3, original.nodes, original.duration, original.network)}
 
 
-def test_identical_variants_run_once(small: Path) -> None:
+def test_identical_bandwidth_saving_variants_run_only_once(small: Path) -> None:
     chosen = ("gossip.strategy", "scuttlebutt")
     assert [variant.gossip.strategy for variant in saving_variants(small, chosen)] == [
         "demon",
@@ -75,7 +75,7 @@ def test_identical_variants_run_once(small: Path) -> None:
     ]
 
 
-def test_factors_multiply_to_the_total_and_appear_in_the_report(
+def test_bandwidth_saving_factors_multiply_to_the_total_and_appear_in_the_report(
     small: Path, tmp_path: Path
 ) -> None:
     result = invoke(
@@ -111,7 +111,9 @@ def test_factors_multiply_to_the_total_and_appear_in_the_report(
     assert "python -m priomon_sim saving SCENARIO" not in html  # nothing is left to measure
 
 
-def test_saving_runs_are_reused_and_appear_in_later_reports(small: Path, tmp_path: Path) -> None:
+def test_runs_of_the_saving_command_are_reused_and_appear_in_later_reports(
+    small: Path, tmp_path: Path
+) -> None:
     first = invoke("saving", small, "-o", tmp_path / "out", "--on", "serial")
     assert (
         "from the encoding and the protocol" in first.stdout
@@ -139,7 +141,7 @@ def test_saving_runs_are_reused_and_appear_in_later_reports(small: Path, tmp_pat
     ]
 
 
-def test_single_run_reports_a_computed_saving_and_suggests_the_subcommand(
+def test_single_run_estimates_the_bandwidth_saving_and_suggests_the_saving_command(
     small: Path, tmp_path: Path
 ) -> None:
     assert invoke("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
@@ -148,7 +150,7 @@ def test_single_run_reports_a_computed_saving_and_suggests_the_subcommand(
     assert "python -m priomon_sim saving SCENARIO" in html
 
 
-def test_saving_rejects_the_baseline_strategy(small: Path) -> None:
+def test_saving_command_rejects_the_baseline_strategy(small: Path) -> None:
     result = invoke("saving", small, "--set", "gossip.strategy=demon")
     assert result.exit_code == 2
     assert "gossip.strategy is demon, which is the baseline for savings" in result.stderr

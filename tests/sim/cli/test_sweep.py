@@ -63,7 +63,9 @@ def test_repeated_sweep_reuses_all_runs_and_prints_json(database: Path) -> None:
     assert document["database"] == str(database)
 
 
-def test_sweep_says_why_it_starts_over(database: Path, file: Path, tmp_path: Path) -> None:
+def test_sweep_says_why_it_starts_over_instead_of_resuming(
+    database: Path, file: Path, tmp_path: Path
+) -> None:
     copy(database, tmp_path)
     result = invoke("sweep", file, "--on", "serial", "-o", tmp_path, "--set", "duration=2s")
     assert result.stderr.startswith(
@@ -102,7 +104,9 @@ def test_dry_run_estimate_scales_with_fanout(file: Path) -> None:
     ]
 
 
-def test_dry_run_reports_a_failed_pilot(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dry_run_reports_a_failure_of_its_pilot_run(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     fail_runs(monkeypatch, ZeroDivisionError("no"), fanouts=[2])
     result = invoke("sweep", file, "--dry-run")
     assert result.exit_code == 1
@@ -133,7 +137,7 @@ def test_interrupted_sweep_says_how_to_resume(
     assert "repeat the command to resume" in result.stderr
 
 
-def test_set_and_limit_apply_to_the_plan(file: Path) -> None:
+def test_set_and_limit_options_apply_to_the_sweep_plan(file: Path) -> None:
     document = json.loads(
         invoke(
             "sweep",
@@ -186,7 +190,7 @@ def test_missing_dask_error_names_the_extra(
     assert "pip install '.[dask]'" in result.stderr
 
 
-def test_points_prints_a_table_and_exports_files(database: Path, tmp_path: Path) -> None:
+def test_points_command_prints_a_table_and_exports_files(database: Path, tmp_path: Path) -> None:
     shown = invoke("points", database)
     assert shown.exit_code == 0, shown.output
     assert "gossip.fanout" in shown.stdout and "bytes per node (B/s)" in shown.stdout

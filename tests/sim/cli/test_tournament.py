@@ -61,7 +61,9 @@ def test_tournament_writes_a_report_plots_and_a_sweep_database(
     assert json.loads(again.stdout)["runs"] == 0
 
 
-def test_json_has_standings_and_medians(first_result: Result, folder: Path) -> None:
+def test_tournament_json_output_has_standings_and_medians(
+    first_result: Result, folder: Path
+) -> None:
     assert first_result.exit_code == 0, first_result.output
     document = json.loads(
         invoke(

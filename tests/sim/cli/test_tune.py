@@ -67,7 +67,7 @@ def test_tune_writes_a_database_a_plot_and_settings_files(
     assert {path.name for path in (folder / "plots").iterdir()} == {"frontier.svg", "frontier.png"}
 
 
-def test_chosen_scenario_reproduces_the_reported_measures(small: Path, folder: Path) -> None:
+def test_tuned_scenario_reproduces_the_reported_measures(small: Path, folder: Path) -> None:
     document = json.loads(tune(small, folder, "--json").stdout)
     assert document["feasible"] and document["goals"] == [
         "lag_p99 <= 5 s",
@@ -107,7 +107,7 @@ def test_missed_goals_are_listed_and_exit_with_3(small: Path, folder: Path) -> N
     assert not list(folder.glob("*.yaml"))
 
 
-def test_alarm_goal_without_alarms_has_no_value(small: Path, folder: Path) -> None:
+def test_alarm_latency_goal_reports_no_value_if_no_alarm_fires(small: Path, folder: Path) -> None:
     result = tune(small, folder, "--set", "metrics.cpu.alarm=99.99", goal="alarm_p99 <= 5 s")
     assert result.exit_code == 3, result.output
     assert "alarm_p99 <= 5 s: no value, because the measured event did not occur" in result.stderr
@@ -124,7 +124,7 @@ def test_tune_works_without_optuna_unless_tpe_is_requested(
     assert "pip install '.[tune]'" in refused.stderr
 
 
-def test_keep_excludes_axes_from_the_search(small: Path, folder: Path) -> None:
+def test_keep_option_excludes_settings_from_the_search(small: Path, folder: Path) -> None:
     document = json.loads(
         tune(
             small,
@@ -142,7 +142,7 @@ def test_keep_excludes_axes_from_the_search(small: Path, folder: Path) -> None:
     assert load(folder / "small-tuned.yaml").gossip.strategy == "tree"
 
 
-def test_time_limit_stops_new_candidates(small: Path, folder: Path) -> None:
+def test_search_starts_no_new_candidates_after_the_time_limit(small: Path, folder: Path) -> None:
     document = json.loads(tune(small, folder, "--json", "--time-limit", "1ns", trials=20).stdout)
     assert document["trials"] == samplers.BATCH_SIZE
     assert document["best"]["seeds"] == 2

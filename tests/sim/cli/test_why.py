@@ -19,7 +19,7 @@ def ask(small: Path, *arguments: str) -> Result:
     return CliRunner().invoke(main, ["why", str(small), *options, *arguments])
 
 
-def test_why_explains_a_crashed_node(small: Path) -> None:
+def test_why_command_explains_a_crashed_node(small: Path) -> None:
     result = ask(small, "node3", "--by", "node0")
     assert result.exit_code == 0, result.output
     state, evidence, protocol = result.stdout.splitlines()
@@ -30,7 +30,7 @@ def test_why_explains_a_crashed_node(small: Path) -> None:
     )
 
 
-def test_at_selects_the_time(small: Path) -> None:
+def test_at_option_selects_the_simulation_time_to_explain(small: Path) -> None:
     states = {}
     for when in ("4 s", "29 s"):
         result = ask(small, "node3", "--by", "node0", "--at", when, "--json")
@@ -77,7 +77,7 @@ def test_seed_changes_the_explanation(small: Path) -> None:
         (("node3",), "Missing option '--by'"),
     ],
 )
-def test_invalid_questions_exit_with_2(
+def test_why_command_exits_with_2_on_invalid_arguments(
     small: Path, arguments: tuple[str, ...], message: str
 ) -> None:
     result = ask(small, *arguments)

@@ -74,7 +74,7 @@ def raise_alarm(driver: Driver, node: int) -> int:
     return int(before + np.flatnonzero(np.diff(crossings))[0] + 1)
 
 
-def test_budget_counts_sent_and_received_bytes() -> None:
+def test_data_budget_counts_sent_and_received_bytes() -> None:
     """Each datagram includes 14 bytes of Ethernet header, as on a network interface."""
     traffic = Traffic([10_000, 10_000])
     traffic.count_datagram(0, 100)
@@ -196,6 +196,6 @@ def test_flapping_alarm_does_not_exhaust_the_budget(
     assert max(budget_usage(driver, 18 * HOUR)) < 1
 
 
-def test_budget_requires_the_tree_strategy(start: Callable[..., Driver]) -> None:
+def test_data_budget_requires_the_tree_strategy(start: Callable[..., Driver]) -> None:
     with pytest.raises(ScenarioError, match=r"needs gossip\.strategy: tree"):
         start(**{"gossip.strategy": "rumor"})

@@ -141,13 +141,13 @@ def test_round_phases_depend_on_the_seed() -> None:
     assert second_rounds(1) == second_rounds(1) != second_rounds(2)
 
 
-def test_together_synchronises_all_rounds() -> None:
+def test_together_setting_synchronises_the_rounds_of_all_nodes() -> None:
     driver = make_driver(together=True)
     driver.clock.run_to(3 * SECOND)
     assert [pinger.rounds for pinger in pingers(driver)] == [[SECOND, 2 * SECOND, 3 * SECOND]] * 4
 
 
-def test_round_contacts_fanout_peers_and_passes_the_source() -> None:
+def test_round_contacts_fanout_peers_and_receivers_see_the_sender() -> None:
     driver = make_driver(settings=GossipSettings(fanout=3), together=True)
     driver.clock.run_to(SECOND + MILLISECOND)
     for index, pinger in enumerate(pingers(driver)):
@@ -163,7 +163,7 @@ def test_sampling_can_be_faster_than_rounds() -> None:
     assert [len(pinger.rounds) for pinger in pingers(driver)] == [2] * 4
 
 
-def test_true_values_follow_the_series_and_wrap_around() -> None:
+def test_ground_truth_values_follow_the_workload_series_and_wrap_around() -> None:
     driver = make_driver(together=True)
     assert np.isnan(driver.true_values()).all()
     for second in range(1, 8):
@@ -182,7 +182,7 @@ def test_filter_decides_which_samples_are_published() -> None:
     assert driver.versions.diagonal().tolist() == [3] * 4
 
 
-def test_introduce_all_gives_every_node_all_first_versions() -> None:
+def test_introduce_all_gives_every_node_the_first_version_of_every_other_node() -> None:
     driver = make_driver(Scuttlebutt)
     driver.introduce_all()
     assert (driver.versions == 1).all()
@@ -282,7 +282,7 @@ def test_trace_hash_does_not_depend_on_when_it_is_read() -> None:
     assert whole.traffic.trace_hash() == parts.traffic.trace_hash() != empty
 
 
-def test_trace_hash_distinguishes_the_highest_node_index() -> None:
+def test_trace_hash_distinguishes_senders_and_receivers_up_to_the_maximum_node_index() -> None:
     hashes = set()
     for source, target in ((0, 1), (MAX_NODES - 1, 1), (0, MAX_NODES - 1)):
         traffic = Traffic([0] * MAX_NODES)

@@ -80,7 +80,7 @@ def test_restarted_node_is_a_new_generation_with_an_empty_replica(
     assert {type(event) for _, _, event in driver.take_membership_events()} >= {Restarted}
 
 
-def test_timers_of_a_stopped_generation_do_not_wake_the_next(
+def test_timers_set_before_a_restart_do_not_fire_after_it(
     run: Callable[..., Driver],
 ) -> None:
     fault = "{kind: crash, at: 5500 ms, nodes: node3, back_after: 100 ms}"
@@ -115,7 +115,7 @@ def test_resumed_node_handles_buffered_datagrams_and_samples_once(
     assert driver.samples[VICTIM] == 16
 
 
-def test_backlog_drops_messages_beyond_the_socket_buffer() -> None:
+def test_paused_node_drops_messages_that_overflow_its_socket_buffer() -> None:
     waiting = Backlog()
     for _ in range(500):
         waiting.receive(Message(sender=0, size=1_000), 0, 0)
@@ -157,7 +157,7 @@ def test_degraded_links_are_restored_afterwards(run: Callable[..., Driver]) -> N
     assert driver.links.lost["loss"] == lost
 
 
-def test_counters_include_stopped_generations(run: Callable[..., Driver]) -> None:
+def test_counters_include_activity_from_before_a_restart(run: Callable[..., Driver]) -> None:
     driver = run("{kind: churn, at: 1 s, per_minute: 40, down: 2 s}", duration="40 s")
     before = driver.sample_counts()
     delivered = driver.updates_delivered()
@@ -199,7 +199,7 @@ def test_no_membership_events_without_a_detector(run: Callable[..., Driver]) -> 
     assert probes.live_counts(driver) is None
 
 
-def test_live_counts_drop_after_crashes(run: Callable[..., Driver]) -> None:
+def test_each_node_counts_fewer_live_peers_after_crashes(run: Callable[..., Driver]) -> None:
     driver = advance(run("{kind: crash, at: 5 s, nodes: '2 of node4, node5, node6'}"), 4)
     counts_alive = probes.live_counts(driver)
     assert counts_alive is not None and counts_alive.tolist() == [8] * 8

@@ -62,7 +62,9 @@ def counts(run: Driver) -> Counter[str]:
 
 @pytest.mark.parametrize("filter_name", FILTERS)
 @pytest.mark.parametrize("warm", [False, True])
-def test_sizes_are_exact_with_60_nodes(filter_name: str, warm: bool) -> None:
+def test_simulated_message_sizes_match_the_encoding_with_60_nodes(
+    filter_name: str, warm: bool
+) -> None:
     run = make_driver(60, GossipSettings(), filter_name, Links(60, 1, LINK))
     if warm:
         run.introduce_all()
@@ -72,7 +74,7 @@ def test_sizes_are_exact_with_60_nodes(filter_name: str, warm: bool) -> None:
     assert warm or found["whole explicit"] > 100
 
 
-def test_sizes_are_exact_when_all_publications_have_one_size() -> None:
+def test_simulated_message_sizes_match_the_encoding_when_all_updates_have_one_size() -> None:
     """This takes the fast path that skips the individual values; see `Values.uniform`."""
     run = make_driver(60, GossipSettings(datagram_limit=600), "none", Links(60, 1, LINK))
     for series in run.series:
@@ -84,7 +86,9 @@ def test_sizes_are_exact_when_all_publications_have_one_size() -> None:
 
 
 @pytest.mark.parametrize("filter_name", FILTERS)
-def test_sizes_are_exact_when_messages_are_split(filter_name: str) -> None:
+def test_simulated_message_sizes_match_the_encoding_when_messages_are_split(
+    filter_name: str,
+) -> None:
     run = make_driver(
         60, GossipSettings(datagram_limit=256, burst=3), filter_name, Links(60, 1, LINK)
     )
@@ -96,7 +100,7 @@ def test_sizes_are_exact_when_messages_are_split(filter_name: str) -> None:
 
 @pytest.mark.parametrize("filter_name", ["none", "bounded"])
 @pytest.mark.parametrize("missing", [1.0, 0.5, 0.02, 0.0])
-def test_sizes_are_exact_with_2000_nodes(
+def test_simulated_message_sizes_match_the_encoding_with_2000_nodes(
     large_clusters: dict[str, Driver], filter_name: str, missing: float
 ) -> None:
     """One node is up to date. The other lacks `missing` of the origins, and some versions."""

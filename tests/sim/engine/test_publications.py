@@ -62,7 +62,7 @@ def test_log_returns_the_changes_sizes_and_times_of_every_version(
 
 
 @given(PUBLICATIONS)
-def test_flat_tables_have_the_layout_that_compiled_loops_expect(
+def test_publication_log_arrays_have_the_layout_that_compiled_code_expects(
     publications: list[tuple[int, dict[int, int]]],
 ) -> None:
     log = make_log()
@@ -78,7 +78,7 @@ def test_flat_tables_have_the_layout_that_compiled_loops_expect(
 
 
 @given(PUBLICATIONS)
-def test_uniform_is_set_only_while_all_publications_have_one_size(
+def test_uniform_size_fast_path_is_enabled_only_while_all_publications_have_one_size(
     publications: list[tuple[int, dict[int, int]]],
 ) -> None:
     log = make_log()
@@ -94,7 +94,7 @@ def test_uniform_is_set_only_while_all_publications_have_one_size(
             assert log.uniform is None
 
 
-def test_names_of_different_lengths_are_not_uniform() -> None:
+def test_node_names_of_different_lengths_disable_the_uniform_size_fast_path() -> None:
     log = make_log("a", "a-longer-name")
     log.publish(0, 1, [(0, 1), (1, 1), (2, 1)], 0)
     assert log.uniform is None

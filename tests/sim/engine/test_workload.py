@@ -55,7 +55,7 @@ def series(
         ),
     ],
 )
-def test_replay_speed_follows_the_setting_and_is_noted(
+def test_trace_replay_speed_follows_the_setting_and_is_reported(
     tmp_path: Path, every: str, steps: list[int], note: str
 ) -> None:
     (tmp_path / "t.csv").write_text("time,cpu\n0,1\n3,2\n6,3\n")
@@ -74,7 +74,7 @@ def test_replay_speed_follows_the_setting_and_is_noted(
 
 
 @given(st.integers(0, 2**63), st.integers(0, 20_000), st.integers(0, 40), st.integers(0, 40))
-def test_longer_series_starts_with_the_shorter_one(
+def test_shorter_synthetic_series_is_a_prefix_of_a_longer_one(
     seed: int, node: int, steps: int, more: int
 ) -> None:
     shorter, longer = (
@@ -100,7 +100,7 @@ def test_constant_model_returns_its_value() -> None:
 
 
 @given(st.integers(0, 2**32), st.floats(0, 500), st.floats(-50, 50), st.floats(1, 80))
-def test_random_walk_stays_in_range_and_reflection_adds_no_distance(
+def test_random_walk_stays_in_range_and_reflection_never_enlarges_a_step(
     seed: int, deviation: float, low: float, width: float
 ) -> None:
     walk = series(
@@ -166,7 +166,7 @@ def test_bursts_have_the_configured_frequency_and_length(interval: float) -> Non
     assert abs(ended - 0.75 * (1 - memory)) < 4 * math.sqrt(ended * (1 - ended) / busy.sum())
 
 
-def test_burst_levels_are_lognormal() -> None:
+def test_burst_values_are_lognormally_distributed() -> None:
     levels = np.log(
         series(model("bursts", base=100.0, peak=100.0, on=1, off=1, spread=0.4), 20_000)
     )
@@ -221,13 +221,13 @@ def recording(*lengths: int, filled: int = 0) -> Trace:
     )
 
 
-def test_first_nodes_replay_one_machine_each_and_wrap_around() -> None:
+def test_each_node_replays_its_own_recorded_machine_in_a_loop() -> None:
     first, second = replay_series(recording(3, 5), 2, 1, 7)
     assert first[:, 0].tolist() == [0, 1, 2, 0, 1, 2, 0]
     assert second[:4, 0].tolist() == [1000, 1001, 1002, 1003]
 
 
-def test_nodes_that_share_a_machine_start_at_distinct_offsets() -> None:
+def test_nodes_that_replay_the_same_recorded_machine_start_at_different_offsets() -> None:
     replayed = [series[:, 0] for series in replay_series(recording(50), 50, 1, 60)]
     assert sorted(int(row[0]) for row in replayed) == list(range(50))
     assert all((np.diff(row) % 50 == 1).all() for row in replayed)
@@ -237,7 +237,7 @@ def test_nodes_that_share_a_machine_start_at_distinct_offsets() -> None:
     ]
 
 
-def test_machines_are_reused_round_robin_even_with_one_row() -> None:
+def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row() -> None:
     first_values = [int(series[0, 0]) for series in replay_series(recording(1, 4), 9, 1, 1)]
     assert [value // 1000 for value in first_values] == [0, 1, 0, 1, 0, 1, 0, 1, 0]
     assert {first_values[node] for node in (3, 5, 7)} == {1001, 1002, 1003}

@@ -31,7 +31,7 @@ def rows(*actions: Action) -> list[tuple[float, float | None, str, str]]:
     return [row[1:] for row in found]
 
 
-def test_crash_or_leave_ends_when_the_node_starts() -> None:
+def test_crash_or_leave_interval_ends_when_the_node_restarts() -> None:
     assert rows(StopNode(1), StopNode(2, True), StartNode(1, 2), StopNode(1)) == [
         (1.0, 3.0, "crash", "b"),
         (2.0, None, "leave", "c"),
@@ -48,7 +48,7 @@ def test_pause_ends_when_the_node_resumes_or_stops() -> None:
     ]
 
 
-def test_link_faults_end_by_id_and_list_only_small_groups() -> None:
+def test_link_fault_intervals_end_by_id_and_name_nodes_only_for_small_groups() -> None:
     model = LinkModel(constant(1))
     few, many = frozenset([2, 0]), frozenset([1, 2, 3, 4])
     assert rows(
@@ -65,7 +65,7 @@ def test_link_faults_end_by_id_and_list_only_small_groups() -> None:
     ]
 
 
-def test_skew_ends_at_the_next_skew_of_the_same_node() -> None:
+def test_clock_skew_interval_ends_at_the_next_skew_of_the_same_node() -> None:
     assert rows(SkewClock(0, 1.25), SkewClock(1, 0.9), SkewClock(0, 1.0)) == [
         (1.0, 3.0, "skew", "a at rate 1.25"),
         (2.0, None, "skew", "b at rate 0.9"),

@@ -20,7 +20,7 @@ TIMES = st.integers(0, 10_000 * SECOND)
 
 
 @given(RATES, TIMES, TIMES, TIMES)
-def test_to_global_returns_the_earliest_matching_time(
+def test_skewed_clock_converts_local_time_to_the_earliest_matching_global_time(
     rate: float, since: int, local: int, ahead: int
 ) -> None:
     clock = SkewedClock(rate, since, local)
@@ -30,7 +30,7 @@ def test_to_global_returns_the_earliest_matching_time(
 
 
 @given(RATES, RATES, TIMES, st.integers(0, 3600 * SECOND), st.integers(0, 3600 * SECOND))
-def test_rate_change_continues_from_the_current_reading(
+def test_skewed_clock_does_not_jump_when_its_rate_changes(
     first: float, second: float, since: int, length: int, later: int
 ) -> None:
     clock = SkewedClock(first, since, since)

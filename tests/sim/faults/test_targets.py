@@ -43,7 +43,7 @@ def test_selector_matches_the_expected_nodes(text: str, nodes: list[int]) -> Non
 
 
 @given(st.integers(0, 17), st.integers(0, 2**32))
-def test_count_picks_running_nodes_deterministically(count: int, seed: int) -> None:
+def test_count_selector_picks_running_nodes_deterministically(count: int, seed: int) -> None:
     nodes = chosen(str(count), seed)
     assert nodes == sorted(set(nodes)) == chosen(str(count), seed)
     assert len(nodes) == count
@@ -54,7 +54,9 @@ def test_count_picks_running_nodes_deterministically(count: int, seed: int) -> N
     ("text", "count"),
     [("24%", 4), ("100%", 17), ("50% of node0*", 4), ("34% of down", 1), ("0%", 0)],
 )
-def test_percentage_applies_to_the_running_or_the_down_nodes(text: str, count: int) -> None:
+def test_percentage_selector_applies_to_the_running_or_the_down_nodes(
+    text: str, count: int
+) -> None:
     assert len(chosen(text)) == count
 
 

@@ -28,7 +28,9 @@ def recipients() -> Recipients:
     return recipients
 
 
-def test_one_notification_per_change_has_no_flaws(recipients: Recipients) -> None:
+def test_alerting_check_passes_with_exactly_one_notification_per_state_change(
+    recipients: Recipients,
+) -> None:
     recipients.node_returned("a", 200 * SECOND)
     recipients.receive([("down a", False), ("cut-off", True)], 260 * SECOND)
     recipients.finish(1000 * SECOND)
@@ -38,7 +40,7 @@ def test_one_notification_per_change_has_no_flaws(recipients: Recipients) -> Non
     assert recipients.result.counts == {"messages": 2}
 
 
-def test_deadline_is_longer_after_a_power_outage(recipients: Recipients) -> None:
+def test_notification_deadline_is_longer_after_a_power_outage(recipients: Recipients) -> None:
     recipients.node_lost("b", 200 * SECOND, in_outage=True)
     recipients.receive([("down b", True)], 390 * SECOND)
     recipients.node_lost("c", 200 * SECOND, in_outage=True)
@@ -59,7 +61,7 @@ def test_duplicate_false_and_missing_notifications_are_found(recipients: Recipie
     assert recipients.result.findings == [f"seed 1, {finding}" for finding in found]
 
 
-def test_duplicate_after_an_unrecorded_notification_is_counted_separately(
+def test_duplicate_of_a_notification_that_its_sender_did_not_record_is_counted_separately(
     recipients: Recipients,
 ) -> None:
     recipients.node_returned("a", 120 * SECOND)

@@ -113,7 +113,7 @@ def check_with_bug(path: Path, bug: str, *settings: str) -> Violation | None:
 
 
 @pytest.mark.parametrize("checker", [name for name in BUGS if name != "claims"])
-def test_planted_bug_is_found(
+def test_invariant_checkers_find_an_injected_bug(
     small: Path, in_plain_python: Callable[..., Violation | None], checker: str
 ) -> None:
     found = in_plain_python(check_with_bug, small, checker, *CHAOS)
@@ -122,7 +122,7 @@ def test_planted_bug_is_found(
     assert found.at > 0 and found.what
 
 
-def test_miscounted_claims_are_found(
+def test_invariant_checkers_find_a_wrong_size_for_piggybacked_claims(
     small: Path, in_plain_python: Callable[..., Violation | None]
 ) -> None:
     found = in_plain_python(check_with_bug, small, "claims", *CHAOS, "gossip.datagram_limit=256 B")
@@ -130,7 +130,9 @@ def test_miscounted_claims_are_found(
     assert "that claims" in found.what
 
 
-def test_baseline_loss_is_that_of_the_longest_path(scenario: Callable[..., Scenario]) -> None:
+def test_baseline_packet_loss_is_computed_over_the_longest_path(
+    scenario: Callable[..., Scenario],
+) -> None:
     ring = "topology={kind: ring, role: underlay}"
     assert baseline_loss(plan_cluster(scenario("network.loss=10 %"))) == pytest.approx(0.1)
     assert baseline_loss(plan_cluster(scenario("network.loss=10 %", ring))) == pytest.approx(

@@ -13,7 +13,7 @@ from priomon_sim.invariants.rules import BytesCounted, DatagramsFit, MemoryBound
 SnapshotFactory = Callable[..., Snapshot]
 
 
-def test_counter_must_equal_encoding_plus_headers(
+def test_bytes_sent_counter_must_equal_the_encoded_size_plus_headers(
     cluster: ClusterInfo, snapshot: SnapshotFactory
 ) -> None:
     checker = BytesCounted(cluster)
@@ -62,7 +62,7 @@ def test_wrong_or_excessive_size_is_reported(
         ),
     ],
 )
-def test_tables_are_bounded_by_the_known_nodes(
+def test_table_sizes_must_be_bounded_by_the_number_of_known_nodes(
     cluster: ClusterInfo, snapshot: SnapshotFactory, sizes: TableSizes, found: list[str]
 ) -> None:
     slot = cluster.generations.slots[0][0]

@@ -61,7 +61,7 @@ def test_unrefuted_false_death_is_reported(
     assert f"has considered {cluster.name(b)} dead for" in found
 
 
-def test_refutation_restarts_the_deadline(
+def test_refutation_resets_the_deadline_for_correcting_a_false_death(
     cluster: ClusterInfo,
     snapshot: SnapshotFactory,
     first_slots: list[int],
@@ -144,7 +144,7 @@ def test_false_death_after_a_long_partition_is_reported(
 
 
 @pytest.mark.parametrize("state", [State.SUSPECT, State.DEAD, State.LEFT])
-def test_running_node_must_be_alive_after_the_last_fault(
+def test_running_node_must_be_considered_alive_after_the_last_fault(
     cluster: ClusterInfo,
     snapshot: SnapshotFactory,
     first_slots: list[int],
@@ -194,7 +194,7 @@ def test_updates_from_before_the_last_fault_must_arrive(
     ("verdict", "wrong"),
     [(State.ALIVE, 1), (State.SUSPECT, 1), (State.DEAD, 0), (State.LEFT, 0), (UNKNOWN, 0)],
 )
-def test_dead_node_must_not_be_alive_after_the_last_fault(
+def test_crashed_node_must_not_be_considered_alive_after_the_last_fault(
     cluster: ClusterInfo,
     snapshot: SnapshotFactory,
     first_slots: list[int],
@@ -289,7 +289,7 @@ def test_convergence_is_not_checked_during_a_fault(
     assert checker.convergence_seconds is None
 
 
-def test_more_nodes_and_more_loss_take_longer() -> None:
+def test_invariant_deadlines_grow_with_cluster_size_and_packet_loss() -> None:
     gossip, detection = GossipSettings(), DetectionSettings(reconnect=2 * SECOND)
     assert refutation_time(20, gossip, detection, 0.0) == 2 * refutation_time(
         10, gossip, detection, 0.0
@@ -305,7 +305,7 @@ def test_more_nodes_and_more_loss_take_longer() -> None:
 
 
 @pytest.mark.parametrize(("is_only_slow", "count"), [(True, 1), (False, 0)])
-def test_any_false_death_on_slow_lines_is_reported(
+def test_any_false_death_is_a_violation_if_slow_links_are_the_only_fault(
     cluster, snapshot, first_slots, is_only_slow, count
 ):
     checker = SlowIsNotDead(replace(cluster, is_only_slow=is_only_slow))

@@ -94,7 +94,7 @@ def test_scenario_lasts_until_the_convergence_deadline(
         assert scenario.duration / 1e9 >= last / 1e9 + recovery_seconds(scenario) - 0.01
 
 
-def test_prototype_gets_lines_that_are_fast_enough() -> None:
+def test_generated_scenarios_give_the_demon_strategy_enough_bandwidth() -> None:
     """It has no congestion control, so on slower lines every probe would fail."""
     data = random_scenario(335)
     assert data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]
@@ -104,7 +104,9 @@ def test_prototype_gets_lines_that_are_fast_enough() -> None:
 
 
 @pytest.mark.parametrize("count", [3, pytest.param(len(SEEDS), marks=pytest.mark.verify)])
-def test_seeds_are_clean(scenarios: dict[int, dict[str, Any]], count: int) -> None:
+def test_small_generated_scenarios_violate_no_invariants(
+    scenarios: dict[int, dict[str, Any]], count: int
+) -> None:
     small = [seed for seed, data in scenarios.items() if data["nodes"] <= SMALL]
     assert len(small) >= 24
     for outcome in fuzz(small[:count], 1):
@@ -149,7 +151,7 @@ def test_failing_scenario_is_shrunk_and_still_fails(
         Violation("Converges", 20.0, "somebody is missing"),
     ],
 )
-def test_shrinking_ends(
+def test_shrinking_terminates_and_keeps_the_original_if_nothing_smaller_fails(
     scenarios: dict[int, dict[str, Any]], monkeypatch: pytest.MonkeyPatch, found: Violation | None
 ) -> None:
     """Shrinking keeps the original if no smaller scenario fails the same checker."""
@@ -201,7 +203,7 @@ def test_dead_worker_is_reported() -> None:
         list(fuzz([1, 2], 2, os._exit))
 
 
-def test_slow_line_scenarios_are_checked_for_false_deaths(scenarios):
+def test_slow_network_scenarios_are_checked_for_false_deaths(scenarios):
     checked = []
     for data in scenarios.values():
         if "period" not in data["gossip"]:  # only slow-line scenarios keep the default

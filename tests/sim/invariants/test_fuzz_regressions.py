@@ -221,7 +221,7 @@ class RecordingTree(Tree):
         super().receive(message, source, now)
 
 
-def test_resumed_node_sends_each_answer_before_the_next_message(
+def test_resumed_node_sends_each_reply_before_it_handles_the_next_buffered_message(
     scenario: Callable[..., Scenario],
 ) -> None:
     """Otherwise the ranks in an answer could refer to other origins when it is encoded."""
@@ -238,7 +238,7 @@ def test_resumed_node_sends_each_answer_before_the_next_message(
     assert not any(RecordingTree.unsent)
 
 
-def test_demon_indexes_records_by_slot(
+def test_demon_strategy_indexes_records_by_slot_not_by_node_number(
     scenario: Callable[..., Scenario],
 ) -> None:
     """After a restart, slots and node numbers differ."""

@@ -36,7 +36,7 @@ def healthy_seconds(faults: FaultState) -> Sequence[Sequence[float]]:
     return [[since / SECOND for since in row] for row in faults.healthy_since.tolist()]
 
 
-def test_nodes_stop_and_start() -> None:
+def test_fault_state_tracks_node_stops_and_restarts() -> None:
     faults = fault_state((2, StopNode(1)), (3, StopNode(0, True)), (5, StartNode(1, 2)))
     assert sorted(faults.running.nonzero()[0]) == sorted(FIRST)
     faults.advance_to(4 * SECOND)
@@ -50,7 +50,7 @@ def test_nodes_stop_and_start() -> None:
     assert healthy_seconds(faults) == [[6, 6, 6], [6, 5, 5], [6, 5, 0]]
 
 
-def test_generation_that_ran_between_two_snapshots_has_started() -> None:
+def test_generation_that_ran_only_between_two_snapshots_counts_as_started() -> None:
     faults = fault_state((1, StopNode(1)), (2, StartNode(1, 2)), (3, StopNode(1)))
     faults.advance_to(4 * SECOND)
     assert not faults.running[GENERATIONS.slots[1]].any()
@@ -87,7 +87,7 @@ def test_crash_ends_a_pause() -> None:
     assert healthy_seconds(faults)[1] == [3, 3, 3]
 
 
-def test_unexpectedly_missing_node_is_a_fault() -> None:
+def test_node_that_goes_missing_unexpectedly_counts_as_a_fault() -> None:
     faults = fault_state((1, StopNode(2)), (8, PauseNode(0)))
     faults.advance_to(4 * SECOND)
     faults.mark_missing([1, 2], 4 * SECOND)

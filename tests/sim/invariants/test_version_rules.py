@@ -108,7 +108,7 @@ def test_unpublished_version_is_reported(
     assert "has published 0" in found
 
 
-def test_activity_before_the_start_is_reported(
+def test_node_activity_before_its_start_is_reported(
     cluster: ClusterInfo, snapshot: SnapshotFactory, slots: tuple[int, int, int]
 ) -> None:
     a, _, not_started = slots
@@ -130,7 +130,9 @@ def test_return_of_an_older_generation_is_reported(
     assert "has known generation 2" in found
 
 
-def test_names_distinguish_generations(cluster: ClusterInfo, slots: tuple[int, int, int]) -> None:
+def test_node_names_in_violations_include_the_generation_after_a_restart(
+    cluster: ClusterInfo, slots: tuple[int, int, int]
+) -> None:
     assert cluster.name(slots[1]) == cluster.generations.names[1]
     assert cluster.name(slots[2]) == f"{cluster.generations.names[1]} (generation 2)"
     assert np.array(cluster.generations.node)[list(slots)].tolist() == [0, 1, 1]

@@ -110,7 +110,7 @@ def test_delays_are_deterministic_for_a_seed() -> None:
     )
 
 
-def test_bursts_do_not_depend_on_the_sending_rate() -> None:
+def test_loss_bursts_do_not_depend_on_the_sending_rate() -> None:
     model = Loss(heavy=1.0, lasts=SECOND, apart=4 * SECOND)
     assert model.mean_loss(0, 1) == pytest.approx(1 - 0.8**2)
     seen = {}
@@ -167,7 +167,7 @@ def losses(model: Loss, *pairs: tuple[int, int]) -> dict[tuple[int, int], Any]:
     return dict(zip(pairs, np.array(rows, float).T, strict=True))
 
 
-def test_bursts_are_correlated_by_node_link_or_group() -> None:
+def test_loss_bursts_are_correlated_by_node_link_or_group() -> None:
     bursts: dict[str, Any] = {"lasts": SECOND, "apart": 9 * SECOND}
 
     def together(
@@ -258,7 +258,7 @@ def test_queue_drops_only_datagrams_that_do_not_fit() -> None:
     assert links.lost == {"loss": 0, "queue": 3, "unreachable": 0}
 
 
-def test_line_and_link_overrides_have_their_own_bandwidth() -> None:
+def test_per_node_and_per_link_overrides_have_their_own_bandwidth() -> None:
     fast = LinkModel(constant(50), bandwidth=80_000_000)
     links = Links(4, 1, SLOW, {(0, 3): fast}, lines={0: fast, ~1: LinkModel(constant(50))})
     datagrams_sent = [(0, 0, 1, 1000), (0, 0, 2, 1000), (0, 0, 3, 1000)]
@@ -276,7 +276,7 @@ def underlay(model: LinkModel, edges: Iterable[tuple[int, int]], nodes: int) -> 
     return Links(nodes, 1, model, hops=hop_counts(graph).item, neighbours=graph.neighbours)
 
 
-def test_underlay_cables_store_and_forward_and_share_bandwidth() -> None:
+def test_underlay_hops_store_and_forward_and_share_their_bandwidth() -> None:
     line = [(node, node + 1) for node in range(10)]
     assert deliver_all(underlay(SLOW, line, 11), [(0, 0, 10, 1000)]) == {0: [10 * 1_000_050]}
     # All of these cross the cable from 5 to 6, whatever their target.
@@ -288,7 +288,7 @@ def test_underlay_cables_store_and_forward_and_share_bandwidth() -> None:
     assert both == {0: [1_000_050], 1: [1_000_050]}  # each direction is a line
 
 
-def test_each_link_keeps_one_of_several_shortest_paths() -> None:
+def test_each_node_pair_always_uses_the_same_one_of_several_shortest_paths() -> None:
     square = [(0, 1), (1, 3), (0, 2), (2, 3), (3, 4), (3, 5), (3, 6), (3, 7), (3, 8)]
     links = underlay(SLOW, square, 9)
     first = {target: links.cross(0, target, 0, 0, 100, 0)[0][1] for target in range(3, 9)}
@@ -350,7 +350,7 @@ def test_duplicates_have_independent_delays() -> None:
     assert abs(got.count((1, 1)) / 10_000 - 0.2) < 4 * math.sqrt(0.16 / 10_000)
 
 
-def test_reordered_datagrams_are_late_by_the_delay() -> None:
+def test_reordered_datagrams_arrive_late_by_the_configured_reorder_delay() -> None:
     got = send_many(Links(2, 1, LinkModel(constant(10), reorder=0.25, reorder_delay=5)), 10_000)
     assert set(got) == {(10,), (15,)}
     assert abs(got.count((15,)) / 10_000 - 0.25) < 4 * math.sqrt(0.1875 / 10_000)

@@ -88,7 +88,9 @@ def test_relayed_datagram_is_counted_on_both_hops_with_its_header(
     assert driver.traffic.bytes_received[west] - received[west] >= ping == 28 + 7 + DETOUR_BYTES
 
 
-def test_unknown_node_in_older_or_routers_is_refused(scenario: Callable[..., Scenario]) -> None:
+def test_unknown_node_name_in_the_older_or_routers_setting_is_refused(
+    scenario: Callable[..., Scenario],
+) -> None:
     with pytest.raises(ScenarioError, match=r"older.*nobody"):
         scenario("older=nobody")
     with pytest.raises(ScenarioError, match=r"network\.routers.*nobody"):

@@ -27,7 +27,7 @@ def deaths(driver):
 
 @pytest.mark.verify
 @pytest.mark.parametrize("strategy", ["tree", "scuttlebutt"])
-def test_cold_start_on_slow_lines_settles(strategy):
+def test_cold_start_on_slow_links_converges_without_false_deaths(strategy):
     network = {"latency": "20 ms", "bandwidth": "8 kbit/s", "queue": "4 kB"}
     driver = cluster(
         nodes=30, start="cold", network=network, gossip={"sealed": True, "strategy": strategy}
@@ -40,7 +40,7 @@ def test_cold_start_on_slow_lines_settles(strategy):
     assert driver.links.lost["queue"] - dropped < 0.05 * (driver.links.sent - sent)
 
 
-def test_slow_nodes_become_leaves_and_are_known_to_be_slow():
+def test_nodes_on_slow_links_become_tree_leaves_and_peers_know_they_are_slow():
     names = ["node00", "node17"]  # the first has the smallest key, so it would be the root
     links = [{"from": a, "to": b, **SLOW} for name in names for a, b in ((name, "*"), ("*", name))]
     driver = cluster(nodes=40, network={"latency": "20 ms", "links": links})
@@ -70,7 +70,7 @@ def test_random_loss_sets_no_rate_limit():
 
 
 @pytest.mark.verify
-def test_limits_end_after_an_overload():
+def test_rate_limits_are_lifted_after_an_overload_ends():
     fault = {"kind": "degrade", "at": "10 s", "lasts": "40 s", "nodes": "all", "conditions": SLOW}
     driver = cluster(nodes=20, network={"latency": "20 ms"}, faults=[fault])
     driver.clock.run_to(45 * SECOND)
@@ -81,7 +81,7 @@ def test_limits_end_after_an_overload():
 
 
 @pytest.mark.verify
-def test_critical_updates_overtake_low_ones():
+def test_critical_updates_arrive_before_low_priority_ones_on_slow_links():
     run = sim.run(
         nodes=60,
         duration="100 s",

@@ -180,7 +180,7 @@ def test_parameters_that_conflict_with_the_node_count_are_refused(
         build(kind, nodes, 0, **parameters)
 
 
-def test_check_connected_names_the_smallest_part() -> None:
+def test_disconnected_graph_error_names_the_smallest_component() -> None:
     graph = Graph.from_edges(7, nx.disjoint_union(nx.path_graph(5), nx.path_graph(2)).edges())
     with pytest.raises(TopologyError, match=r"2 disconnected parts, .* only nodes 5, 6;"):
         check_connected(graph, allow=False)

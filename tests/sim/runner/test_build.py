@@ -91,7 +91,7 @@ def test_simulation_that_exceeds_available_memory_is_refused(
     build_simulation(scenario("nodes=100"))
 
 
-def test_sealing_only_adds_its_overhead_to_each_datagram(
+def test_encryption_changes_nothing_but_the_size_of_each_datagram(
     build: Callable[..., Simulation],
 ) -> None:
     plain, sealed = build(), build("gossip.sealed=true")
@@ -106,12 +106,12 @@ def test_sealing_only_adds_its_overhead_to_each_datagram(
         assert after == before + SEAL_OVERHEAD * datagrams > before
 
 
-def test_sealing_reduces_the_payload_limit(build: Callable[..., Simulation]) -> None:
+def test_encryption_reduces_the_payload_limit(build: Callable[..., Simulation]) -> None:
     assert build().driver.settings.datagram_limit == 1200
     assert build("gossip.sealed=true").driver.settings.datagram_limit == 1200 - SEAL_OVERHEAD
 
 
-def test_streams_are_not_sealed(build: Callable[..., Simulation]) -> None:
+def test_stream_messages_have_no_encryption_overhead(build: Callable[..., Simulation]) -> None:
     plain, sealed = (
         build("gossip.strategy=demon"),
         build("gossip.strategy=demon", "gossip.sealed=true"),
@@ -122,7 +122,9 @@ def test_streams_are_not_sealed(build: Callable[..., Simulation]) -> None:
     assert plain.driver.traffic.messages_sent > 0
 
 
-def test_start_known_gives_every_node_all_first_versions(build: Callable[..., Simulation]) -> None:
+def test_start_known_setting_gives_every_node_the_first_version_of_every_other_node(
+    build: Callable[..., Simulation],
+) -> None:
     assert (build("start=known").driver.versions == 1).all()
 
 
@@ -217,7 +219,7 @@ def test_synthetic_workload_uses_the_configured_model(build: Callable[..., Simul
     assert all(len(series) >= 12 for series in built.driver.series)
 
 
-def test_each_trace_row_lasts_for_workload_every(
+def test_each_trace_row_is_replayed_for_the_configured_interval(
     build: Callable[..., Simulation], tmp_path: Path
 ) -> None:
     rows = "".join(f"{second},{second},0,0,0\n" for second in range(100))
@@ -231,7 +233,7 @@ def test_each_trace_row_lasts_for_workload_every(
     assert one_row_per_period[:6, 0].tolist() == list(range(6))
 
 
-def test_given_series_replace_the_workload(scenario: MakeScenario) -> None:
+def test_explicit_value_series_replace_the_workload(scenario: MakeScenario) -> None:
     series = [np.arange(node, node + 12.0).reshape(3, 4) for node in range(8)]
     for built in (
         scenario("gossip.strategy=scuttlebutt"),

@@ -52,7 +52,7 @@ def died(slot: int) -> Died:
     return Died(0, key(slot), "", "")
 
 
-def test_events_are_classified_by_the_faults_before_them() -> None:
+def test_membership_events_count_as_detections_or_false_positives_by_earlier_faults() -> None:
     dispatcher = make_dispatcher((2, StopNode(0)))
     suspected = Suspected(0, key(OLD), "", "", "")
     dispatch(
@@ -70,7 +70,7 @@ def test_events_are_classified_by_the_faults_before_them() -> None:
     ]
 
 
-def test_future_events_wait_for_a_later_call() -> None:
+def test_membership_events_in_the_future_are_not_dispatched_yet() -> None:
     dispatcher = make_dispatcher((2, StopNode(0)))
     dispatch(dispatcher, 1, (3, B, died(OLD)))
     assert not dispatcher.verdicts.counts
@@ -85,7 +85,7 @@ def test_only_nodes_that_knew_the_stopped_node_must_detect_it() -> None:
     assert (detection.kind, detection.audience) == ("leave", 1)
 
 
-def test_each_generation_has_its_own_detection() -> None:
+def test_detection_time_is_measured_separately_for_each_generation() -> None:
     dispatcher = make_dispatcher((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(0, True)))
     dispatch(
         dispatcher,
@@ -103,7 +103,7 @@ def test_each_generation_has_its_own_detection() -> None:
     ]
 
 
-def test_pauses_and_partitions_excuse_accusations_and_refutations_clear_them() -> None:
+def test_false_positive_count_takes_pauses_partitions_and_refutations_into_account() -> None:
     dispatcher = make_dispatcher(
         (1, PauseNode(1)),
         (2, ResumeNode(1)),
@@ -129,7 +129,7 @@ def test_pauses_and_partitions_excuse_accusations_and_refutations_clear_them() -
     assert dispatcher.verdicts.detections()[0].first == 1.0
 
 
-def test_fault_rows_include_only_dispatched_actions() -> None:
+def test_fault_table_includes_only_faults_that_have_already_happened() -> None:
     dispatcher = make_dispatcher((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(2, True)))
     dispatch(dispatcher, 3)
     assert dispatcher.fault_rows() == [(0, 2.0, None, "crash", GENERATIONS.names[0])]

@@ -75,7 +75,7 @@ def test_complete_run_stores_its_provenance_and_summary(
     assert run.wall_seconds == summary["wall_seconds"] > 0
 
 
-def test_run_with_given_series_replays_them_and_adds_a_note(
+def test_run_with_explicit_value_series_replays_them_and_says_so(
     scenario: MakeScenario, store: Store
 ) -> None:
     measured = [np.full((5, 4), 40.0)] * 8

@@ -67,7 +67,7 @@ def test_underlay_adds_up_the_latency_of_its_edges():
     ("name", "write"),
     [("g.graphml", nx.write_graphml), ("g.gml", nx.write_gml), ("g.txt", nx.write_edgelist)],
 )
-def test_attributes_in_a_file_apply_on_request(tmp_path, name, write):
+def test_edge_attributes_in_a_graph_file_apply_only_when_mapped(tmp_path, name, write):
     write(nx.Graph([(2, 1, {"loss": 0.5}), (1, 0)]), tmp_path / name)
     assert "ignored: loss" in read_graph(tmp_path / name, 3).notes[0]
     assert read_graph(tmp_path / name, 3, {"loss": "loss"}).conditions == {
@@ -92,12 +92,12 @@ def test_attributes_in_a_file_apply_on_request(tmp_path, name, write):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_graph_files_load_as_they_are_published(tmp_path, name, content):
+def test_third_party_graph_files_load_without_modification(tmp_path, name, content):
     (tmp_path / name).write_bytes(content)
     assert read_graph(tmp_path / name, 3).neighbours == [[1], [0, 2], [1]]
 
 
-def test_process_crashes_restarts_partitions_and_sets_values():
+def test_simpy_process_can_crash_restart_and_partition_nodes_and_set_values():
     seen = []
 
     def inject_faults(env, cluster):

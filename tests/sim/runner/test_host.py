@@ -25,7 +25,7 @@ def test_peak_memory_is_in_bytes_on_linux_and_macos(monkeypatch):
     assert host.peak_memory_bytes() == pytest.approx(on_linux / 1024, rel=0.1)
 
 
-def test_unreadable_swap_counts_as_none(monkeypatch):
+def test_free_swap_is_zero_if_it_cannot_be_read(monkeypatch):
     def fail():
         raise RuntimeError("PdhAddEnglishCounterW failed")
 

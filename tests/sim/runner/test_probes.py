@@ -101,7 +101,9 @@ def test_filtered_and_published_add_up_to_all_samples(run_with: Callable[..., Pr
         assert run.summary["published"][name] == counts["published"][counts["metric"] == name].sum()
 
 
-def test_distributions_count_every_pair_at_every_probe(run_with: Callable[..., ProbedRun]) -> None:
+def test_distributions_count_every_pair_of_nodes_at_every_measurement(
+    run_with: Callable[..., ProbedRun],
+) -> None:
     run = run_with("start=known")
     rows = run.rows("distribution")
     lag = rows["measure"] == "lag"
@@ -114,7 +116,9 @@ def test_distributions_count_every_pair_at_every_probe(run_with: Callable[..., P
             )
 
 
-def test_stored_times_match_polling_every_millisecond(run_with: Callable[..., ProbedRun]) -> None:
+def test_stored_propagation_times_match_polling_every_millisecond(
+    run_with: Callable[..., ProbedRun],
+) -> None:
     """The run has one probe per second, yet its times must be exact to the millisecond."""
     run = run_with(
         "network.latency={kind: uniform, low: 10 ms, high: 90 ms}",
@@ -175,7 +179,7 @@ def test_measures_are_null_when_nothing_is_delivered(run_with: Callable[..., Pro
     assert summary["redundancy"] == 0
 
 
-def test_spread_origins_limits_the_tracked_origins(
+def test_spread_origins_setting_limits_the_number_of_tracked_origins(
     run_with: Callable[..., ProbedRun],
 ) -> None:
     run = run_with("measure.spread_origins=3")

@@ -76,7 +76,7 @@ def test_restart_resets_the_recorded_versions(scenario: Make) -> None:
     assert ((resets >= 3) & (resets <= 3.5)).all()
 
 
-def test_verdicts_on_a_crashed_node_are_recorded(scenario: Make) -> None:
+def test_replay_records_which_nodes_consider_a_crashed_node_down(scenario: Make) -> None:
     chosen = scenario(
         "duration=20 s",
         "start=known",
@@ -89,7 +89,7 @@ def test_verdicts_on_a_crashed_node_are_recorded(scenario: Make) -> None:
     assert sorted(columns["verdicts"][1].tolist()) == [other for other in range(8) if other != node]
 
 
-def test_publications_are_recorded_with_their_levels(scenario: Make) -> None:
+def test_replay_records_publications_with_their_quantized_values(scenario: Make) -> None:
     chosen = scenario()
     document, columns = unpack(record_replay(chosen, ignore))
     simulation = build_simulation(chosen)
@@ -102,7 +102,7 @@ def test_publications_are_recorded_with_their_levels(scenario: Make) -> None:
     assert [track["published"] for track in document["tracks"]] == log.newest.tolist()
 
 
-def test_replay_faults_pair_starts_with_ends_and_merge_partitions() -> None:
+def test_replay_pairs_fault_starts_with_ends_and_merges_both_partition_directions() -> None:
     some, others = frozenset({1}), frozenset({0, 2})
     actions = [
         (1_000_000_000, CutLinks(1, some, others)),

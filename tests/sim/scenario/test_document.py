@@ -145,7 +145,7 @@ queries: None
     )
 
 
-def test_x_keys_can_hold_shared_anchors(tmp_path: Path) -> None:
+def test_keys_with_an_x_prefix_can_hold_shared_yaml_anchors(tmp_path: Path) -> None:
     loaded = scenario(
         tmp_path,
         "x-usual: &usual {loss: 5%}\n" + MINIMAL + "network: {<<: *usual, latency: 2 ms}\n",
@@ -182,7 +182,7 @@ def test_suspicious_numbers_without_a_unit_cause_a_warning(
         scenario(tmp_path, f"{MINIMAL}{text}\n")
 
 
-def test_links_inherit_omitted_conditions(tmp_path: Path) -> None:
+def test_link_overrides_inherit_omitted_settings_from_the_network(tmp_path: Path) -> None:
     network = """
 network:
   latency: {kind: lognormal, median: 20 ms, sigma: 0.5}
@@ -223,7 +223,7 @@ def test_datagram_limit_can_be_disabled(tmp_path: Path) -> None:
     assert unlimited.gossip.settings().datagram_limit == NO_LIMIT
 
 
-def test_trace_columns_are_automatic_or_mapped(tmp_path: Path) -> None:
+def test_trace_columns_are_detected_automatically_or_mapped_explicitly(tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_text("time_s,cpu\n0,1\n")
     text = "nodes: 5\nduration: 9 s\nworkload: {kind: trace, path: t.csv, every: 5 s}\n"
     loaded = scenario(tmp_path, text)
@@ -760,7 +760,7 @@ def corrupted(draw: st.DrawFn) -> dict[str, Any]:
 @settings(
     deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=100
 )
-def test_corrupted_scenario_loads_or_gives_located_problems(
+def test_corrupted_scenario_either_loads_or_reports_errors_with_line_numbers(
     tmp_path: Path, data: dict[str, Any]
 ) -> None:
     text = yaml.safe_dump(data)

@@ -50,7 +50,9 @@ def actions(*faults: dict[str, Any], seed: int = 1) -> list[TimedAction]:
 
 
 @pytest.mark.parametrize(("kind", "action"), [("crash", StopNode(2)), ("leave", StopNode(2, True))])
-def test_back_after_restarts_a_node_as_its_next_generation(kind: str, action: Any) -> None:
+def test_back_after_setting_restarts_a_node_with_its_next_generation(
+    kind: str, action: Any
+) -> None:
     fault = {"kind": kind, "at": "5 s", "nodes": "node2"}
     assert actions(fault) == [(5, action)]
     assert actions(fault | {"back_after": "2 s"}) == [(5, action), (7, StartNode(2, 2))]
@@ -139,7 +141,7 @@ def test_partition_without_peers_cuts_off_all_other_nodes() -> None:
     assert (cut.sources, cut.targets) == ({3}, {*range(10)} - {3})
 
 
-def test_degrade_changes_links_and_restores_them() -> None:
+def test_degrade_fault_changes_links_and_restores_them() -> None:
     fault = {
         "kind": "degrade",
         "at": "2 s",
@@ -169,7 +171,7 @@ def test_crash_ends_a_pause() -> None:
     assert actions(pause, crash, again)[3:] == [(6, PauseNode(1)), (7, ResumeNode(1))]
 
 
-def test_starve_pauses_a_node_for_the_expected_fraction_of_time() -> None:
+def test_starve_fault_pauses_a_node_for_the_expected_fraction_of_time() -> None:
     fault = {
         "kind": "starve",
         "at": "10 s",
@@ -227,7 +229,7 @@ def test_churn_restarts_nodes_after_the_mean_downtime() -> None:
     assert np.mean(downtimes) == pytest.approx(4, rel=0.15)
 
 
-def test_skew_emits_one_action_per_node() -> None:
+def test_clock_skew_fault_emits_one_action_per_node() -> None:
     assert actions({"kind": "skew", "at": "3 s", "nodes": "node1, node2", "rate": 1.25}) == [
         (3, SkewClock(1, 1.25)),
         (3, SkewClock(2, 1.25)),

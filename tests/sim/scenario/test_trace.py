@@ -46,7 +46,7 @@ def test_gzip_and_byte_order_mark_are_supported(tmp_path: Path) -> None:
     assert read_trace(path, CPU, time="t").series[0].tolist() == [[1.0], [2.0]]
 
 
-def test_jitter_does_not_accumulate_into_a_gap(tmp_path: Path) -> None:
+def test_timestamp_jitter_does_not_accumulate_into_a_gap(tmp_path: Path) -> None:
     times = np.cumsum(np.tile([1.0, 1.0, 1.0, 1.3], 100))
     trace = read_trace(
         write(tmp_path, "t,cpu", *(f"{t},{k}" for k, t in enumerate(times))), CPU, time="t"

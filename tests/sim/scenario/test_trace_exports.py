@@ -60,7 +60,9 @@ def read(tmp_path, metric, text):
     ],
     ids=["unit in cells", "total", "cpu modes", "boot", "local zone", "empty start and day first"],
 )
-def test_export_gives_the_right_value_and_names_its_columns(tmp_path, metric, text, value, note):
+def test_third_party_export_is_converted_correctly_and_the_columns_used_are_reported(
+    tmp_path, metric, text, value, note
+):
     trace = read(tmp_path, metric, text)
     (series,) = trace.series
     assert series.ravel().tolist() == pytest.approx([value] * 3)

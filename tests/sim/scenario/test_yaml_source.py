@@ -220,7 +220,7 @@ def test_output_of_pyyaml_is_read_back_unchanged(
     assert source(tmp_path_factory.mktemp("yaml"), written).data == data
 
 
-def test_overrides_replace_values_and_locations(tmp_path: Path) -> None:
+def test_override_replaces_a_value_and_its_source_location(tmp_path: Path) -> None:
     parsed = source(
         tmp_path, "gossip: {fanout: 1, period: 1 s}\nnetwork: {loss: {kind: x, a: 1}}\n"
     )

@@ -89,7 +89,7 @@ def test_every_record_travels_once_in_one_direction(known: tuple[list[int], list
 
 
 @given(version_pairs(), st.integers(0, 11))
-def test_departed_node_is_not_introduced_to_a_peer(
+def test_departed_node_is_not_announced_to_a_peer(
     known: tuple[list[int], list[int]], departed: int
 ) -> None:
     departed = departed % len(known[0])

@@ -173,7 +173,7 @@ def test_tree_delivers_within_one_period_despite_jitter() -> None:
     assert lacking(cluster, SECOND) < 0.03
 
 
-def test_leaf_on_a_lossy_link_still_sends_in_time_for_the_next_wave() -> None:
+def test_tree_leaf_on_a_lossy_link_still_delivers_its_updates_on_time() -> None:
     cluster = make_driver(
         Tree,
         60,
@@ -219,7 +219,7 @@ workload:
 
 
 @pytest.mark.parametrize("strategy", ["scuttlebutt", "rumor", "tree"])
-def test_summary_has_lag_by_priority_and_the_every_update_once_cost(
+def test_summary_has_lag_by_priority_and_the_cost_of_sending_every_update_once(
     strategy: str, tmp_path: Path
 ) -> None:
     path = tmp_path / "small.yaml"
@@ -237,7 +237,7 @@ def test_summary_has_lag_by_priority_and_the_every_update_once_cost(
         assert summary["alarm_seconds"]["p50"] <= 0.3
 
 
-def test_skipping_superseded_versions_costs_less_than_every_update_once(
+def test_skipping_superseded_versions_costs_less_than_sending_every_update_once(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "small.yaml"

@@ -121,7 +121,7 @@ def test_custom_measure_is_rejected_with_the_reason() -> None:
         parse_goal("hops mean <= 3")
 
 
-def test_worst_returns_the_least_favourable_seed() -> None:
+def test_goal_is_judged_by_the_worst_value_among_the_seeds() -> None:
     assert parse_goal("lag_p99 <= 3 s").worst([1.0, 2.0]) == 2.0
     assert parse_goal("coverage_at_the_end >= 1").worst([1.0, 0.5]) == 0.5
     assert parse_goal("lag_p99 <= 3 s").worst([1.0, None]) == math.inf
@@ -133,7 +133,7 @@ def test_worst_returns_the_least_favourable_seed() -> None:
     )
 
 
-def test_shortfall_is_relative_to_the_limit() -> None:
+def test_goal_shortfall_is_relative_to_its_limit() -> None:
     assert parse_goal("lag_p99 <= 2 s").shortfall(3.0) == 0.5
     assert parse_goal("coverage_at_the_end >= 50%").shortfall(0.25) == 0.5
     assert parse_goal("redundancy <= 0").shortfall(0.25) == 0.25

@@ -65,7 +65,7 @@ def test_each_setting_has_its_own_unit(plan_from: Any) -> None:
     assert plan.units() == {"gossip.period": "s", "network.bandwidth": "B/s", "gossip.fanout": ""}
 
 
-def test_zip_changes_settings_together(plan_from: Any) -> None:
+def test_zip_section_varies_settings_together(plan_from: Any) -> None:
     plan = plan_from(
         "  zip:\n    gossip.fanout: [1, 2]\n    metrics.cpu.bound: [5, 10]\n  grid: {nodes: [8, "
         "16]}\n"
@@ -74,7 +74,9 @@ def test_zip_changes_settings_together(plan_from: Any) -> None:
     assert values(plan) == [(8, 1, 5), (8, 2, 10), (16, 1, 5), (16, 2, 10)]
 
 
-def test_either_unites_sets_and_fills_in_scenario_values(plan_from: Any) -> None:
+def test_either_section_combines_point_sets_and_fills_gaps_from_the_scenario(
+    plan_from: Any,
+) -> None:
     plan = plan_from(
         "  either:\n  - grid: {gossip.fanout: [1, 2]}\n  - list: [{gossip.period: 2 s, "
         "gossip.fanout: 3}]\n"
@@ -112,7 +114,7 @@ def test_range_expands_to_evenly_spaced_values(
     assert [value for (value,) in values(plan_from(f"  grid: {{{axis}}}\n"))] == expected
 
 
-def test_skip_where_removes_points(plan_from: Any) -> None:
+def test_skip_where_condition_removes_sweep_points(plan_from: Any) -> None:
     sweep = (
         "  grid:\n    gossip.fanout: [1, 2]\n    network.loss: [0%, 10%]\n    gossip.period: "
         "[500 ms, 2 s]\n"
@@ -128,7 +130,7 @@ def test_baseline_runs_once_per_cluster(plan_from: Any) -> None:
     assert [point.baseline for point in plan.points] == [5, 6, 5, 6, None, None]
 
 
-def test_point_can_be_the_baseline_of_others(plan_from: Any) -> None:
+def test_sweep_point_can_be_the_baseline_of_other_points(plan_from: Any) -> None:
     plan = plan_from(
         "  grid:\n    nodes: [8, 16]\n    gossip.strategy: [scuttlebutt, demon]\n  baseline: "
         "{gossip.strategy: demon}\n"
@@ -155,7 +157,7 @@ def test_overrides_apply_to_the_scenario_and_the_sweep(plan_from: Any) -> None:
     assert list(plan.seeds) == [40, 41]
 
 
-def test_limit_samples_all_points_and_keeps_their_order(plan_from: Any) -> None:
+def test_limit_samples_from_the_whole_grid_and_keeps_the_order(plan_from: Any) -> None:
     sweep = (
         "  grid:\n    gossip.fanout: {from: 1, to: 7, points: 7}\n    metrics.cpu.bound: {from: "
         "1, to: 100, points: 100}\n"
@@ -277,13 +279,13 @@ def test_grid_yields_each_combination_once(sizes: list[int]) -> None:
 
 
 @given(st.lists(st.integers(1, 4), min_size=1, max_size=4))
-def test_either_yields_the_points_of_each_set_in_order(sizes: list[int]) -> None:
+def test_either_section_yields_the_points_of_each_set_in_order(sizes: list[int]) -> None:
     assert points_of({"either": [grid([size]) for size in sizes]}) == [
         (value,) for size in sizes for value in range(size)
     ]
 
 
-def test_sample_is_uniform() -> None:
+def test_sweep_points_are_sampled_uniformly() -> None:
     space = Space.model_validate(
         {**grid([4, 5]), "either": [{"list": [{"b": 0}]}, {"grid": {"b": [1, 2, 3]}}]}
     )
@@ -294,7 +296,7 @@ def test_sample_is_uniform() -> None:
 
 
 @given(st.integers(1, 40), st.integers(0, 5))
-def test_latin_hypercube_covers_each_part_of_each_range_once(count: int, seed: int) -> None:
+def test_latin_hypercube_samples_each_stratum_of_each_range_once(count: int, seed: int) -> None:
     drawn = sample_unit_cube("abc", count, seed, latin=True)
     for name in "abc":
         assert sorted(int(point[name] * count) for point in drawn) == list(range(count))
@@ -306,7 +308,7 @@ def test_random_sample_is_uniform_and_reproducible() -> None:
     assert all(80 <= sum(int(share * 10) == part for share in drawn) <= 120 for part in range(10))
 
 
-def test_latin_samples_from_ranges_and_lists(plan_from: Any) -> None:
+def test_latin_hypercube_samples_from_ranges_and_lists(plan_from: Any) -> None:
     over = "{gossip.fanout: [1, 2, 3], gossip.period: {from: 100 ms, to: 10 s, scale: log}}"
     plan = plan_from(f"  latin: {{points: 6, seed: 5, over: {over}}}\n")
     assert sorted(fanout for fanout, _ in values(plan)) == [1, 1, 2, 2, 3, 3]

@@ -24,16 +24,16 @@ def run(planned, store):
     )
 
 
-def test_new_sweep_needs_no_explanation(small, store):
+def test_new_sweep_prints_no_restart_notice(small, store):
     assert explain_restart(load_plan(small, SETTINGS), store) is None
 
 
-def test_sweep_without_results_needs_no_explanation(small, store):
+def test_changed_sweep_without_results_prints_no_restart_notice(small, store):
     store_plan(load_plan(small, SETTINGS), store)
     assert explain_restart(load_plan(small, [*SETTINGS, ("nodes", "9")]), store) is None
 
 
-def test_sweep_with_new_values_resumes(small, store):
+def test_sweep_resumes_after_values_are_added_to_its_grid(small, store):
     run(load_plan(small, SETTINGS), store)
     assert (
         explain_restart(
@@ -43,7 +43,7 @@ def test_sweep_with_new_values_resumes(small, store):
     )
 
 
-def test_sweep_that_is_not_the_latest_resumes(small, store):
+def test_older_sweep_in_the_store_can_be_resumed(small, store):
     run(load_plan(small, SETTINGS), store)
     run(load_plan(small, [*SETTINGS, ("nodes", "9")]), store)
     assert explain_restart(load_plan(small, SETTINGS), store) is None
@@ -57,13 +57,13 @@ def test_sweep_that_is_not_the_latest_resumes(small, store):
         ([("filter", "none"), ("nodes", "9")], "metrics.network.filter, and 1 more)"),
     ],
 )
-def test_restart_names_the_changed_settings(small, store, changes, reason):
+def test_restart_notice_names_the_changed_settings(small, store, changes, reason):
     run(load_plan(small, SETTINGS), store)
     note = explain_restart(load_plan(small, [*SETTINGS, *changes]), store)
     assert f"{reason}. The earlier results stay in {store.path} as sweep 1." in note
 
 
-def test_restart_names_both_code_versions(small, store):
+def test_restart_notice_names_the_old_and_the_new_code_version(small, store):
     planned = load_plan(small, SETTINGS)
     run(planned, store)
     upgraded = replace(planned, base=replace(planned.base, code_version="9.0"))
@@ -85,7 +85,7 @@ def test_restart_names_both_code_versions(small, store):
         ),
     ],
 )
-def test_restart_reports_a_changed_file(small, store, record, setting, reason):
+def test_restart_notice_reports_a_changed_input_file(small, store, record, setting, reason):
     record("a.csv", 1)
     planned = load_plan(small, [*SETTINGS, setting])
     run(planned, store)

@@ -143,7 +143,9 @@ def test_full_disk_loses_only_unstored_runs(
     assert table_columns(read_table(store)) == expected_table
 
 
-def test_new_values_reuse_the_existing_points(planned: Plan, store: Store, tmp_path: Path) -> None:
+def test_sweep_with_changed_grid_values_reuses_its_existing_results(
+    planned: Plan, store: Store, tmp_path: Path
+) -> None:
     resume(planned, store)
     wider = tmp_path / "small.yaml"
     wider.write_text(SWEEP.replace("[1, 2, 3]", "[2, 3, 4]"))
@@ -202,7 +204,7 @@ def test_crashed_runs_fail_and_can_be_retried(
     assert table_columns(read_table(store)) == expected_table
 
 
-def test_only_failed_skips_pending_runs(planned: Plan, store: Store) -> None:
+def test_retrying_only_failed_runs_skips_pending_runs(planned: Plan, store: Store) -> None:
     assert resume(planned, store, only="failed").total == 0
     assert len(planned_points(store, 1, ["pending"])) == RUNS
 
@@ -231,7 +233,9 @@ def test_time_limit_stops_a_run(store: Store, tmp_path: Path) -> None:
     )
 
 
-def test_run_is_retried_after_worker_deaths_until_it_fails(planned: Plan, store: Store) -> None:
+def test_run_whose_worker_dies_is_tried_three_times_and_then_fails(
+    planned: Plan, store: Store
+) -> None:
     ran: list[int] = []
 
     class DyingPool(Pool[Point, Outcome]):

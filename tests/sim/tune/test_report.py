@@ -49,7 +49,9 @@ def test_written_scenario_still_finds_its_files(tmp_path: Path, folder: str) -> 
     assert original.dump()["workload"]["path"] == "trace.csv"
 
 
-def test_agent_loads_the_settings_of_the_scenario(scenario: Make, tmp_path: Path) -> None:
+def test_generated_agent_config_has_the_settings_of_the_scenario(
+    scenario: Make, tmp_path: Path
+) -> None:
     original = scenario(
         "gossip={period: 500 ms, fanout: 2}",
         "sample_every=2 s",
@@ -77,7 +79,7 @@ def test_agent_loads_the_settings_of_the_scenario(scenario: Make, tmp_path: Path
     )
 
 
-def test_agent_settings_omit_defaults(scenario: Make) -> None:
+def test_generated_agent_config_omits_default_settings(scenario: Make) -> None:
     assert agent_settings(scenario()) == {
         "period": 1.0,
         "fanout": 1,
@@ -92,7 +94,9 @@ def test_agent_settings_omit_defaults(scenario: Make) -> None:
     }
 
 
-def test_agent_file_comments_on_omitted_settings(scenario: Make, tmp_path: Path) -> None:
+def test_generated_agent_config_has_comments_about_omitted_settings(
+    scenario: Make, tmp_path: Path
+) -> None:
     path = tmp_path / "agent.yaml"
     write_agent_file(scenario("detection.detector=swim"), path)
     assert [line for line in path.read_text().splitlines() if line.startswith("# ")] == [

@@ -71,7 +71,7 @@ def test_search_starts_with_the_scenario_and_is_reproducible(space: SearchSpace,
     )
 
 
-def test_single_trial_is_the_unchanged_scenario(space: SearchSpace) -> None:
+def test_search_with_one_trial_runs_the_unchanged_scenario(space: SearchSpace) -> None:
     assert collect_candidates(space, lambda scores: sample_latin(space, 1, 1)) == [
         space.candidate()
     ]

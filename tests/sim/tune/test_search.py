@@ -126,7 +126,9 @@ def test_one_seed_that_misses_a_goal_disqualifies_a_trial(
     assert [trial.seeds for trial in ranked if period(trial) in ("1 s", "1400 ms")] == [3, 3]
 
 
-def test_best_third_gets_more_seeds(problem: TuningProblem, store: Store) -> None:
+def test_best_third_of_the_candidates_is_run_with_more_seeds(
+    problem: TuningProblem, store: Store
+) -> None:
     pool = ScriptedPool(steady)
     search(problem, store, pool)
     assert len({period for period, seed in pool.ran if seed == 1}) == 9
@@ -138,7 +140,7 @@ def test_best_third_gets_more_seeds(problem: TuningProblem, store: Store) -> Non
     assert len(pool.ran) == len({*pool.ran}) == 9 + 3 * 2
 
 
-def test_late_leader_runs_with_all_seeds_before_it_wins(
+def test_candidate_that_takes_the_lead_late_runs_with_all_seeds_before_it_wins(
     problem: TuningProblem, store: Store
 ) -> None:
     def figures(period: float, seed: int) -> Figures:
@@ -149,7 +151,7 @@ def test_late_leader_runs_with_all_seeds_before_it_wins(
     assert (ranked[0].feasible, ranked[0].seeds) == (True, 3)
 
 
-def test_scores_are_the_miss_and_cost_of_the_first_seed(
+def test_sampler_receives_the_goal_shortfall_and_cost_of_the_first_seed(
     problem: TuningProblem, store: Store
 ) -> None:
     seen_scores: dict[Candidate, tuple[float, float]] = {}
@@ -165,7 +167,9 @@ def test_scores_are_the_miss_and_cost_of_the_first_seed(
     }
 
 
-def test_closest_trial_leads_if_none_meets_the_goals(small: Path, store: Store) -> None:
+def test_trial_closest_to_the_goals_ranks_first_if_none_meets_them(
+    small: Path, store: Store
+) -> None:
     hard = tune_search.load_problem(
         small,
         [("duration", "60 s")],
@@ -236,7 +240,9 @@ def test_only_the_first_batch_runs_after_the_time_limit(
     assert pool.ran == [(1.0, 1), (1.0, 2), (1.0, 3)]
 
 
-def test_errors_are_measured_in_the_original_bounds(small: Path, store: Store) -> None:
+def test_errors_are_measured_relative_to_the_untuned_error_bounds(
+    small: Path, store: Store
+) -> None:
     goals = ["lag_p99 <= 3 s", "error_max <= 1.5 bounds", "error_p99 <= 1 bound"]
     found = tune_search.load_problem(
         small, [], goals, "bytes", ["period", *FIXED_AXES], range(1, 2)

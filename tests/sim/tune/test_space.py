@@ -35,7 +35,7 @@ def values(space: SearchSpace, name: str) -> list[object]:
     return [*axis.choices]
 
 
-def test_axes_depend_on_the_goals(problem: Make) -> None:
+def test_tuned_settings_depend_on_the_goals(problem: Make) -> None:
     names = ["strategy", "period", "fanout", "flushes", "degree"]
     assert [axis.name for axis in problem().space.axes] == names
     assert [axis.name for axis in problem([LAG, "error_p99 <= 2 bounds"]).space.axes] == [
@@ -68,7 +68,7 @@ def test_axes_depend_on_the_goals(problem: Make) -> None:
         (["error_p99 <= 1 bound", "error_max <= 1.4 bounds"], [0.25, 0.35, 0.5, 0.7, 1.0, 1.4]),
     ],
 )
-def test_settled_error_goal_limits_the_bound_factors(
+def test_goal_for_the_error_of_up_to_date_nodes_limits_how_far_error_bounds_are_widened(
     problem: Make, goals: list[str], factors: list[float] | None
 ) -> None:
     space = problem([LAG, *goals]).space
@@ -93,7 +93,7 @@ def test_periods_are_rounded_and_include_the_original(problem: Make) -> None:
     assert dict(space.candidate())["period"] == "333 ms"
 
 
-def test_invalid_choices_are_excluded(problem: Make) -> None:
+def test_values_invalid_for_the_scenario_are_excluded_from_the_search(problem: Make) -> None:
     assert values(problem(settings=[("nodes", "3")]).space, "fanout") == [1, 2]
     assert values(problem(settings=[("duration", "2 s")]).space, "period")[-1] == "2 s"
 
@@ -107,7 +107,7 @@ def test_original_strategy_is_always_a_choice(problem: Make) -> None:
     ]
 
 
-def test_candidates_omit_axes_that_do_not_affect_their_strategy(problem: Make) -> None:
+def test_candidates_omit_settings_that_do_not_affect_their_strategy(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "scuttlebutt")]).space
     names = {
         strategy: [name for name, _ in space.candidate(strategy=strategy)]
@@ -125,7 +125,7 @@ def test_candidates_omit_axes_that_do_not_affect_their_strategy(problem: Make) -
     }
 
 
-def test_neighbours_differ_by_one_step(problem: Make) -> None:
+def test_neighbouring_candidates_differ_by_one_step_in_one_setting(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "rumor")], kept=["flushes", "degree"]).space
     here = {"period": "250 ms", "fanout": 3}
     assert {*space.neighbours(space.candidate(**here))} == {
@@ -142,12 +142,12 @@ def test_neighbours_exclude_the_candidate_itself(problem: Make) -> None:
     }
 
 
-def test_axes_follow_a_fixed_strategy(problem: Make) -> None:
+def test_fixing_the_strategy_limits_the_search_to_the_settings_it_uses(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "rumor")], kept=["strategy"]).space
     assert [name for name, _ in space.candidate()] == ["period", "fanout", "flushes"]
 
 
-def test_bound_factor_scales_errors_on_linear_and_log_scales(problem: Make) -> None:
+def test_error_bound_factor_applies_on_linear_and_log_scales(problem: Make) -> None:
     loaded = problem([LAG, "error_p99 <= 4 bounds"])
     candidate = loaded.space.candidate(bounds=2.0)
     before, after = (
@@ -158,7 +158,7 @@ def test_bound_factor_scales_errors_on_linear_and_log_scales(problem: Make) -> N
         assert original.error(0, 12345.0) == pytest.approx(2 * wide.error(0, 12345.0), rel=1e-5)
 
 
-def test_silence_factor_scales_each_metric(problem: Make) -> None:
+def test_silence_factor_scales_the_maximum_silence_interval_of_each_metric(problem: Make) -> None:
     loaded = problem([LAG, "age_p99 <= 60 s"], settings=[("metrics.cpu.silence", "8 s")])
     candidate = loaded.space.candidate(silences=0.25)
     metrics = loaded.plan.base.variant(loaded.space.values(candidate), 1).enabled_metrics()
@@ -190,7 +190,7 @@ def test_longer_period_does_not_reduce_sampling(small: Path) -> None:
     ("sample", "probe", "fixed"),
     [("1 s", "1 s", "618 ms"), ("1 s", "2 s", "1236 ms"), ("1 s", "300 ms", "300 ms")],
 )
-def test_probes_are_moved_out_of_step_with_samples(
+def test_measurement_interval_is_adjusted_to_avoid_aliasing_with_sampling(
     problem: Make, sample: str, probe: str, fixed: str
 ) -> None:
     loaded = problem(settings=[("sample_every", sample), ("measure.every", probe)])
