@@ -11,12 +11,12 @@ Each group of modules below imports only from itself and the groups under it:
     tree, links, repair, strategy        dissemination of metric updates
     congestion, data_budget              limits on the sending rate
     replica, messages, update_log, table what a node knows, and what it sends
-    identity, filter, metrics, config    who a node is, and what it publishes
+    identity, filter, metrics, config    a node's identity, and what it publishes
 
 Modules that have a .pxd file can be compiled with Cython (see setup.py). The same source runs as
 plain Python, only slower, if nothing was compiled, if PRIOMON_PURE is set, or if a source file in a
-checkout is newer than its compiled form. This file makes that choice. It also installs the import
-hooks that keep the import paths of earlier releases working (see `compat`).
+checkout is newer than its compiled form. This file chooses between the two forms. It also installs
+the import hooks that keep the import paths of earlier releases working (see `compat`).
 """
 
 from __future__ import annotations

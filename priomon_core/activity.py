@@ -1,4 +1,4 @@
-"""A flag that compiled modules can read from a plain Python object at the cost of a C field."""
+"""An `is_active` flag stored as a C field, so that compiled modules can check it cheaply."""
 
 
 class Activity:

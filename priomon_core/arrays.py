@@ -17,7 +17,7 @@ truncate = int
 
 
 def round_nearest(number: float) -> int:
-    """Round to the nearest integer, and ties to the even one."""
+    """Round to the nearest integer. Ties go to the even integer."""
     return round(number)
 
 

@@ -1,8 +1,8 @@
-"""The queue of claims that a node piggybacks on its messages (SWIM, section 4.1).
+"""The queue of membership claims that a node piggybacks on its messages (SWIM, section 4.1).
 
-A node sends each claim a number of times that grows with the logarithm of the cluster size, and
-then drops it. The claims that were sent least often go first. While no node changes its state, the
-queue is empty and costs no bytes.
+A claim states that a node is alive, suspect, dead or has left. A node sends each claim a number of
+times that grows with the logarithm of the cluster size, and then drops it. The claims that were
+sent least often go first. While no node changes its state, the queue is empty and costs no bytes.
 """
 
 from __future__ import annotations
@@ -16,17 +16,21 @@ _COUNT_BYTES = 2  # for the number of claims in a message
 
 
 class ClaimQueue:
-    """The `count` claims that one node still has to send. `factor` multiplies the repetitions."""
+    """The membership claims that one node still has to send.
+
+    `count` is the length of the queue. Each claim is sent `factor` times log10 of the cluster size,
+    with the logarithm rounded up.
+    """
 
     def __init__(self, factor: int) -> None:
         self.count = 0
         self._factor = factor
         # At index i are the claims that were sent i times. Each dict serves as an ordered set.
         self._tiers: list[dict[Claim, None]] = [{}]
-        self._times_sent: dict[int, dict[Claim, int]] = {}  # by the key that a claim is about
+        self._times_sent: dict[int, dict[Claim, int]] = {}  # by the key of the claim's subject
 
     def add(self, claim: Claim) -> None:
-        """Queue a claim unless it is queued already, and drop weaker ones about the same node."""
+        """Queue a claim unless it is a duplicate, and drop weaker claims about the same node."""
         queued = self._times_sent.get(claim.key, {})
         for other in list(queued):
             if (other.incarnation, other.state) < (claim.incarnation, claim.state):

@@ -18,7 +18,7 @@ from priomon_core.errors import SettingError
 
 SECOND = 1_000_000_000  # all times in the core are integer nanoseconds
 NEVER = 1 << 62  # a deadline that is never reached
-NO_LIMIT = 1 << 40  # a size that nothing reaches
+NO_LIMIT = 1 << 40  # a size limit that is never reached
 UDP_IPV4_HEADERS = 28  # bytes per datagram
 SEAL_OVERHEAD = 33  # bytes that encryption adds: format, key id, sender, counter and tag
 
@@ -94,11 +94,11 @@ FILTERS = PluginKind(
 
 
 class AutomaticBurst(int):
-    """The default of `GossipSettings.burst`: a number that pushes in a large cluster may exceed."""
+    """Marks the default of `GossipSettings.burst`, which pushes in a large cluster may exceed."""
 
 
 def setting(default: Any, unit: str, reason: str) -> Any:
-    """Return a dataclass field that carries its own documentation."""
+    """Return a dataclass field with its unit and rationale as metadata, for the reference docs."""
     return field(default=default, metadata={"unit": unit, "reason": reason})
 
 

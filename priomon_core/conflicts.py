@@ -1,8 +1,8 @@
 """Resolves identity conflicts by giving a running node a new identity.
 
 A cluster accepts only the highest generation of a name, and the highest version of a generation. If
-other nodes have a higher one than the node itself, they ignore its updates. The node then *renews*
-its identity, so that the new one wins:
+other nodes have seen a higher generation or version than the node's own, they ignore its updates.
+The node then *renews* its identity, so that the new identity takes precedence:
 
     Others have                   Possible cause                  The node continues as
     ----------------------------  ------------------------------  -----------------------------
@@ -17,8 +17,8 @@ its identity, so that the new one wins:
       incarnation
     its previous address          the machine has moved           its next generation
 
-A node that refuses an outdated generation sends it the generation that replaced it, even if that
-one departed long ago.
+A node that rejects an outdated generation tells the outdated node which generation replaced it,
+even if the replacement died or left long ago.
 
 Forged messages can cause most of these conflicts, and may even anticipate the new identity. So a
 renewed node skips an unpredictable number of versions, and does so again a little later. Renewals
@@ -41,7 +41,8 @@ from priomon_core.table import MAX_VERSION
 
 MILLISECOND = SECOND // 1000
 RENEWAL_BURST = 3  # renewals in a row, before the rate limit applies
-# Also the wait before taking the name of a machine that has left, and may only be restarting.
+# The minimum time between renewals after a burst. A node also waits this long before it takes the
+# name of a machine that has left, because that machine may only be restarting.
 RENEWAL_INTERVAL_NS = 45 * SECOND
 NAMESAKE_TIMEOUT_NS = 20 * SECOND  # for another machine with the same name to answer a ping
 CORRECTION_INTERVAL_NS = 3 * SECOND
@@ -50,10 +51,10 @@ REPUBLISH_DELAY_NS = 10 * SECOND  # after a renewal
 
 
 class ConflictResolver:
-    """Renews the identity of `node`, whose replica is `replica`, when others no longer accept it.
+    """Gives `node` a new identity when other nodes no longer accept its current one.
 
-    A renewal moves the replica's slots, so the node's outbox must be empty when `renew` or
-    `set_description` is called. All times are in ns.
+    `replica` is the node's replica. A renewal moves its slots, so the node's outbox must be empty
+    when `renew` or `set_description` is called. All times are in ns.
 
     Attributes:
         name: The name that the node wants to have.
@@ -80,14 +81,14 @@ class ConflictResolver:
         self._replica = replica
         self._template = replica.identity  # with the current address and description
         self._corrected_at = -CORRECTION_INTERVAL_NS
-        self._namesake_key = 0  # the namesake that is being pinged
+        self._namesake_key = 0  # the node with the same name that is being pinged
         self._namesake_since = 0
         self._refilled_at = 0  # when the rate limit will allow a full burst again
         self._republish_at: int | None = None
 
     @property
     def namesake(self) -> Identity | None:
-        """The other node that has the name which this node wants, if there is one."""
+        """The other node that is using this node's preferred name, or None."""
         if self._replica.identity.name == self.name:
             return None
         return self._replica.latest.current(self.name)
@@ -109,11 +110,11 @@ class ConflictResolver:
     # Conflicts of other nodes
 
     def send_corrections(self, sender: int, source: Peer, now: int) -> None:
-        """Report the conflicts that a message revealed to the nodes concerned."""
+        """Notify other nodes of identity conflicts that a received message revealed about them."""
         replica = self._replica
         if replica.contested.get(sender) and self._may_correct(now):
             slot = replica.known(sender)
-            if slot is not None:  # if this identity is false, the sender will renew its own
+            if slot is not None:  # the sender renews its identity if the stored copy is wrong
                 self._corrected_at = now
                 replica.contested[sender] -= 1
                 correction = Correction(replica.key, sender, replica.values.identity(slot), ())
@@ -126,7 +127,7 @@ class ConflictResolver:
             if claim is None:
                 continue  # a live generation reaches the outdated node through normal gossip
             peer = source
-            if not is_sender:  # a third node introduced it, and it may never contact this one
+            if not is_sender:  # the outdated node is known second-hand and may never contact us
                 peer = refused.address
                 self._corrected_at = now
             self._node.outbox.append((peer, Correction(replica.key, refused.key, newer, (claim,))))
@@ -136,7 +137,7 @@ class ConflictResolver:
         return now >= self._corrected_at + CORRECTION_INTERVAL_NS
 
     def _departure_of(self, key: int) -> Claim | None:
-        """Return the claim that an origin has departed, or None if it has not."""
+        """Return the claim that an origin is dead or has left, or None if neither applies."""
         if self._node.detection is None:
             return None
         peer = self._node.detection.membership.peer_state(key)
@@ -188,7 +189,7 @@ class ConflictResolver:
         return None
 
     def _is_name_taken(self, now: int) -> bool | None:
-        """Return whether another machine has the wanted name, or None while that is unclear."""
+        """Return whether another machine has this node's preferred name, or None if undecided."""
         own = self._replica.identity
         other = self._replica.latest.current(self.name)
         if other is None or other.address == own.address or self._replica.known(other.key) is None:
@@ -202,7 +203,7 @@ class ConflictResolver:
                 return False
             return self._namesake_answers(detection, other.key, now)
 
-        # This node has given up the name, and takes it back only if the other one is really gone.
+        # This node gave up its name, and takes it back only if the other node is really gone.
         if peer is None or peer.state < State.DEAD:
             return True
         if peer.state == State.DEAD:
@@ -210,7 +211,10 @@ class ConflictResolver:
         return now - peer.since < RENEWAL_INTERVAL_NS
 
     def _namesake_answers(self, detection: FailureDetection, key: int, now: int) -> bool | None:
-        """Ping a node with this node's name. Return None until it answers or times out."""
+        """Ping the node that has the same name, and return whether it has answered.
+
+        Returns None while the ping has neither been answered nor timed out.
+        """
         if key in detection.direct or key in detection.indirect:
             return True
         if self._namesake_key != key:
@@ -231,7 +235,7 @@ class ConflictResolver:
             self._node.detection.on_new_identity(now)
 
     def _next_identity(self, is_name_taken: bool) -> Identity:
-        """Return an identity with a higher generation than all known ones of its name."""
+        """Return an identity whose generation exceeds all known generations of its name."""
         number = 1
         while True:
             identity = replace(self._template, name=self.name)
@@ -241,7 +245,7 @@ class ConflictResolver:
             highest = max((each.generation for each in known), default=identity.generation)
             if highest < MAX_GENERATION:
                 return replace(identity, generation=highest + 1)
-            number += 1  # a forgery has used up this name
+            number += 1  # a forged message has exhausted this name's generations
             suffix = f"#{number}"
             self.name = truncate_utf8(self._template.name, MAX_NAME_BYTES - len(suffix)) + suffix
 
@@ -253,7 +257,10 @@ class ConflictResolver:
 
 
 def _was_cut_off(detection: FailureDetection, died_at: int) -> bool:
-    """Return whether this node has heard nothing since shortly before it declared a node dead."""
+    """Return whether this node was probably isolated when it declared a peer dead at `died_at`.
+
+    That is assumed if no message has arrived since shortly before that time.
+    """
     membership = detection.membership
     if membership.known_count <= 2:  # there is no third node that it could have heard
         return False

@@ -1,10 +1,10 @@
-"""Congestion control: how many bytes per second a node may send and receive.
+"""Congestion control: limits the bytes per second that a node sends and receives.
 
-The signal is queueing delay, as in LEDBAT (RFC 6817). Packet loss alone is no signal: a radio link
-loses datagrams at any rate, and sending less would only make the values older. A full queue,
-however, delays every datagram that it does not drop. The node measures the round trip to random
-peers (see echoes.py). One late answer may be the peer's fault, but if several peers in a row answer
-late, the queue is at the node's own line.
+The signal is queueing delay, as in LEDBAT (RFC 6817). Packet loss alone is not a signal: a radio
+link loses datagrams at any sending rate, and sending less would only make the values more stale. A
+full queue, however, delays every datagram that it does not drop. The node measures the round trip
+to random peers (see echoes.py). One late answer may be the peer's fault, but if several peers in a
+row answer late, the queue is at the node's own network link (`line` in identifiers).
 
     State     Event                                           Next state
     OPEN      a datagram is lost or an answer is late         CHECKING
@@ -13,15 +13,16 @@ late, the queue is at the node's own line.
     LIMITED   three late echoes in a row                      LIMITED, at a lower rate
     LIMITED   an echo returns in time, and the rate is used   LIMITED, at a higher rate
     LIMITED   lower rates do not shorten the delay            OPEN: the peers are just far away
-    LIMITED   no queue and nothing held back for minutes      OPEN
+    LIMITED   no queue and no delayed updates for minutes     OPEN
 
-An OPEN node has no limit and counts nothing, so on fast lines the protocol runs as if this module
-did not exist.
+An OPEN node has no rate limit and does not count its traffic, so on fast networks the protocol runs
+as if this module did not exist.
 
 Probing for the limit by delay alone would keep a queue in front of critical updates. So the node
-also estimates the line's capacity with the packet-pair method: two datagrams that arrive back to
-back are separated by the time that the line needs for the second one. The limit does not rise above
-that capacity. Shapers that allow bursts make the estimate too high, and then only delay counts.
+also estimates its link's capacity with the packet-pair method: two datagrams that arrive back to
+back are separated by the transmission time of the second one. The limit does not rise above that
+capacity. Traffic shapers that allow bursts make the estimate too high, and then only delay limits
+the rate.
 
 A node keeps no queue of datagrams. Updates wait in the replica, where a newer one replaces an older
 one, and a datagram is built only when it can be sent. All traffic counts against the rate, in this
@@ -29,10 +30,11 @@ order of precedence:
 
 1. Probes, acknowledgements, reads, leases, incidents and joins are never held back.
 2. The links of the tree share most of the rate, and spend it by priority (see throttle.py).
-3. Comparisons and other bulk messages get what is left; see `has_room` and `admit_bulk`.
+3. Anti-entropy exchanges and other bulk messages get what is left; see `has_room` and `admit_bulk`.
 
-One rate applies to both directions, because a round trip does not show which one has the queue.
-The node publishes the rate (see line_reports.py), and its neighbours keep to their share of it.
+One rate applies to both directions, because a round trip does not show which one has the queue. The
+node publishes the rate (see line_reports.py), and its neighbours each stay within their share of
+it.
 """
 
 from __future__ import annotations
@@ -54,42 +56,43 @@ TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of co
 
 # Detecting a queue
 TARGET_DELAY_NS = SECOND // 4  # more queueing delay than this means congestion
-INITIAL_BASE_DELAY_NS = SECOND * 2 // 5  # the round trip without queues, until one is shorter
-MAX_BASE_DELAY_NS = SECOND  # that distance can explain; a geostationary satellite takes 0.6 s
+INITIAL_BASE_DELAY_NS = SECOND * 2 // 5  # assumed base round trip, until a shorter one is seen
+MAX_BASE_DELAY_NS = SECOND  # the longest plausible base round trip (geostationary: 0.6 s)
 MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency can explain
-LATE_ECHOES = 3  # in a row prove a queue at the node's own line
-STEADY_ECHOES = 4  # late echoes with about the same round trip prove a short queue
-BLOCKED_ECHOES = 4  # unanswered in a row make a node hold back even without proof
+LATE_ECHOES = 3  # this many late echoes in a row prove a queue at the node's own network link
+STEADY_ECHOES = 4  # this many late echoes with similar round trips prove a short queue
+BLOCKED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends only essentials
 MAX_UNCONFIRMED = 32  # late or unanswered echoes that a node remembers
-MAX_SILENCE_NS = 15 * SECOND  # without any message, after which a node is cut off, not blocked
-MAX_CHECK_NS = 30 * SECOND  # without an answer, after which a limit would not help
+MAX_SILENCE_NS = 15 * SECOND  # after this long without messages, a node is cut off, not congested
+MAX_CHECK_NS = 30 * SECOND  # an unanswered check ends after this long; a limit would not help
 MIN_CHECK_PAUSE_NS = SECOND  # the pause grows fourfold whenever a check finds nothing
 MAX_CHECK_PAUSE_NS = 64 * SECOND
-SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause while a node is suspected
+SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause between checks while a node is suspected
 
 # Adjusting the rate
 MIN_RATE = 150  # bytes per second
-START_FACTOR = 0.7  # the first limit, as a share of the rate that was arriving
+START_FACTOR = 0.7  # the first rate limit, as a fraction of the incoming throughput
 MIN_DECREASE_FACTOR = 0.5  # for a long queue
 MAX_DECREASE_FACTOR = 0.85  # for a short queue
 MIN_INCREASE = 0.04  # per echo; the step grows with each timely echo in a row
 MAX_INCREASE = 0.25
-CAPACITY_SHARE = 0.95  # of the measured capacity, above which the limit does not rise
-DRAIN_NS = 30 * SECOND  # after the first limit, in which other nodes' queues still cause delays
-MIN_HOLD_NS = 120 * SECOND  # of not needing a limit ends it; this grows whenever it comes back
+CAPACITY_SHARE = 0.95  # the rate limit does not rise above this share of the measured capacity
+DRAIN_NS = 30 * SECOND  # other nodes' queues may cause delays this long after limiting starts
+# A rate limit ends after going unneeded this long; the time grows on each recurrence.
+MIN_HOLD_NS = 120 * SECOND
 MAX_HOLD_NS = 1920 * SECOND
 
 # Sharing the rate
-LINK_SHARE = 0.8  # for the ordinary updates of all tree links together
-BULK_SHARE = 0.3  # of a slow line, for the bulk messages of any one node
+LINK_SHARE = 0.8  # the share of the rate for non-critical updates on all tree links together
+BULK_SHARE = 0.3  # the share of a slow network link for the bulk messages of any one node
 MAX_BACKLOG_NS = SECOND  # with a longer backlog, bulk messages get no more than BULK_SHARE
 MAX_DEBT_NS = 3 * SECOND  # the longest backlog that is counted
-WINDOW_NS = 5 * SECOND  # over which throughput is measured
+WINDOW_NS = 5 * SECOND  # the window for measuring throughput
 
 # Comparing this node with its peers
-MAX_PEER_SAMPLE = 5  # recent answers from which a node judges whether slow lines are common
+MAX_PEER_SAMPLE = 5  # recent echo replies used to estimate how many peers are rate limited
 MIN_PEER_SAMPLE = 3
-SETTLE_NS = 15 * SECOND  # after the first limit, until a node knows its rate and those of others
+SETTLE_NS = 15 * SECOND  # after limiting starts, the time to learn this node's and peers' rates
 
 # Failure detection
 ROUND_TRIP_TTL_NS = 60 * SECOND
@@ -100,8 +103,8 @@ MAX_SUSPICION_FACTOR = 6.0
 MAX_BLOCKED_SUSPICION_FACTOR = 15.0
 
 # The status that users see
-STATUS_MEMORY_NS = 35 * SECOND  # for which a backlog stays in the status
-CRITICAL_DEADLINE_NS = 5 * SECOND  # a line on which a critical update waits longer is overloaded
+STATUS_MEMORY_NS = 35 * SECOND  # how long a backlog stays in the status
+CRITICAL_DEADLINE_NS = 5 * SECOND  # a link is overloaded if a critical update waits longer
 
 
 class State(Enum):
@@ -113,11 +116,11 @@ class State(Enum):
 
 
 class Meter:
-    """A counter of the bytes that cross a line in one direction. All times are in ns."""
+    """Counts the bytes that cross a network link in one direction. All times are in ns."""
 
     def __init__(self, now: int) -> None:
         self._started_at = now
-        # When a line of exactly the allowed rate would have carried everything.
+        # When a link running at exactly the rate limit would finish the counted datagrams.
         self.busy_until = now
         self._recent: deque[tuple[int, int]] = deque()
 
@@ -131,11 +134,11 @@ class Meter:
             self.busy_until = min(done_at, now + MAX_DEBT_NS)
 
     def backlog(self, now: int) -> int:
-        """Return how long the line still needs for the counted datagrams."""
+        """Return the remaining transmission time of the counted datagrams."""
         return max(0, self.busy_until - now)
 
     def throughput(self, now: int) -> float:
-        """Return the bytes per second of the last few seconds."""
+        """Return the mean throughput over the last few seconds, in bytes per second."""
         window = min(max(now - self._started_at, SECOND), WINDOW_NS)
         return sum(size for at, size in self._recent if now - at <= window) * SECOND / window
 
@@ -153,15 +156,18 @@ def _no_key(peer: Any) -> int | None:
 
 
 class Congestion(Activity):
-    """A node's rate limit, and what follows from it and from the limits of other nodes.
+    """The congestion controller of one node.
+
+    It sets the node's rate limit, tracks the limits of other nodes, and derives sending rates and
+    timeouts from both.
 
     All times are in ns.
 
     Attributes:
         rate: The limit in bytes per second, or 0 unless `state` is LIMITED.
-        reports: The reports of all slow lines.
+        reports: The latest reports from rate-limited nodes.
         neighbours: The keys of the nodes that share the rate. The strategy sets them.
-        key_at: Returns the key of the node at a peer. The node sets it.
+        key_at: Maps a peer's address to its node key. `GossipNode` sets it.
         is_active: False while there is no limit, check or report, so callers can skip the object.
     """
 
@@ -187,7 +193,7 @@ class Congestion(Activity):
 
         # Delay
         self._shortest_round_trip = INITIAL_BASE_DELAY_NS
-        self._distance = 0  # a round trip that turned out to be no queue
+        self._distance = 0  # a long round trip that is due to distance, not queueing
         self._round_trips: list[int] = []  # the last three
         self._measured_at = 0
         self._late: list[int] = []  # the round trips of the late echoes since the last decision
@@ -201,11 +207,11 @@ class Congestion(Activity):
         self._clear_at = -NEVER  # when an echo last returned in time
 
         # Rate
-        # The round trips that caused the decreases since the last echo in time.
+        # The round trips that caused the decreases since the last timely echo.
         self._decreases: list[int] = []
         self._echoes_in_time = 0
         self._capacity = 0  # the highest rate at which two datagrams have arrived back to back
-        # The line is known to carry this rate, so below it the limit rises quickly.
+        # The network link is known to sustain this rate, so the limit rises quickly up to it.
         self._fast_below = 0.0
         self._needed_at = 0  # when the limit last had an effect, or a queue was seen
         self._hold_time = MIN_HOLD_NS
@@ -213,15 +219,15 @@ class Congestion(Activity):
         # Status
         self._held_back_at = -NEVER
         self._overloaded_at = -NEVER
-        # By neighbour: how long updates had waited, and when that was noted.
+        # By neighbour: how long updates had waited, and when that was recorded.
         self._backlogs: dict[int, tuple[int, int]] = {}
 
     # Inputs
 
     def note_trouble(self, now: int, is_serious: bool = False) -> None:
-        """Start a check because a datagram was lost or late, unless one has just found nothing.
+        """Start a congestion check after a lost or late datagram, unless one has just ended.
 
-        Set `is_serious` for a suspicion, which shortens the pause between checks.
+        Set `is_serious` if a node is suspected. This shortens the minimum pause between checks.
         """
         if self.state is not State.OPEN or not self.is_enabled:
             return
@@ -242,8 +248,9 @@ class Congestion(Activity):
     def note_joining(self, now: int) -> None:
         """Record that a message arrived while this node knew no other node.
 
-        A join takes two round trips. If it drags on, the seed's line is probably overloaded, and
-        the node cannot measure that yet, because it sends echoes only to known nodes.
+        A join takes two round trips. If it drags on, the seed's network link is probably
+        overloaded, and the node cannot measure that yet, because it sends echoes only to known
+        nodes.
         """
         self._join_began_at = min(self._join_began_at, now)
         if now - self._join_began_at > SLOW_JOIN_NS:
@@ -255,26 +262,26 @@ class Congestion(Activity):
         return len(self._unconfirmed)
 
     def needs_counting(self) -> bool:
-        """Return whether the node must count its messages.
+        """Return whether the node must count the bytes that it sends and receives.
 
-        Most checks end with their first echo, and do not need the throughput.
+        Most congestion checks end with their first echo, and need no throughput measurement.
         """
         if self.rate or self.reports.limited:
             return True
         return self.state is State.CHECKING and len(self._unconfirmed) > 1
 
     def is_clear(self, now: int) -> bool:
-        """Return whether the node has no limit, and a recent echo met no queue."""
+        """Return whether the node has no rate limit, and a recent echo returned without delay."""
         return not self.rate and now - self._clear_at < WINDOW_NS
 
     def note_echo(self, now: int) -> None:
-        """Record that a measuring echo was sent."""
+        """Record that an echo was sent to measure the round-trip time."""
         self._unconfirmed = [*self._unconfirmed[-MAX_UNCONFIRMED:], now]
         if self.state is State.CHECKING and len(self._unconfirmed) == 2:  # see `needs_counting`
             self._reset_meters(now)
 
     def note_round_trip(self, sent_at: int, now: int) -> int:
-        """Record an answered echo, and return how many more to send now to confirm a delay."""
+        """Record an echo reply, and return how many more echoes to send to confirm a delay."""
         round_trip = now - sent_at
         if sent_at < self._stalled_at:
             return 0
@@ -301,7 +308,7 @@ class Congestion(Activity):
         return max(LATE_ECHOES - len(self._unconfirmed), 0)
 
     def note_stall(self, now: int) -> None:
-        """Ignore the echoes in flight, because this node itself did not run for a while."""
+        """Ignore the echoes in flight, because this node's own process was paused."""
         self._stalled_at = now
         self._forget_echoes(now)
 
@@ -311,7 +318,7 @@ class Congestion(Activity):
             self._sent.count(size + DATAGRAM_OVERHEAD, self.rate, now)
 
     def count_received(self, size: int, now: int) -> None:
-        """Count a received message of `size` bytes, and update the estimate of the capacity."""
+        """Count a received message of `size` bytes, and update the link capacity estimate."""
         if self.state is State.OPEN:
             return
         size += DATAGRAM_OVERHEAD
@@ -330,7 +337,7 @@ class Congestion(Activity):
                 self._overloaded_at = now
 
     def expire(self, now: int) -> None:
-        """Drop stale data, and end an unneeded limit. Called once per round while `is_active`."""
+        """Drop stale data and lift an unneeded rate limit. Called each round while `is_active`."""
         self._react_to_late_echoes(now)
         has_timed_out = self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS
         if has_timed_out and not self.is_blocked(now):
@@ -346,16 +353,16 @@ class Congestion(Activity):
         self.is_active = self.state is not State.OPEN or bool(self.reports)
 
     def add_report(self, report: LineReport, now: int) -> bool:
-        """Store a report about the line of a known node, and return whether it is new."""
+        """Store a known node's report about its network link, and return whether it is new."""
         if self._replica.known(report.key) is None:
             return False
         self.is_active = True
         return self.reports.add(report, now)
 
     def note_slow_suspect(self, key: int, now: int) -> None:
-        """Guess that a suspect is slow, because it still sends but has not refuted the suspicion.
+        """Assume that a suspect has a slow link, because it still sends but has not refuted.
 
-        Its queues may be so long that it cannot report its own limit in time.
+        Its queues may be so long that it cannot report its own rate limit in time.
         """
         if not self.is_enabled or self.rate or not self.are_slow_lines_rare():
             return
@@ -389,7 +396,8 @@ class Congestion(Activity):
     def _react_to_late_echoes(self, now: int) -> None:
         """Lower the rate if enough echoes were late.
 
-        A full queue also drops echoes, so lost ones count, but never by themselves.
+        A full queue also drops echoes, so lost echoes count too, but only if at least one echo came
+        back late.
         """
         if not self._late or self._count_overdue(now) < LATE_ECHOES:
             return
@@ -399,7 +407,7 @@ class Congestion(Activity):
             self._decrease(now)
 
     def _exceeds_jitter(self) -> bool:
-        """Return whether the delays are very long or steady, unlike those of jitter."""
+        """Return whether the echo delays are too long or too steady to be jitter."""
         if max(self._late) > MAX_JITTER_NS:
             return True
         recent = self._late[-STEADY_ECHOES:]
@@ -418,10 +426,10 @@ class Congestion(Activity):
         self._check_pause = min(4 * self._check_pause, MAX_CHECK_PAUSE_NS)
 
     def _limit(self, now: int) -> None:
-        """Set the first limit.
+        """Enter the LIMITED state, and set the initial rate limit.
 
-        It follows the received traffic, which did fit the line. The sent traffic may be many times
-        too much.
+        The limit is based on the incoming throughput, which the link has evidently carried. The
+        outgoing traffic may be many times the link's capacity.
         """
         self.state = State.LIMITED
         self.limited_at = now
@@ -447,7 +455,7 @@ class Congestion(Activity):
         if self._decreases and round_trip < self._decreases[-1] * 3 // 4:
             factor = 1.0  # the queue is already draining
         rate = factor * self.rate
-        # The delay may be the peers', so go down only a little.
+        # The delay may come from the peers' queues, so lower the rate only a little.
         if now - self.limited_at < DRAIN_NS:
             rate = max(rate, min(self._fast_below * 3 / 4, self.rate))
         elif not self._decreases:
@@ -456,7 +464,7 @@ class Congestion(Activity):
         self._echoes_in_time = 0
 
     def _is_distance(self, round_trip: int) -> bool:
-        """Return whether several decreases have not changed the round trip."""
+        """Return whether the delay is due to distance: several rate cuts have not reduced it."""
         round_trips = [*self._decreases[-3:], round_trip]
         is_steady = max(round_trips) - min(round_trips) < TARGET_DELAY_NS // 2
         return len(round_trips) > 3 and is_steady and round_trip <= MAX_BASE_DELAY_NS
@@ -468,7 +476,7 @@ class Congestion(Activity):
         self._decided_at = self._needed_at = now
 
     def _increase(self, now: int) -> None:
-        """Raise the rate if it is in use.
+        """Raise the rate limit if the node is using enough of it.
 
         An unused rate is untested, and must not grow (RFC 7661).
         """
@@ -487,7 +495,7 @@ class Congestion(Activity):
     # Sending
 
     def backlog(self, now: int) -> int:
-        """Return how long the line still needs, at the node's rate, for what has been sent."""
+        """Return the remaining transmission time of the sent datagrams, at the rate limit."""
         return max(self._sent.busy_until, self._reserved_until, now) - now
 
     def reserve_line(self, size: int, now: int) -> None:
@@ -500,9 +508,9 @@ class Congestion(Activity):
             self._reserved_until = now + self.backlog(now) + duration
 
     def has_room(self, peer: Any, now: int) -> bool:
-        """Return whether to start an exchange that can wait, such as a comparison.
+        """Return whether there is spare bandwidth for a deferrable exchange like anti-entropy.
 
-        Without a `peer`, only the node's own line counts.
+        Without a `peer`, only this node's own network link is considered.
         """
         if not self.is_active:
             return True
@@ -512,26 +520,29 @@ class Congestion(Activity):
         """Return whether the node receives messages while its echoes go unanswered.
 
         That happens behind a long, full queue, where the first answer may take many seconds. Until
-        that answer proves or disproves congestion, the node sends only what is necessary.
+        that answer confirms or rules out congestion, the node sends only what is necessary.
         """
         if self.state is State.OPEN or not self._unconfirmed:
             return False
         if self._received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
-        # If the line was clear recently, random loss is the likelier cause.
+        # If the link was uncongested recently, random loss is the likelier cause.
         was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_CHECK_PAUSE_NS
         return self._count_overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
 
     def max_bulk_bytes(self, peer: Any) -> int:
-        """Return the size limit for a bulk message: half a second of the slower line, if any."""
+        """Return the maximum size of a bulk message to a peer.
+
+        That is half a second of traffic at the lower of the two nodes' rate limits, or `NO_LIMIT`.
+        """
         rate = self.line_rate(self.key_at(peer))
         return rate // 2 if rate else NO_LIMIT
 
     def admit_bulk(self, peer: Any, size: int, now: int) -> bool:
         """Return whether a bulk message of `size` bytes may be sent, and if so, count it.
 
-        Bulk messages get `BULK_SHARE` even on a full line. Otherwise peers would repeat their
-        unanswered requests forever, and keep the line full.
+        Bulk messages get `BULK_SHARE` even on a saturated link. Otherwise peers would repeat their
+        unanswered requests forever, and keep the link saturated.
         """
         key = self.key_at(peer)
         if key is None:
@@ -552,16 +563,19 @@ class Congestion(Activity):
         return max(self._sent.backlog(now), self._received.backlog(now), to_peer.backlog(now))
 
     def rate_of(self, key: int | None) -> int:
-        """Return the limit of another node in bytes per second, or 0 if none is known."""
+        """Return another node's rate limit in bytes per second, or 0 if none is known."""
         report = None if key is None else self.reports.limited.get(key)
         return 0 if report is None else report.rate
 
     def is_slow(self, peer: Any) -> bool:
-        """Return whether this node or the peer has a limit."""
+        """Return whether this node or the peer has a rate limit."""
         return bool(self.rate or self.rate_of(self.key_at(peer)))
 
     def link_rate(self, key: int) -> int:
-        """Return a link's share of the slower line in bytes per second, or 0 without a limit."""
+        """Return the bytes per second allowed on the tree link to a neighbour, or 0 for no limit.
+
+        Each end divides its rate limit among its tree links, and the smaller share applies.
+        """
         shares = []
         if self.rate:
             shares.append(self.rate / _share_count(len(self.neighbours)))
@@ -570,14 +584,14 @@ class Congestion(Activity):
         return max(int(LINK_SHARE * min(shares)), 1) if shares else 0
 
     def line_rate(self, key: int | None) -> int:
-        """Return the lower of this node's limit and another node's, or 0 if neither has one."""
+        """Return the lower of this node's and another node's rate limits, or 0 without limits."""
         peer_rate = self.rate_of(key)
         if self.rate and peer_rate:
             return min(self.rate, peer_rate)
         return self.rate or peer_rate
 
     def critical_rate_to(self, key: int) -> int:
-        """Return the rate at which a neighbour can receive critical updates, or 0 for any.
+        """Return the rate at which a neighbour can receive critical updates, or 0 for no limit.
 
         This is more than an equal share, because a node's neighbours rarely all have critical
         updates at once.
@@ -590,24 +604,24 @@ class Congestion(Activity):
     # Advice for the tree and for failure detection
 
     def are_slow_lines_rare(self) -> bool:
-        """Return whether most nodes have no limit, and can take over the work of the others.
+        """Return whether most nodes have no rate limit, and can take work off the slow nodes.
 
-        If many nodes have a limit, their reports spread slowly. The peers that have recently
-        answered echoes reveal it sooner.
+        If many nodes have a limit, their reports spread slowly. So the peers that recently answered
+        echoes serve as a sample, which shows this sooner.
         """
         if 3 * len(self.reports.limited) > self._replica.roster_size:
             return False
         return 2 * sum(self._peers_limited) <= len(self._peers_limited)
 
     def is_slower_than_peers(self, now: int) -> bool:
-        """Return whether this node has had a limit for a while, and its sampled peers have none."""
+        """Return whether this node has been rate limited for a while, unlike most sampled peers."""
         if not self.rate or now - self.limited_at < SETTLE_NS:
             return False
         sampled = len(self._peers_limited)
         return sampled >= MIN_PEER_SAMPLE and 4 * sum(self._peers_limited) < sampled
 
     def note_peer(self, key: int) -> None:
-        """Record whether a random peer that has just answered has a limit."""
+        """Record whether a random peer that has just answered an echo has a rate limit."""
         self._peers_limited = [*self._peers_limited[1 - MAX_PEER_SAMPLE :], self.rate_of(key) > 0]
 
     def round_trip(self, now: int) -> int:
@@ -635,7 +649,7 @@ class Congestion(Activity):
             return MAX_BLOCKED_SUSPICION_FACTOR
         factor = min(2 * self.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
         if self.reports.has_hearsay():
-            # Slow lines are just being discovered, and the report on this one may not be here yet.
+            # Slow nodes are still being discovered, and this suspect's report may be in transit.
             return max(factor, HEARSAY_SUSPICION_FACTOR)
         return factor
 
@@ -646,7 +660,7 @@ class Congestion(Activity):
         return self._backlogs.get(key, (0, 0))[0]
 
     def status(self, now: int) -> LineStatus:
-        """Return the condition of this node's line."""
+        """Return the status of this node's network link."""
         if self.state is not State.LIMITED:
             return LineStatus()
         is_overloaded = now - self._overloaded_at < STATUS_MEMORY_NS
@@ -655,7 +669,7 @@ class Congestion(Activity):
         return LineStatus(self.rate, is_bottleneck, is_overloaded, behind)
 
     def slow_lines(self, now: int) -> dict[int, LineStatus]:
-        """Return the status of every limited line, including this node's, by the node's key."""
+        """Return the link status of every rate-limited node, including this one, by node key."""
         lines = {}
         for key, report in self.reports.limited.items():
             is_confirmed = report.number != HEARSAY and key != self._replica.key
@@ -666,4 +680,4 @@ class Congestion(Activity):
         return lines
 
 
-_IDLE = Meter(0)  # stands in while nothing is counted, and is never written to
+_IDLE = Meter(0)  # a placeholder while traffic is not counted; it is never written to

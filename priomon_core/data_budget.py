@@ -1,9 +1,10 @@
 """Send intervals for nodes with a monthly data budget, and small rate limiters.
 
-A node announces in its description how many bytes per month it may use. From that and the size of
-the cluster, every node computes that node's *send interval*: the time between two datagrams on one
-of its links, in each direction. Two neighbours use the longer of their intervals. So no negotiation
-is needed, and the interval follows the cluster as it grows.
+A node announces in its description how many bytes per month it may use. Such a node is *metered*.
+From the budget and the cluster size, every node computes the metered node's *send interval*: the
+time between two datagrams on one of its tree links, in each direction. Two neighbours use the
+longer of their intervals. So no negotiation is needed, and the interval follows the cluster as it
+grows.
 
 Costs are counted at the network interface, in both directions. In each interval, a link carries two
 datagrams and one update of every node. If any node is unmetered, the metered ones are leaves of the
@@ -28,9 +29,9 @@ METERED_LINKS = 3
 EMPTY_PUSH_BYTES = 30
 UPDATE_BYTES = 12  # a typical update of one node
 ROUTINE_SHARE = 0.6
-LINK_ALARM_BURST = 100  # urgent pushes over one link
-OWN_ALARM_BURST = 25  # urgent pushes of a node's own alarms
-CONTACT_BURST = 50  # extra contacts that spread the news of a death
+LINK_ALARM_BURST = 100  # token bucket size for urgent pushes over one tree link
+OWN_ALARM_BURST = 25  # token bucket size for urgent pushes of a node's own alarms
+CONTACT_BURST = 50  # token bucket size for extra gossip exchanges that announce a death
 REFILL_INTERVALS = 16  # send intervals in which a token bucket gains one token
 
 
@@ -58,11 +59,11 @@ def _cost(nodes: int, metered: int) -> float:
 
 
 def throttle_factor(spent: float, share: float, budget: int) -> int:
-    """Return n such that a node should send updates with only every n-th pulse.
+    """Return n such that a node stays in budget by sending updates with only every n-th pulse.
 
-    The node has `spent` so many bytes this month, and `share` is what it was entitled to so far.
-    The other pulses carry a keepalive, which costs less than half as much. A node may be one day
-    ahead, because a start costs as much as several hours.
+    `spent` is the number of bytes used this month, and `share` is the budget prorated to today. The
+    other pulses (tree heartbeats) carry a keepalive, which costs less than half as much. A node may
+    overspend by one day's budget, because starting up costs as much as several hours of operation.
     """
     day = budget / 31
     if spent > share + 2 * day or spent > budget - day / 2:
@@ -73,7 +74,8 @@ def throttle_factor(spent: float, share: float, budget: int) -> int:
 class TokenBucket:
     """A token bucket for urgent datagrams that holds `capacity` tokens.
 
-    It gains one token every `REFILL_INTERVALS` send intervals, counting at most a month for each.
+    It gains one token every `REFILL_INTERVALS` send intervals, with the interval capped at one
+    month.
     """
 
     def __init__(self, capacity: int) -> None:
@@ -93,9 +95,10 @@ class TokenBucket:
 
 
 class RateLimit:
-    """A limit on the extra sends in one round.
+    """A limit on how often a node sends outside its regular schedule in one gossip round.
 
-    Each pause must be `step` ns longer than the previous one, so that the batches grow.
+    The minimum pause between sends grows by `step` ns with each send, so later sends batch more
+    updates.
     """
 
     def __init__(self, limit: int, step: int) -> None:
@@ -104,7 +107,7 @@ class RateLimit:
         self.reset(limit)
 
     def reset(self, limit: int) -> None:
-        """Start a round with `limit` sends."""
+        """Start a new round in which `limit` sends are allowed."""
         self._limit = limit
         self._used = 0
 

@@ -1,7 +1,7 @@
 """A node's description: its release, tags, metrics and data budget, as text.
 
-The description travels with every introduction of the node, and is forwarded unchanged. Each line
-has tab-separated fields:
+The description is part of the node's identity, which is sent to each peer that does not know the
+node yet. Other nodes forward it unchanged. Each line has tab-separated fields:
 
     v  0.2.0  2                the release, its highest wire format, and the lowest unless it is 1
     t  role  db                a tag
@@ -10,20 +10,21 @@ has tab-separated fields:
     u  load  temperature=98    standard metrics by name, with the alarm if it is not the default
     d  10000000                the data budget in bytes per month (see data_budget.py)
 
-Metrics are listed in the order of their levels. A node that lists none has the built-in ones.
-Unknown lines and trailing fields are ignored, so that later releases can add them. The meaning of
-`b` and of the names in `u` never changes. A standard metric that a later release adds gets an `m`
-line, so that older releases can show it too.
+Metrics are listed in the order in which updates carry their values. A node that lists none has the
+built-in metrics. Unknown lines and trailing fields are ignored, so that later releases can add
+them. The meaning of `b` and of the names in `u` never changes. A standard metric that a later
+release adds gets an `m` line, so that older releases can show it too.
 
-A node that changes its description continues as a new generation, so a level is never decoded with
-the wrong metrics. Sending only a hash of the metrics, and the list on request, would save a few
-dozen bytes once per node. But metrics that a node stores without knowing their definition would
-then have to be hidden everywhere.
+A node that changes its description continues as a new generation, so a value is never decoded with
+the wrong metric definition. Sending only a hash of the metrics, and the list on request, would save
+a few dozen bytes once per node. But a node could then hold values before it has their definitions,
+and all code that shows values would have to hide them.
 
 *Wire formats* are numbered, and each one only adds message kinds and flags. Two nodes therefore use
 the lower of their highest formats. A node without a `v` line predates the numbering and supports
-format 1. The line adds 10 B to every introduction. A version number in every datagram would cost a
-byte each and tell a sender nothing about its recipient, and negotiating would cost a round trip.
+format 1. The line adds 10 B to each identity that is sent. A version number in every datagram would
+cost a byte each and tell a sender nothing about its recipient, and negotiating would cost a round
+trip.
 """
 
 from __future__ import annotations
@@ -40,10 +41,10 @@ from priomon_core import __version__
 from priomon_core.errors import SettingError
 from priomon_core.metrics import BUILT_IN, MAX_METRICS, STANDARD_METRICS, STORAGE, Metric, Priority
 
-MAX_DESCRIPTION_BYTES = 800  # so that an introduction fits in a datagram
+MAX_DESCRIPTION_BYTES = 800  # so that an identity with its values fits in a datagram
 MAX_BUDGET_BYTES = 1 << 62  # per month
 TAG_NAME = re.compile(r"[A-Za-z_][\w.-]*")
-STORAGE_PREFIX = f"{STORAGE.name}_"  # of the metric of a single file system
+STORAGE_PREFIX = f"{STORAGE.name}_"  # starts the metric name of a single file system
 STANDARD_BY_NAME = {metric.name: metric for metric in STANDARD_METRICS}
 # Every release that reads descriptions knows the first eight standard metrics by name.
 DESCRIBED_IN_FULL = {metric.name for metric in STANDARD_METRICS[8:]}
@@ -59,7 +60,7 @@ class Release(NamedTuple):
     highest: int
 
     def shares(self, other: Release) -> int:
-        """Return the highest format that both releases support, or 0 if there is none."""
+        """Return the highest wire format that both releases support, or 0 if there is none."""
         highest = min(self.highest, other.highest)
         if highest < max(self.lowest, other.lowest):
             return 0
@@ -145,7 +146,7 @@ def _release_line(release: Release) -> _Line:
 
 
 def _metric_lines(metrics: Sequence[Metric]) -> list[_Line]:
-    """Return the shortest lines that list these metrics in order."""
+    """Return the shortest description lines that list these metrics in order."""
     lines: list[_Line] = []
     leading = metrics[: len(BUILT_IN)]
     if list(map(_metric_line, leading)) == list(map(_metric_line, BUILT_IN)):
@@ -165,7 +166,11 @@ def _is_known_by_name(metric: Metric) -> bool:
 
 
 def _metric_line(metric: Metric) -> _Line:
-    """Return the `m` line of a metric. Of the filter, it says only whether it keeps the bound."""
+    """Return the `m` line that describes a metric.
+
+    The line does not name the metric's filter. It records only whether the filter guarantees the
+    error bound.
+    """
     line = ["m", metric.name, metric.unit, _format_number(metric.bound), str(int(metric.priority))]
     if metric.scale == "log":
         line.append(f"l{_format_number(metric.floor)}")
@@ -258,5 +263,5 @@ def _parse_metric(name: str, unit: str, bound: str, priority: str, *options: str
             case "a":
                 fields["alarm"] = float(argument)
             case "f":
-                fields["filter"] = "schedule"  # stands in for any filter that keeps no bound
+                fields["filter"] = "schedule"  # represents any filter without an error bound
     return Metric(name, unit, float(bound), Priority(int(priority)), **fields)

@@ -2,8 +2,8 @@
 
 Detection piggybacks on the gossip that is sent anyway. The node picks its gossip partners in
 rotation, and the message that starts an exchange is a probe. A partner with nothing to say replies
-with an ack. Claims fill the free space in datagrams. In a healthy cluster, these acks are the only
-cost of detection.
+with an ack. Membership claims (alive, suspect, dead, left) fill the free space in datagrams. In a
+healthy cluster, these acks are the only cost of detection.
 
 Three rules protect live nodes and heal partitions:
 
@@ -12,9 +12,9 @@ Three rules protect live nodes and heal partitions:
   claims reach nearly all nodes, but not all.
 - Together, the nodes ping each departed node about once per `reconnect` interval.
 
-Departed nodes are not introduced to others and are left out of comparisons (`Replica.present`). So
-a death costs nothing once all nodes know of it, nodes that join later agree with the rest, and two
-nodes that disagree about a third one notice it.
+Departed nodes (dead or left) are not announced to nodes that do not know them, and are left out of
+anti-entropy (`Replica.present`). So a death costs nothing once all nodes know of it, nodes that
+join later agree with the rest, and two nodes that disagree about a third one notice it.
 """
 
 from __future__ import annotations
@@ -45,16 +45,16 @@ from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
 from priomon_core.swim import Awareness, Detector, Swim
 from priomon_core.table import REQUEST_FLAG, Row
 
-MAX_CONTACTS = 256  # nodes for which the time of the last message is kept
-MIN_SILENCE_NS = 600 * SECOND  # without an update, before a node is probed outside the rotation
-MAX_SILENCE_NS = 24 * 3600 * SECOND  # the same for a node with a very small data budget
+MAX_CONTACTS = 256  # the number of nodes whose last message time is kept
+MIN_SILENCE_NS = 600 * SECOND  # a node with no update for this long gets an extra probe
+MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps that time for a node with a tiny data budget
 MAX_RECONNECTS = 8  # pings to departed nodes per round
-RECONNECTS_AFTER_ISOLATION = 32  # the same, including suspects, after this node was cut off
-CATCH_UP_PERIODS = 10  # between two requests for the last updates of departed nodes
-CONFIRMING_NODES = 5  # probe a node themselves when they learn that it is suspected
-GOODBYE_FANOUT = 32  # large, because most peers may be shutting down at the same time
-SLOW_CONTACT_SHARE = 0.15  # of its turns as a gossip partner that a slow node gets
-SLOW_CLAIMS_BYTES = 44  # per message on a slow link, for claims that are only forwarded
+RECONNECTS_AFTER_ISOLATION = 32  # pings per round to departed and suspect nodes after being cut off
+CATCH_UP_PERIODS = 10  # interval between requests for the final updates of departed nodes
+CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
+GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
+SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
+SLOW_CLAIMS_BYTES = 44  # space for forwarded claims in each message on a slow link
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
 
 # detection.pxd declares the following names as C integers.
@@ -188,7 +188,7 @@ class FailureDetection(Receiver):
     # Rounds
 
     def needs_to_gossip(self, now: int) -> bool:
-        """Return whether to contact peers only to spread claims, if the data budget allows it."""
+        """Return whether to start an exchange only to spread claims, within the data budget."""
         if not self.membership.is_unsettled() or not self._congestion.has_room(None, now):
             return False
         interval = self.replica.pace(self.replica.key)
@@ -220,7 +220,7 @@ class FailureDetection(Receiver):
         return self._congestion.rate_of(key) > 0 and self._congestion.are_slow_lines_rare()
 
     def on_round_started(self, messages: Outbox, now: int) -> None:
-        """Turn the first message to each partner into a probe, and do this round's checks."""
+        """Mark the first message to each partner as a probe, and run this round's checks."""
         for peer, message in messages:
             message.probe = self.detector.probes
             key = self._directory.key_at(peer)
@@ -246,7 +246,7 @@ class FailureDetection(Receiver):
         """Probe a node that has published nothing for a long time.
 
         The rotation skips nodes behind NAT or with a data budget, so their death could go
-        unnoticed. Each round checks another slot, and the nodes take turns in doing so.
+        unnoticed. In each round, one node of the cluster checks one origin. Both rotate.
         """
         replica = self.replica
         cycle, slot = divmod(now // self.membership.period, len(replica.versions))
@@ -273,10 +273,12 @@ class FailureDetection(Receiver):
         return is_chosen and self._congestion.has_room(None, now)
 
     def _ping_departed(self, now: int) -> tuple[Claim, ...]:
-        """Ping some departed nodes, and return at most one question for this round's partner.
+        """Ping some departed nodes, and return at most one claim that questions a node's death.
+
+        The claim is for this round's gossip partner; see `Membership.question_death`.
 
         Nodes that left are pinged too, because their next generation may have the same address.
-        Nodes that a peer considers alive come first, and the question is about one of these.
+        Nodes that a peer considers alive come first, and the claim is about one of them.
         """
         membership = self.membership
         candidates = list(membership.departed)
@@ -299,15 +301,16 @@ class FailureDetection(Receiver):
         return ()
 
     def _budget_allows(self, key: int, interval: int) -> bool:
-        """Return whether to send a ping that is due once per `interval`.
+        """Return whether the data budgets allow a ping that is due once per `interval`.
 
-        If either node has a data budget, pings are thinned out at random to its send interval.
+        If either node has a data budget, pings are skipped at random, so that on average one is
+        sent per send interval.
         """
         budget_interval = max(self.replica.pace(self.replica.key), self.replica.pace(key))
         return budget_interval <= interval or self._random.random() * budget_interval < interval
 
     def _catch_up(self, partner: Peer, now: int) -> None:
-        """Request the last updates of some departed nodes, which may not have reached all nodes."""
+        """Request the final updates of some departed nodes, in case this node missed them."""
         departed = list(self.membership.departed)
         recent = departed[-MAX_RECONNECTS:]
         earlier = departed[:-MAX_RECONNECTS]
@@ -337,7 +340,7 @@ class FailureDetection(Receiver):
         self.detector.wake(now)
 
     def _extend_suspicions(self, now: int) -> None:
-        """Give suspects more time if a reply takes more than half a period."""
+        """Extend suspicion timeouts if replies are expected to take more than half a period."""
         congestion = self._congestion
         period = self.membership.period
 
@@ -350,7 +353,7 @@ class FailureDetection(Receiver):
             self.membership.extend_suspicions(factor_of)
 
     def on_stall(self, now: int, late: int) -> None:
-        """Discount the silence of others after this node was suspended or starved for `late` ns."""
+        """Postpone failure timeouts after this node was suspended or CPU-starved for `late` ns."""
         self.awareness.worsen()
         self.detector.stalled(late)
         self.membership.postpone(late + self.membership.period)
@@ -390,7 +393,7 @@ class FailureDetection(Receiver):
         assert isinstance(message, Call)
         self._handle_call(message, source, now)
         if self.replica.known(message.sender) is None:
-            # Both nodes may have restarted during a partition, so that no third one knows both.
+            # Both nodes may have restarted during a partition, so that no other node knows both.
             self._strategy.greet(source, now)
 
     def _handle_call(self, call: Call, source: Peer, now: int) -> None:
@@ -442,7 +445,7 @@ class FailureDetection(Receiver):
         self.attach_claims()
 
     def _find_contested(self, message: Message) -> None:
-        """Find departed nodes that a message's sender considers alive, and repeat their claims.
+        """Find departed nodes that a message's sender considers alive, and resend their claims.
 
         The sender may be right, so these nodes are also pinged in the next round.
         """
@@ -467,7 +470,7 @@ class FailureDetection(Receiver):
         self.replica.superseded.clear()
 
     def _apply_claims(self, claims: Sequence[Claim], source: Peer, now: int) -> tuple[Claim, ...]:
-        """Apply received claims, and return the stronger ones to send back."""
+        """Apply received claims, and return the local claims that override them, as a reply."""
         membership = self.membership
         incarnation = membership.incarnation
         replies: dict[Claim, None] = {}  # an ordered set
@@ -485,7 +488,7 @@ class FailureDetection(Receiver):
         return tuple(replies)
 
     def _note_slow_suspect(self, sender: int, now: int) -> None:
-        """Report a sender to congestion control if it is taking long to refute a suspicion."""
+        """Tell congestion control about a suspect that still sends but is slow to refute."""
         peer = self.membership.peer_state(sender)
         if peer is None or peer.state != State.SUSPECT:
             return
@@ -493,7 +496,7 @@ class FailureDetection(Receiver):
             self._congestion.note_slow_suspect(sender, now)
 
     def _confirm_new_suspects(self, now: int) -> None:
-        """Probe each new suspect with a probability that makes `CONFIRMING_NODES` nodes do so."""
+        """Probe each new suspect at random, so that about `CONFIRMING_NODES` nodes probe it."""
         membership = self.membership
         self._congestion.note_trouble(now, True)
         while membership.new_suspects:
@@ -559,7 +562,7 @@ class FailureDetection(Receiver):
                 outbox[index] = (peer, message.with_claims(claims))
 
     def _accusation_against(self, key: int | None) -> tuple[Claim, ...]:
-        """Return the claim that a node is not alive, or no claim if it is."""
+        """Return a tuple with the claim that a node is not alive, or an empty tuple if it is."""
         if key is None:
             return ()
         peer = self.membership.peer_state(key)
@@ -618,7 +621,7 @@ class FailureDetection(Receiver):
         self._send(helper, Call(self.replica.key, _PING_REQUEST, self.replica.key, target))
 
     def helpers(self, target: int, count: int) -> list[int]:
-        """Return up to `count` random live nodes, except those with a budget or a slow link."""
+        """Return up to `count` random live nodes to probe `target`, except metered or slow ones."""
         suitable = [
             key
             for key in self._sample_live_keys(count)
@@ -638,7 +641,10 @@ class FailureDetection(Receiver):
 
 
 def _live_versions(message: Message) -> tuple[int, Row | None]:
-    """Return (first slot, versions) if a message lists only origins that its sender has alive."""
+    """Return (first slot, versions) if a message lists only nodes that its sender considers alive.
+
+    For any other message, return (0, None).
+    """
     if isinstance(message, Digest) and message.roster is None:
         return message.start, message.versions
     if isinstance(message, Delta) and message.introductions:

@@ -1,10 +1,10 @@
-"""Round-trip measurement, the spreading of line reports, and the enforcement of the rate limit.
+"""Measures round trips, gossips reports about slow network links, and enforces the rate limit.
 
-The receiver of an `Echo` answers immediately with another one that has the same number. Pings
-cannot serve this purpose, because an ack does not say which of several pings it answers. Echoes go
-to random peers, most of which have empty queues, so the delay is that of the node's own line. A
-node sends echoes only while it checks its line, has a limit, or has reports to forward, and only to
-nodes that support wire format 3.
+The receiver of an `Echo` answers immediately with an `Echo` that has the same number. Pings cannot
+serve this purpose, because an ack does not say which of several pings it answers. Echoes go to
+random peers, most of which have empty queues, so the delay is that of the node's own network link.
+A node sends echoes only while it checks for congestion, has a rate limit, or has reports to
+forward, and only to nodes that support wire format 3.
 """
 
 from __future__ import annotations
@@ -42,16 +42,16 @@ ECHO_FORMAT = 3  # the first wire format with echoes
 MAX_REPORTS = 8  # in one echo
 MAX_PENDING = 32  # unanswered echoes that a node remembers
 TARGET_CANDIDATES = 4  # random peers from which the target of an echo is chosen
-HEARSAY_FANOUT = 3  # echoes that immediately spread a report that affects suspicion timeouts
-ECHO_SHARE = 0.03  # of a node's rate, for its own echoes; answering others takes about as much
-ROUND_TRIPS_BETWEEN_ECHOES = 8  # at least, because the peers' lines may be slow too
+HEARSAY_FANOUT = 3  # echoes sent at once to spread a report that affects suspicion timeouts
+ECHO_SHARE = 0.03  # share of a node's rate for its own echoes; replies take about as much again
+ROUND_TRIPS_BETWEEN_ECHOES = 8  # a minimum, because the peers' links may be slow too
 MAX_ECHO_INTERVAL_NS = 5 * SECOND
 NOTIFY_EVERY_NS = 30 * SECOND  # how often a limited node sends its report to each neighbour
 NOTIFY_CHANGE = 1.25  # it also does so when the neighbour's share changes by this factor
 
 
 class Echo(Message):
-    """A request for an immediate answer with the same `number` (0 to 255), or that answer.
+    """A round-trip probe or its immediate reply, matched by `number` (0 to 255).
 
     Both carry `reports`, sorted by key. `backlog` is how long the sender's oldest update for the
     recipient has been waiting, encoded with `encode_age`, or 0 if none is waiting.
@@ -81,7 +81,7 @@ class Echo(Message):
 
 
 def is_bulk(message: Message) -> bool:
-    """Return whether a message may be dropped on a full line, to be repeated by anti-entropy."""
+    """Return whether a message may be dropped under congestion, since anti-entropy will retry."""
     if message.probe:
         return False
     if isinstance(message, Delta):
@@ -108,12 +108,12 @@ class LineMonitor(Receiver):
         self._outbox = outbox
         self._directory = directory
         self._others = others
-        self._number = 0  # of the last echo
+        self._number = 0  # the sequence number of the last echo
         # The target of each measuring echo and when it was sent, by number.
         self._pending: dict[int, tuple[Peer, int]] = {}
         self._measured_at = self._denied_at = -NEVER
-        self._report: LineReport | None = None  # the last one about this node's own line
-        # The share that was last sent to each neighbour, and when.
+        self._report: LineReport | None = None  # the last report on this node's own link
+        # The share of the rate that was last announced to each neighbour, and when.
         self._notified: dict[int, tuple[float, int]] = {}
 
     def round(self, now: int) -> None:
@@ -139,7 +139,7 @@ class LineMonitor(Receiver):
         if congestion.is_enabled:
             self._receive_reports(message.reports, now)
         if message.backlog and not congestion.rate_of(message.sender):
-            # The sender has no limit, so its updates are waiting for this node's line.
+            # The sender has no limit, so its updates are delayed by this node's network link.
             congestion.note_backlog(message.sender, decode_age(message.backlog), now)
         if message.is_answer:
             self._receive_answer(message, source, now)
@@ -181,7 +181,7 @@ class LineMonitor(Receiver):
     def enforce_rate(self, start: int, now: int, answers_probe: bool = False) -> None:
         """Count the messages in the outbox from index `start` on, and drop excess bulk messages.
 
-        If the node `answers_probe`, the first message is always kept, because the prober is waiting
+        If `answers_probe` is set, the first message is always kept, because the prober is waiting
         for it.
         """
         congestion = self._congestion
@@ -194,7 +194,7 @@ class LineMonitor(Receiver):
         self._outbox[start:] = kept
 
     def _echo_interval(self, now: int) -> int:
-        """Return the pause between two measuring echoes."""
+        """Return the interval between two round-trip measurements."""
         congestion = self._congestion
         if congestion.state is State.CHECKING:
             return 0
@@ -207,7 +207,7 @@ class LineMonitor(Receiver):
         return min(interval, MAX_ECHO_INTERVAL_NS)
 
     def _measure(self, now: int) -> None:
-        """Send an echo to a random peer, if possible to one without a limit."""
+        """Send an echo to a random peer, preferring one without a rate limit."""
         candidates = []
         for peer in self._others(TARGET_CANDIDATES):
             key = self._key_if_echoing(peer)
@@ -237,7 +237,7 @@ class LineMonitor(Receiver):
         return self._number
 
     def _deny_hearsay(self, now: int) -> bool:
-        """Contradict a wrong guess that this node is slow, and return whether that was done.
+        """Refute another node's guess that this node is slow, and return whether it was refuted.
 
         Otherwise its peers would take too long to detect its failure.
         """
@@ -249,9 +249,10 @@ class LineMonitor(Receiver):
         return True
 
     def _publish_report(self, now: int, always: bool = False) -> None:
-        """Update the report about this node's line.
+        """Update the report about this node's network link.
 
-        A node that has no limit and had none publishes nothing, unless `always` is set.
+        Unless `always` is set, this does nothing if the node has no rate limit now and had none in
+        its previous report.
         """
         congestion, previous = self._congestion, self._report
         if not always and not congestion.rate and (previous is None or not previous.rate):
@@ -284,11 +285,11 @@ class LineMonitor(Receiver):
             peer = self._directory.peer_of(key)
             if peer is not None and self._key_if_echoing(peer) is not None:
                 self._notified[key] = share, now
-                # Only a neighbour without a limit needs to answer, with the backlog for this line.
+                # Only an unlimited neighbour must reply, to report its backlog for this node.
                 self._send(peer, key, self._next_number(), is_answer=congestion.rate_of(key) > 0)
 
     def _send(self, peer: Peer, key: int, number: int, is_answer: bool) -> None:
-        """Send an echo with reports to forward. A limited node always includes its own."""
+        """Send an echo with reports to forward. A rate-limited node always adds its own report."""
         congestion = self._congestion
         count = 1 if congestion.line_rate(key) else MAX_REPORTS - 1
         reports = {report.key: report for report in congestion.reports.take_unforwarded(count)}

@@ -17,7 +17,7 @@ CLAIMS_FLAG = 8  # in the first byte: the datagram ends with claims
 IPV4 = 4  # the address types
 IPV6 = 6
 DESCRIPTION_FLAG = 8  # in the address type: a description follows
-NEGATIVE_FLAG = 1 << 54  # added to the absolute value of a negative level
+NEGATIVE_FLAG = 1 << 54  # added to the absolute value of a negative quantized value
 _MIN_CLAIM_BYTES = 1 + KEY_BYTES + 1
 
 
@@ -51,10 +51,10 @@ def put_text(out: bytearray, text: str) -> None:
 
 
 def put_level(out: bytearray, level: int) -> None:
-    """Append a level.
+    """Append a quantized metric value.
 
-    A negative level takes 8 bytes. Such levels are rare, and this way a reader does not need to
-    know which metrics are signed.
+    A negative value takes 8 bytes. Negative values are rare, and with this encoding the decoder
+    does not need to know which metrics are signed.
     """
     put_varint(out, level if level >= 0 else NEGATIVE_FLAG - level)
 
@@ -92,7 +92,8 @@ def put_versions(
 ) -> None:
     """Append the non-zero versions of a row that begins at slot `start`.
 
-    With a `roster`, its checksum comes first. Without one, each version is preceded by its key.
+    If `roster` (size and checksum of the set of known origins) is given, the checksum comes first.
+    Otherwise, each version is preceded by its key.
     """
     assert versions is not None, "an unreadable digest is never forwarded"
     if roster is not None:
@@ -165,7 +166,7 @@ class Reader:
         raise WireError(f"{what}: varint of more than 9 bytes")
 
     def count(self, min_item_bytes: int, what: str) -> int:
-        """Read the length of a list, and check that so many items can fit in the datagram."""
+        """Read the length of a list, and check that the rest of the datagram can hold that many."""
         number = self.varint(what)
         remaining = self.length - self.position
         if number > remaining // min_item_bytes:
@@ -209,7 +210,8 @@ class Reader:
     ) -> tuple[tuple[int, int] | None, list[int], list[int]]:
         """Read a list of versions, and return (roster, keys, versions).
 
-        A positional list has a roster and no keys. Any other has keys from `low` on, and no roster.
+        A positional list has no keys, only a roster: the size and checksum of the sender's set of
+        known origins. Otherwise the keys are at least `low`, and the roster is None.
         """
         if positional:
             checksum = self.integer("roster")
@@ -225,7 +227,7 @@ class Reader:
         return None, keys, versions
 
     def level(self) -> int:
-        """Read a level."""
+        """Read a quantized metric value."""
         number = self.varint("level")
         if number < NEGATIVE_FLAG:
             return number

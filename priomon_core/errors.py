@@ -29,7 +29,10 @@ class VersionOverflowError(PriomonError, OverflowError):
 
 
 class QueryError(PriomonError, ValueError):
-    """A read cannot start, because its target is unknown or its level needs too many nodes."""
+    """A quorum read cannot start.
+
+    Its target is unknown, or its consistency level needs more nodes than are known.
+    """
 
 
 class MemberError(PriomonError, ValueError):

@@ -16,12 +16,12 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class Joined(Event):
-    """A new node became known. Only agents report this; a simulation reads it from the rows."""
+    """A new node became known. Only agents report this; a simulation inspects the replicas."""
 
 
 @dataclass(frozen=True, slots=True)
 class Restarted(Event):
-    """A newer generation of the node replaced the one with the key `before`."""
+    """The node restarted: a newer generation replaced the one whose key is `before`."""
 
     before: int
 
@@ -36,7 +36,7 @@ class Suspected(Event):
 
 @dataclass(frozen=True, slots=True)
 class Refuted(Event):
-    """The node, which may be this one, refuted a suspicion or, if `was_dead`, its death."""
+    """A node, possibly the local one, refuted a claim that it is suspect or (`was_dead`) dead."""
 
     incarnation: int
     was_dead: bool
@@ -68,6 +68,6 @@ class Flapping(Event):
 
 @dataclass(frozen=True, slots=True)
 class Stalled(Event):
-    """This node itself woke `late` ns after its deadline, and postponed all suspicion timeouts."""
+    """The local node woke `late` ns after its deadline, and postponed all suspicion timeouts."""
 
     late: int

@@ -1,4 +1,4 @@
-"""Explains why a node is considered alive, suspect or dead, for agents and simulated nodes alike.
+"""Explains why a node is considered alive, suspect or dead, in agents and in simulations.
 
 `explain_state` returns data for programs, and `format_explanation` turns it into text.
 """
@@ -26,10 +26,10 @@ def explain_state(
     now: int,
     former: Mapping[int, str] = MappingProxyType({}),
 ) -> Explanation:
-    """Return what a node knows at `now` (ns) about the state of the node with this name.
+    """Return the local node's evidence at `now` (ns) for the state of the node called `name`.
 
     `former` has the names of restarted and forgotten nodes, by key. The result has `name`, `state`
-    and those of the other keys that apply:
+    and any of the other keys below that apply:
 
         state                    self, alive, suspect, dead, left, forgotten or unknown
         generation, incarnation  unless the state is forgotten or unknown
@@ -122,7 +122,7 @@ def _state_details(
 
 
 def format_explanation(explanation: Explanation) -> list[str]:
-    """Return an explanation as lines: the state, the evidence, and last the protocol's details."""
+    """Return an explanation as text lines: the state, then the evidence, then protocol details."""
     name = explanation["name"]
     state = explanation["state"]
     if state == "unknown":
@@ -156,7 +156,7 @@ def _state_lines(explanation: Explanation) -> list[str]:
         return [f"{name} is fine: {reason}"]
     if state == "left":
         return [f"{name} said goodbye {duration} ago, and is expected back"]
-    if explanation.get("answers"):  # an agent adds this if the machine itself is up
+    if explanation.get("answers"):  # an agent sets this key if the machine itself is up
         return [f"{name} answers, but PrioMon has not run there for {duration}"]
 
     condition = "down" if state == "dead" else "suspected"

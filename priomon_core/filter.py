@@ -3,16 +3,16 @@
 Under every filter, a metric is published
 
 - when it gets its first value,
-- when its longest silence has passed, and
-- when the sample and the last published level are on different sides of the alarm threshold.
+- when its refresh interval (`Metric.longest_silence`) has passed, and
+- when the sample and the last published value are on different sides of the alarm threshold.
 
 A metric that has had no value for a few seconds is published as absent, and again after each
-longest silence. Its next value is published at once.
+refresh interval. Its next value is published at once.
 
-The filter `bounded` also publishes a sample that is at least one bound away from the last published
-level. Observers have exactly that level, so an observer that is up to date is always within the
-bound of the newest sample. The filter `none` publishes every sample, and serves as a baseline, as
-does the simulator's `schedule`.
+The filter `bounded` also publishes a sample that is at least one error bound away from the last
+published value. Other nodes (observers) have exactly that quantized value, so an observer that is
+up to date is always within the bound of the newest sample. The filter `none` publishes every
+sample, and serves as a baseline, as does the simulator's `schedule`.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ except ImportError:
 if not cython.compiled:
     from priomon_core.arrays import logarithm, round_nearest
 
-MISSING_GRACE_NS = 5 * SECOND  # a metric is absent after this long; one late reading is not
-_NO_LEVEL = NEVER  # above all levels, including the absent ones
+MISSING_GRACE_NS = 5 * SECOND  # a metric is published as absent after this long without a value
+_NO_LEVEL = NEVER  # greater than all quantized values and absence markers
 
-Change = tuple[int, int]  # metric index, level
+Change = tuple[int, int]  # metric index, quantized value
 
 
 class Filter:
@@ -49,18 +49,19 @@ class Filter:
     def worth(self, position: float, held: float, now: int) -> bool:
         """Return whether to publish a sample that was taken at `now` (ns).
 
-        `position` is the sample and `held` the last published value, both in bounds (see
-        `Metric.position`). `held` is infinite if observers have no value. The filter sees every
-        sample that has a value, even one that will be published regardless of its answer.
+        `position` is the sample and `held` the last published value, both in units of the error
+        bound (see `Metric.position`). `held` is infinite if observers have no value. The filter
+        sees every sample that has a value, even one that will be published regardless of this
+        method's result.
         """
         return True
 
 
 class Bounded(Filter):
-    """The filter `bounded`."""
+    """The filter `bounded`, which skips samples within the error bound of the published value."""
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """Return whether the sample is at least one bound away from the published value."""
+        """Return whether the sample is at least one error bound from the published value."""
         return abs(position - held) >= 1.0
 
 
@@ -71,7 +72,7 @@ class PluginFilter(Filter):
         self._inner = inner
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """Ask the user's filter."""
+        """Return whether the user's filter wants to publish the sample."""
         return self._inner.worth(position, held, now)
 
 
@@ -98,7 +99,7 @@ class MetricRule:
     def locate(self, value: float) -> float:
         """Return `Metric.position` of a sample, or NaN if the sample is not finite.
 
-        Raises `SampleError` if no level can represent the value.
+        Raises `SampleError` if the value is outside the range that can be quantized.
         """
         if not self._floor:
             position = value / self._divisor
@@ -134,19 +135,19 @@ class MetricGate:
 
     def __init__(self, rule: MetricRule, phase: float) -> None:
         self.rule = rule
-        self.held = _NO_LEVEL  # the last published level
-        self.position = nan  # of the current sample
+        self.held = _NO_LEVEL  # the last published quantized value
+        self.position = nan  # the current sample, in units of the error bound
         self.published = 0
         self.filtered = 0
         self.missing = 0
         self._filter = rule.shared or PluginFilter(rule.filter(rule.metric))
         self._phase = phase
         self._missing_since = NEVER
-        self._republish_at = 0  # the end of the longest silence
-        self._early_republish_at = 0  # three quarters into it
+        self._republish_at = 0  # the end of the refresh interval
+        self._early_republish_at = 0  # three quarters into the refresh interval
 
     def level(self, value: float, now: int, early: bool) -> int:
-        """Return the level to publish for the current sample, or `_NO_LEVEL`."""
+        """Return the quantized value to publish for the current sample, or else `_NO_LEVEL`."""
         rule = self.rule
         if self.position != self.position:  # NaN
             self.missing += 1
@@ -154,7 +155,7 @@ class MetricGate:
         elif self._should_publish(value, now, early):
             self.published += 1
             level = round_nearest(self.position * STEPS_PER_BOUND)
-            if rule.alarm < inf:  # slower, but keeps the level on the sample's side of the alarm
+            if rule.alarm < inf:  # slower, but never rounds across the alarm threshold
                 level = rule.metric.level(value)
         else:
             self.filtered += 1
@@ -180,9 +181,9 @@ class MetricGate:
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
 
     def _absent_level(self, now: int, is_expected: bool) -> int:
-        """Return the level to publish for a sample without a value, or `_NO_LEVEL`."""
+        """Return the absence marker to publish for a sample without a value, or `_NO_LEVEL`."""
         if self._missing_since == NEVER:
-            # A metric that never had a value, such as a disabled one, is not missed.
+            # A metric that never had a value, such as a disabled one, is not reported as absent.
             if is_expected or self.held != _NO_LEVEL:
                 self._missing_since = now
             return _NO_LEVEL
@@ -194,10 +195,10 @@ class MetricGate:
 
 
 class Publisher:
-    """Selects the values of a node's samples to publish, and counts its decisions.
+    """Selects which sampled values a node publishes, and counts published and skipped samples.
 
-    `phase` (0 to 1) shortens the first silence of every metric by that share. Each node picks it at
-    random, because nodes that start together would otherwise always republish together.
+    `phase` (0 to 1) shortens the first refresh interval of every metric by that fraction. Each node
+    picks it at random, because nodes that start together would otherwise always republish together.
     """
 
     def __init__(self, metrics: Sequence[Metric], phase: float = 0.0) -> None:
@@ -228,7 +229,7 @@ class Publisher:
 
         `values` has one number per metric, in the metric's unit. Infinity marks a failed
         measurement, and NaN a metric that is not expected to have a value, such as a disabled one.
-        With `early`, a metric in the last quarter of its longest silence is republished now.
+        With `early`, a metric in the last quarter of its refresh interval is republished now.
 
         Raises `SampleError` for the wrong number of values or a value that is out of range.
         Nothing is counted or changed in that case.

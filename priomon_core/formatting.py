@@ -1,8 +1,9 @@
 """Formats values, durations and lists for people, and escapes untrusted text.
 
-Names, tags, units and mount points come from other machines, and API responses from any server, so
-they must be escaped for the place where they are shown. The web page, Prometheus series and the log
-have their own escaping. A shell is given only names that pass `identity.is_plain_name`.
+Names, tags, units and mount points come from other machines, and API responses may come from any
+server. Such text must be escaped for the context in which it is shown. The web page, Prometheus
+series and the log have their own escaping. A shell is given only names that pass
+`identity.is_plain_name`.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ def format_quantity(value: float, unit: str) -> str:
 
 
 def escape_terminal(text: str) -> str:
-    """Replace control characters and changes of text direction with question marks."""
+    """Replace control characters and bidirectional text overrides with question marks."""
     if text.isprintable():
         return text
     return "".join(character if character.isprintable() else "?" for character in text)

@@ -4,9 +4,9 @@ The *generation* grows with every start of the node, and an *origin* is one gene
 On the wire, an origin is identified by a 32-bit *key*, which is a hash of name and generation. A
 restarted node is therefore a new origin from its first datagram on, whatever its address.
 
-Replicas sort origins by key, so an interval of keys means the same origins to all nodes without any
-agreement on numbers. Numbers assigned by a leader would be shorter, but need a leader. Keys of 64
-bits would double the size of digests. Among 20,000 origins, two have the same key with a
+Replicas sort origins by key, so a key range refers to the same origins on all nodes, and the nodes
+need not agree on a numbering. Numbers assigned by a leader would be shorter, but need a leader.
+Keys of 64 bits would double the size of digests. Among 20,000 origins, two have the same key with a
 probability of 1 in 21; one of them then starts a new generation (see conflicts.py).
 """
 
@@ -27,7 +27,7 @@ KEY_BYTES = 4
 KEY_BITS = 8 * KEY_BYTES
 MAX_NAME_BYTES = 63  # like one label of a host name
 MAX_GENERATION = (1 << 48) - 1
-PLAIN_PUNCTUATION = str.maketrans("", "", ".-@:[]")  # deletes what a plain name allows besides _
+PLAIN_PUNCTUATION = str.maketrans("", "", ".-@:[]")  # deletes a plain name's punctuation, except _
 
 
 class Address(NamedTuple):
@@ -100,7 +100,7 @@ class Identity:
     def full_name(self) -> str:
         """NAME@HOST:PORT, with NAME truncated so that the whole is a valid name.
 
-        A node takes this name while another machine uses its plain one. Identities with the same
+        A node takes this name while another machine uses NAME. Identities with the same
         full name are generations of one node.
         """
         return _full_name(self.name, self.address)
@@ -121,7 +121,7 @@ def origin_key(name: str, generation: int) -> int:
 
 
 def is_plain_name(name: str) -> bool:
-    """Return whether a name is safe to use in a shell, a path, a mail and a spreadsheet.
+    """Return whether a name is safe to use in a shell, a path, an email and a spreadsheet.
 
     A plain name starts with a letter or digit, and has only letters of any language, digits and
     . _ - @ : [ ]. Other names are still valid, because earlier releases allowed them.

@@ -1,9 +1,9 @@
-"""Reports about the slow lines in a cluster.
+"""Reports about the slow network links in a cluster.
 
-A *line* is a machine's connection to the network. A node that has to limit its rate (see
-congestion.py) publishes a `LineReport`, which spreads by gossip on the messages of echoes.py. Other
-nodes then send less to that node, and wait longer for its answers. A cluster without slow lines has
-no reports and spends nothing on them.
+In identifiers, `line` means a machine's network link, as opposed to a link of the broadcast tree. A
+node that has to limit its rate (see congestion.py) publishes a `LineReport`, which spreads by
+gossip on `Echo` messages (see echoes.py). Other nodes then send less to that node, and wait longer
+for its answers. A cluster without slow links has no reports and spends no bandwidth on them.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from priomon_core.table import varint_size
 
 REFRESH_NS = 120 * SECOND  # the report of a limited node is spread again at least this often
 REPORT_TTL_NS = 3 * REFRESH_NS
-HEARSAY = 0  # the number of a report that another node has guessed; any real report replaces it
+HEARSAY = 0  # `LineReport.number` of another node's guess; the node's own report replaces it
 HEARSAY_TTL_NS = 40 * SECOND
 FORWARD_COUNT = 5  # echoes on which each node forwards a report; this reaches 99% of the nodes
 MAX_RATE = (1 << 35) - 1  # bytes per second
@@ -30,13 +30,13 @@ MIN_REPORT_BYTES = KEY_BYTES + 6  # bytes
 
 
 class LineStatus(NamedTuple):
-    """The condition of one machine's line, as shown to users.
+    """The status of one machine's network link, as shown to users.
 
     Attributes:
         rate: The node's limit in each direction, in bytes per second with headers, or 0 for none.
-        is_bottleneck: Whether the line is holding updates back.
-        is_overloaded: Whether even the critical updates do not fit.
-        behind: How long the oldest update has been waiting for the line, in ns.
+        is_bottleneck: Whether the link is delaying updates.
+        is_overloaded: Whether the link is too slow even for the critical updates.
+        behind: How long the oldest update has been waiting to be sent, in ns.
     """
 
     rate: int = 0
@@ -46,7 +46,7 @@ class LineStatus(NamedTuple):
 
 
 class LineReport(NamedTuple):
-    """The report of the node `key` about its line.
+    """A report about the network link of the node `key`.
 
     A report with a higher `number` replaces a lower one, and a `rate` of 0 ends the limit. `links`
     is the number of neighbours that share the rate. `round_trip` and `behind` are encoded with
@@ -74,7 +74,7 @@ class LineReport(NamedTuple):
         return LineStatus(self.rate, self.is_bottleneck, self.is_overloaded, behind)
 
     def differs_visibly(self, other: LineReport) -> bool:
-        """Return whether the change from an earlier report matters to the whole cluster."""
+        """Return whether this report differs enough from an earlier one to be gossiped again."""
         if (self.is_bottleneck, self.is_overloaded) != (other.is_bottleneck, other.is_overloaded):
             return True
         return max(self.rate, other.rate) > 2 * min(self.rate, other.rate)
@@ -111,7 +111,7 @@ class _Entry(NamedTuple):
 
 
 class LineReports:
-    """The newest report of each node. All times are in ns.
+    """The newest `LineReport` of each node. All times are in ns.
 
     `limited` holds the reports of the nodes that currently have a limit, by key.
     """
@@ -181,6 +181,6 @@ class LineReports:
             if age > (HEARSAY_TTL_NS if entry.newest.number == HEARSAY else REPORT_TTL_NS):
                 self.limited.pop(key, None)
                 self._forwards_left.pop(key, None)
-            # Until then the entry keeps other nodes from bringing the report back.
+            # Keep an expired entry for a while, so that gossip cannot bring the report back.
             if age > 2 * REPORT_TTL_NS:
                 del self._entries[key]

@@ -1,14 +1,14 @@
-"""The building blocks of a broadcast tree: numbered pushes, link state and the root's pulses.
+"""The building blocks of a broadcast tree: numbered pushes, link state and the root's heartbeats.
 
-Each push says "these are all updates after push m, up to push n". The receiver therefore detects a
-gap by itself, and reports the missing numbers. The sender then resends the current state of the
-origins in those pushes (see update_log.py). `Flow` builds the pushes, and a `Link` tracks them in
-both directions.
+A *push* is a message with updates for a neighbour in the tree. Each push says "these are all
+updates after push m, up to push n". The receiver therefore detects a gap by itself, and reports the
+missing numbers. The sender then resends the current state of the origins in those pushes (see
+update_log.py). `Flow` builds the pushes, and a `Link` tracks them in both directions.
 
-The root is the known node with the smallest key. Every node starts as a root, and follows a better
-one as soon as it learns of it. A root sends a pulse in every round while there are updates, and
-every few rounds otherwise. `Heartbeat` uses this to predict the next pulse and to notice a late
-one.
+The root is the known node with the smallest key. Every node starts as a root, and switches to a
+better root as soon as it learns of one. A root sends a heartbeat, called a *pulse*, in every round
+while there are updates, and every few rounds otherwise. `Heartbeat` uses this to predict the next
+pulse and to notice a late one.
 """
 
 from __future__ import annotations
@@ -39,16 +39,16 @@ from priomon_core.update_log import Entries, PeerGroup, new_entries
 MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # with a pulse number below 2^35
 PUSH_NUMBERS_BYTES = 4 * 5  # the four sequence numbers of a push, at their largest
 MAX_COUNT_BYTES = 2  # the number of entries in a push
-BYTES_PER_ORIGIN = 12  # that the pushes of one round may use, unless `burst` is set
-MAX_OUT_OF_ORDER = 64  # pushes after a gap that a link remembers
-MAX_MISSING = 35  # pushes that one report can list as missing, in a varint of 5 bytes
+BYTES_PER_ORIGIN = 12  # byte allowance for one round's pushes, unless `burst` is set
+MAX_OUT_OF_ORDER = 64  # the most out-of-order pushes that a link remembers
+MAX_MISSING = 35  # the most pushes that one ack can list as missing, in a 5-byte varint
 
-IDLE_PULSE_PERIODS = 4  # between two pulses while there are no updates
-PARENT_TIMEOUT_PERIODS = 2  # by which a pulse may be late before a node looks for a new parent
-ROOT_TIMEOUT_PERIODS = 6  # by which a pulse may be late before a node gives up on the root
-SLACK_DIVISOR = 32  # updates should reach the parent at least this fraction of a period early
-MAX_SLACK_DIVISOR = 8  # late updates move the children's turn by at most this fraction of a period
-NEW_ROOT_PERIODS = 60  # in which a new metered root sends pulses more often
+IDLE_PULSE_PERIODS = 4  # the interval between pulses while there are no updates
+PARENT_TIMEOUT_PERIODS = 2  # a node looks for a new parent once a pulse is this late
+ROOT_TIMEOUT_PERIODS = 6  # a node gives up on the root once a pulse is this late
+SLACK_DIVISOR = 32  # updates should reach the parent at least 1/32 of a period early
+MAX_SLACK_DIVISOR = 8  # late updates make children push earlier by at most 1/8 of a period
+NEW_ROOT_PERIODS = 60  # for this long, a new root with a data budget sends pulses more often
 NO_FREE_LINK_HOPS = 127  # the hop count that a node reports when it accepts no more links
 NO_ROOT = 0xFFFFFFFF  # the largest key, so that even older releases prefer any other root
 
@@ -64,8 +64,8 @@ class Flow:
     """A builder that turns a node's pending updates into numbered pushes.
 
     Attributes:
-        parent: The update log for the parent, once there has been one.
-        children: The update log that the children share, while there are any.
+        parent: The log of updates to send to the parent, or None until the node first has a parent.
+        children: The log of updates to send to the children, or None while there are no children.
         number: The number of the last push.
     """
 
@@ -85,7 +85,7 @@ class Flow:
     ) -> list[Entries]:
         """Return a group's unsent updates of priority `lowest` or higher, up to one burst.
 
-        A nonzero `ageing` overrides the setting of that name.
+        A nonzero `ageing` overrides `GossipSettings.ageing`.
         """
         if not group.unsent.count:
             return []
@@ -104,11 +104,11 @@ class Flow:
     def retransmission(
         self, group: PeerGroup, acked: int, after: int, upto: int, keyed: bool, used: int = 0
     ) -> list[Entries]:
-        """Return at least one part that replaces the lost pushes in (after, upto].
+        """Return one or more datagram-sized parts that replace the lost pushes in (after, upto].
 
         Each part has the number of the last push that it replaces, and ends where a push ended, so
-        that the peer notices if it is lost too. Whatever exceeds a burst, of which `used` datagrams
-        are already taken, stays missing until the peer reports it again.
+        that the peer notices if the part is lost too. `used` datagrams of the burst limit are
+        already taken. Updates beyond that limit stay missing until the peer reports them again.
         """
         updates = group.retransmission(self.replica.withheld, acked, after, upto, keyed)
         parts = self._split(updates, 0, 0) or [new_entries(0)]
@@ -126,7 +126,7 @@ class Flow:
         return parts
 
     def _split(self, updates: Entries, now: int, ageing: int) -> list[Entries]:
-        """Split updates into parts that fit a datagram, and leave out what exceeds a burst.
+        """Split updates into parts that fit a datagram, leaving out any beyond the burst limit.
 
         With `ageing`, the least urgent updates are the ones that are left out.
         """
@@ -139,7 +139,7 @@ class Flow:
             update_log.assign_ranks(updates, self.replica.present(), known)
             payload -= update_log.max_rank_overhead(known)
         burst_bytes = self._burst * payload
-        if self._burst_grows:  # this is safe because slow lines have a throttle
+        if self._burst_grows:  # this is safe because slow network links are throttled
             burst_bytes = max(burst_bytes, known * BYTES_PER_ORIGIN)
         if updates.size > burst_bytes:
             if ageing:
@@ -187,34 +187,34 @@ class Flow:
         return push
 
     def mark_sent(self, parts: list[Entries], group: PeerGroup | None) -> None:
-        """Record that `parts` were sent to a group."""
+        """Record that `parts` were sent to a group of neighbours."""
         if parts and group is not None:
             group.mark_sent(parts)
 
     def mark_all_sent(self) -> None:
-        """Record that every group has every known update."""
+        """Record that all neighbours have every update that this node knows."""
         for group in self.replica.audiences:
             group.mark_all_known()
 
     def start_child_log(self) -> PeerGroup:
         """Return the children's update log, and create it if necessary.
 
-        A new log is empty, because new children fetch earlier updates with a comparison.
+        A new log is empty, because new children fetch earlier updates through anti-entropy.
         """
         if self.children is None:
             self.children = self.replica.audience()
         return self.children
 
     def stop_child_log(self) -> None:
-        """Discard the children's update log. Most nodes are leaves, and save the work."""
+        """Discard the children's update log, so that leaves (most nodes) need not maintain one."""
         if self.children is not None:
             self.replica.audiences.remove(self.children)
             self.children = None
 
     def promote_child(self, link: int) -> None:
-        """Start the parent's update log from that of the child at `link`."""
+        """Initialize the parent's update log when the child on `link` becomes the parent."""
         self.parent = self.parent or self.replica.audience()
-        if self.children is None:  # the link is new, and a comparison covers earlier updates
+        if self.children is None:  # the link is new, and anti-entropy covers earlier updates
             self.parent.mark_all_known()
         else:
             self.parent.split_from(self.children, link)
@@ -237,24 +237,24 @@ class Flow:
     def set_source(self, delta: Delta, link: int, sender: PeerGroup | None) -> None:
         """Record which link a delta's updates arrived on, so that they are not sent back.
 
-        `sender` is the group that consists of only the delta's sender, if there is one.
+        `sender` is the peer group whose only member is the delta's sender, or None.
         """
         for group in self.replica.audiences:
             group.set_source(delta.row, delta.start, link, group is sender)
 
 
 class SyncState(Enum):
-    """The progress of the comparison that covers the updates that a link's pushes do not.
+    """The progress of a link's anti-entropy exchange, which covers updates that pushes missed.
 
-    A node keeps starting comparisons over a link until the state is IN_SYNC.
+    A node keeps starting exchanges over a link until the state is IN_SYNC.
 
     State           Event                                            Next state
     any             the link begins, or an answer had to be split    NEEDS_DIGEST
     any             the peer's hash equals this node's               IN_SYNC
     NEEDS_DIGEST    a digest is sent or received                     AWAITING_DELTA
-    AWAITING_DELTA  a delta without introductions arrives            IN_SYNC
+    AWAITING_DELTA  a delta without new origins arrives              IN_SYNC
     AWAITING_DELTA  a digest on a metered link needs no request      IN_SYNC
-    AWAITING_DELTA  this node requests updates outside a comparison  NEEDS_DIGEST
+    AWAITING_DELTA  this node requests updates outside an exchange   NEEDS_DIGEST
     IN_SYNC         updates may be missing again                     AWAITING_DELTA
     """
 
@@ -275,7 +275,7 @@ class Link:
         self.index = index  # identifies the link as the source of an update
         self.peer = peer
         self.key = key
-        self.roster_checksum = -1  # the peer's, once a push has arrived
+        self.roster_checksum = -1  # hash of the peer's known origins; -1 until a push arrives
         self.created_at = now
         self.round_trip = 0  # 0 before the first answer
         self.lossy_until = 0
@@ -289,7 +289,7 @@ class Link:
         self.out_of_order: dict[int, int] = {}  # the pushes after a gap, as `since`: `number`
         self.gap_at = 0  # when the gap opened
         self.gap_reported_at = 0
-        self.owes_ack = False  # the peer asked during a gap, and gets another ack when it closes
+        self.owes_ack = False  # the peer asked for an ack during a gap; ack again when it closes
 
         # Sending
         self.sent = sent  # the number of the last push
@@ -297,33 +297,33 @@ class Link:
         self.wants_ack = False  # whether that push asked for an acknowledgement
         self.acked = sent  # the peer has all pushes up to this one
 
-        self.throttle: Throttle | None = None  # while either end has a slow line
+        self.throttle: Throttle | None = None  # set while either end is rate limited
         self.group: PeerGroup | None = None  # the link's own log, if it is throttled or metered
 
         # Metered links only; see data_budget.py
-        self.interval = 0  # between two regular pushes; 0 if the link is not metered
+        self.interval = 0  # time between regular pushes; 0 if the link is not metered
         self.flushed_at = 0  # the time of the last regular push
         self.probed_at = 0
         self.alarms = TokenBucket(LINK_ALARM_BURST)  # limits the pushes between regular ones
         self.must_ack = 0  # pushes up to this number are resent until they are acknowledged
-        self.backoff = Backoff(SECOND)  # for anything that gets no answer
+        self.backoff = Backoff(SECOND)  # spaces out the retries of unanswered messages
 
     def is_open(self) -> bool:
         """Return whether the peer's first push has arrived."""
         return self.expected > 0
 
-    # The comparison; see `SyncState`
+    # Anti-entropy; see `SyncState`
 
     def needs_sync(self) -> bool:
-        """Return whether the link is open and its comparison is not complete."""
+        """Return whether the link is open and its anti-entropy exchange is not complete."""
         return self.expected > 0 and self.sync is not _IN_SYNC
 
     def restart_sync(self) -> None:
-        """Require a whole new comparison, which late answers to the old one cannot complete."""
+        """Require a new anti-entropy exchange, which late replies to the old one cannot finish."""
         self.sync = SyncState.NEEDS_DIGEST
 
     def finish_sync(self) -> None:
-        """Mark the comparison as complete."""
+        """Mark the anti-entropy exchange as complete."""
         self.sync = SyncState.IN_SYNC
 
     def invalidate_sync(self) -> None:
@@ -337,7 +337,11 @@ class Link:
             self.sync = SyncState.AWAITING_DELTA
 
     def note_delta(self, has_introductions: bool) -> None:
-        """Record that a delta arrived. After introductions, more may follow or have been lost."""
+        """Record that a delta arrived.
+
+        A delta with new origins does not complete the exchange, because more such deltas may follow
+        or may have been lost.
+        """
         if self.sync is not SyncState.NEEDS_DIGEST:
             self.sync = SyncState.AWAITING_DELTA if has_introductions else SyncState.IN_SYNC
 
@@ -346,7 +350,7 @@ class Link:
         if self.sync is SyncState.IN_SYNC:
             self.sync = SyncState.AWAITING_DELTA
         else:
-            self.restart_sync()  # the answer must not complete a comparison that is under way
+            self.restart_sync()  # the answer the answer must not complete an exchange in progress
 
     # Push numbers
 
@@ -362,7 +366,7 @@ class Link:
         return True
 
     def missing(self) -> int:
-        """Return a bit mask of the pushes in gaps, where bit 0 stands for `expected`."""
+        """Return a bit mask of the missing pushes, where bit 0 stands for push `expected`."""
         if not self.expected or not self.out_of_order:
             return 0
         complete = self.expected - 1
@@ -406,13 +410,13 @@ class Link:
 
 
 class Heartbeat:
-    """A node's view of the root and its pulses. All times are in ns.
+    """A node's view of the tree's root and its heartbeats (pulses). All times are in ns.
 
     Attributes:
         pulse: The newest pulse, with this node's hop count.
         pulse_at: When that pulse arrived or was sent.
         period: The time between two pulses, which is longer on a metered link.
-        grace: How much later than usual a pulse may arrive because lines are slow.
+        grace: How much later than usual a pulse may arrive because of slow network links.
         declines: Whether the node refuses to be the root.
     """
 
@@ -424,12 +428,12 @@ class Heartbeat:
         self.declines = False
         self._replica = replica
         self._gossip_period = period
-        self._number = 0  # of the last pulse that this node sent as the root
-        self._had_updates = False  # at that pulse
+        self._number = 0  # the number of the last pulse that this node sent as the root
+        self._had_updates = False  # whether there were updates when that pulse was sent
         self._root_since = 0
         self._expired: dict[int, int] = {}  # the last pulse number of each root that timed out
         self._lead = 0  # how long before a pulse this node pushes to its parent
-        self._slack = 0  # how much earlier still its children push, because delays vary
+        self._slack = 0  # extra lead time for the children, to allow for varying delays
 
     def decline(self, declines: bool) -> None:
         """Refuse to be the root, or stop refusing.
@@ -454,7 +458,7 @@ class Heartbeat:
         return self.pulse.root == self._replica.key
 
     def check_root(self, departed: Container[int], now: int) -> bool:
-        """Take over if the root has departed or timed out. Return whether this node is the root."""
+        """Become the root if the old one departed or timed out. Return whether this is the root."""
         if self.is_root():
             return True
         old = self.pulse
@@ -470,7 +474,7 @@ class Heartbeat:
         return self.is_root()
 
     def beat(self, has_updates: bool, now: int) -> bool:
-        """Create the root's next pulse if it is due, and return whether it was."""
+        """Create the root's next pulse if it is due, and return whether a pulse was created."""
         self._root_since = self._root_since or now
         pause = now - self.pulse_at
         if self._is_metered():
@@ -498,19 +502,25 @@ class Heartbeat:
         self.pulse_at = now
 
     def _next_child_lead(self) -> int:
-        """Decay the slack, and return how long before a pulse the children must push, encoded."""
+        """Return how long before a pulse the children must push, encoded by `encode_age`.
+
+        Each call also reduces the extra lead time that late updates have added.
+        """
         self._slack -= self._slack // 32
         return encode_age(self._lead + self._slack)
 
     def note_child_update(self, now: int) -> None:
-        """Make the children push earlier if an update has just missed this node's turn."""
+        """Make the children push earlier if their update just missed the push to the parent."""
         late = now + self.period - self.next_turn(now)
         max_slack = self._gossip_period // MAX_SLACK_DIVISOR
         if late < max_slack:
             self._slack = min(self._slack + late, max_slack)
 
     def lateness(self, now: int) -> int:
-        """Return how long the next pulse has been due, which is negative if it is not due yet."""
+        """Return how long the next pulse is overdue.
+
+        The result is negative if it is not due yet.
+        """
         periods = 1 if self.pulse.busy or self._is_metered() else _IDLE_PULSE_PERIODS
         return now - self.pulse_at - self.grace - periods * self.period
 
@@ -521,7 +531,7 @@ class Heartbeat:
     def is_better(
         self, offered: Pulse, has_parent: bool, departed: Container[int], now: int
     ) -> bool:
-        """Return whether to follow a pulse that did not come from the parent."""
+        """Return whether a pulse from a node other than the parent offers a better root or path."""
         own = self.pulse
         if self.declines and offered.root == self._replica.key:
             return False  # this node sent the pulse before it stepped down
@@ -538,8 +548,9 @@ class Heartbeat:
             return is_shorter or not has_parent or self.is_overdue(now)
         if has_parent:
             return is_shorter
-        # Descendants have the same pulse with more hops. Two orphans with equal hops may follow
-        # each other until the next pulse, which would take too long on metered links.
+        # Descendants have the same pulse with more hops. Two parentless nodes with equal hops may
+        # adopt each other as parent until the next pulse, which would take too long on metered
+        # links.
         return offered.hops < own.hops or (offered.hops == own.hops and not self._is_metered())
 
     def _is_metered(self) -> bool:

@@ -8,7 +8,7 @@ A node that shuts down announces it, and goes to *left* without being suspected.
 of a node replaces the older one at once, whatever its state. Dead and left nodes have *departed*.
 
 *Precedence.* States spread as *claims* (claims.py). Each claim has an *incarnation*, which only the
-node concerned increments, to refute an accusation. The claim with the higher (incarnation, state)
+claim's subject increments, to refute an accusation. The claim with the higher (incarnation, state)
 wins. This is SWIM's rule (section 4.2) with one change: a dead node that refutes is alive again,
 because it may only have been cut off. A node that has always been alive takes no memory.
 
@@ -19,8 +19,9 @@ others ignore its accusations. It also ignores accusations against nodes that it
 because these were probably cut off with it and are about to refute too.
 
 As a result, the order of claims matters in exactly one case. If an accuser is itself accused, nodes
-that learn this before and after its accusation disagree. They agree again when the accused node
-refutes, or when a node that all of them consider alive declares it dead.
+disagree about its accusation, depending on which of the two claims they received first. They agree
+again when the accused node refutes, or when a node that all of them consider alive declares it
+dead.
 
 *Memory* is bounded: states are dropped with their origins, and tombstones and refusals have both a
 time to live and a maximum number.
@@ -50,12 +51,12 @@ from priomon_core.replica import Replica
 from priomon_core.suspicion import Suspicion
 
 UNKNOWN_NAME = "another machine"
-MAX_DEPARTED = 4096  # tombstones, and refusals; the oldest are dropped first
-TIDY_PERIODS = 60  # between two removals of origins that got a slot but were never introduced
-FINAL_CHECK_PERIODS = 3  # before a suspicion times out, the suspect is checked again
+MAX_DEPARTED = 4096  # the limit for tombstones and for refusals; the oldest are dropped first
+TIDY_PERIODS = 60  # interval for freeing the slots of origins whose identity never arrived
+FINAL_CHECK_PERIODS = 3  # a suspect is pinged again this long before its suspicion times out
 MAX_FINAL_CHECKS = 8  # per round
 MAX_FLAP_PENALTY = 5  # each recent return from the dead adds one suspicion timeout, up to this many
-FLAP_DECAY_NS = 600 * SECOND  # after this long without dying, one return is forgiven
+FLAP_DECAY_NS = 600 * SECOND  # the flap count drops by one after this long without a flap
 RECENTLY_DEPARTED_PERIODS = 30  # a departed node counts against the majority for this long
 SELF_DOUBT_PERIODS = 10
 
@@ -85,12 +86,16 @@ class PeerState:
         return Claim(key, self.state, self.incarnation, self.accuser)
 
     def recent_returns(self, now: int) -> int:
-        """Return the number of returns from the dead that have not been forgiven."""
+        """Return the flap count: returns from the dead, minus one per elapsed `FLAP_DECAY_NS`."""
         return max(0, self.returns - (now - self.returned_at) // FLAP_DECAY_NS)
 
 
 class Refusal(NamedTuple):
-    """A forgotten node. Its updates are refused `until` (ns), or until it refutes `incarnation`."""
+    """A forgotten node whose updates are rejected.
+
+    The rejection ends at `until` (ns), or when the node claims to be alive with an incarnation
+    above `incarnation`.
+    """
 
     until: int
     name: str
@@ -102,8 +107,8 @@ class Membership:
 
     Attributes:
         incarnation, has_left: This node's own state.
-        claims: The claims that it still has to send.
-        events: What it has observed. The driver drains this list.
+        claims: The claims that this node still has to send.
+        events: The state changes that this node has observed. The driver drains this list.
         new_suspects: Nodes that others have begun to suspect. detection.py drains this list.
         departed: The end of each dead or left node's tombstone, by key, earliest first.
         refused: The forgotten nodes, by key, oldest first.
@@ -129,9 +134,9 @@ class Membership:
         self.is_active = False
         self._peers: dict[int, PeerState] = {}
         self._suspects: dict[int, Suspicion] = {}
-        self._strangers: dict[int, int] = {}  # new nodes, and until when their accusations are void
-        self._doubts_itself_until = 0  # 0 unless it holds back its accusations
-        self._recovering_until = 0  # set after it refuted, as it may have been cut off
+        self._strangers: dict[int, int] = {}  # new nodes' accusations are ignored until this time
+        self._doubts_itself_until = 0  # until then, this node sends no accusations; else 0
+        self._recovering_until = 0  # set after a refutation; this node may have been cut off
         self._tidy_at = TIDY_PERIODS * period
         self._needs_tidy = False
 
@@ -205,12 +210,12 @@ class Membership:
     # Input from other nodes
 
     def note_stranger(self, key: int, now: int) -> None:
-        """Distrust the accusations of a sender that is still unknown: it may have been cut off."""
+        """Ignore an unknown sender's accusations for a while, because it may have been cut off."""
         if self.replica.known(key) is None and len(self._strangers) < MAX_DEPARTED:
             self._strangers[key] = now + SELF_DOUBT_PERIODS * self.period
 
     def apply_claim(self, claim: Claim, now: int) -> Claim | None:
-        """Apply a received claim. If this node has a stronger one, return it for the sender."""
+        """Apply a received claim. If this node has an overriding claim, return it as the reply."""
         key, state, incarnation, accuser = claim
         if key == self.replica.key:
             return self._refute(claim, now)
@@ -279,12 +284,12 @@ class Membership:
         self.events.append(Restarted(now, newer, self.name(newer), key))
 
     def readmit(self, key: int) -> None:
-        """Accept the updates of a node again if it was forgotten."""
+        """Accept a forgotten node's updates again."""
         if key in self.refused:
             del self.refused[key]
             self.replica.admit(key)
 
-    # This node's own findings
+    # Failures that this node detects itself
 
     def suspect(self, key: int, now: int, rule: str) -> bool:
         """Suspect a node, or confirm an existing suspicion. Return whether anything changed."""
@@ -307,7 +312,7 @@ class Membership:
             self._adopt(claim, now, rule)
 
     def _accusation(self, key: int, state: State) -> Claim | None:
-        """Return this node's accusation against another, or None if that cannot be accused."""
+        """Return this node's accusation against the node `key`, or None if it cannot be accused."""
         if key == self.replica.key or self.replica.known(key) is None:
             return None
         peer = self._peers.get(key)
@@ -319,8 +324,8 @@ class Membership:
     def question_death(self, key: int) -> Claim:
         """Return a claim that asks whether a node is really dead.
 
-        The claim names the node as its own accuser. No recipient adopts it, but one that has a
-        stronger claim replies with that.
+        The claim names the node as its own accuser. No recipient adopts it, but a recipient that
+        has an overriding claim replies with its own.
         """
         return Claim(key, State.DEAD, self._peers[key].incarnation, key)
 
@@ -339,7 +344,7 @@ class Membership:
         """Return the suspects that are about to time out, and queue their claims again.
 
         A node that has seen a refutation then replies with it. Only the oldest few suspects are
-        checked: if half of a cluster is suspected, that is hardly a mistake.
+        checked: if half of a cluster is suspected, the suspicions are unlikely to be false.
         """
         horizon = now + FINAL_CHECK_PERIODS * self.period
         due = (key for key, suspicion in self._suspects.items() if suspicion.deadline <= horizon)
@@ -355,7 +360,7 @@ class Membership:
     # Timers
 
     def postpone(self, by: int) -> None:
-        """Delay all suspicion timeouts by a time in which this node could not receive anything."""
+        """Delay all suspicion timeouts by `by` ns, during which this node could receive nothing."""
         for suspicion in self._suspects.values():
             suspicion.postpone(by)
         self._update_deadline()
@@ -433,7 +438,7 @@ class Membership:
     # State transitions
 
     def _broadcast(self, claim: Claim) -> Claim | None:
-        """Queue and return a claim, unless it is an accusation and this node doubts itself."""
+        """Queue and return a claim. Return None for an accusation if this node may be cut off."""
         self.is_active = True
         if claim.accuser and self._doubts_itself_until:
             return None
@@ -441,7 +446,7 @@ class Membership:
         return claim
 
     def _adopt(self, claim: Claim, now: int, rule: str) -> None:
-        """Move a node to the state in a claim that is stronger than its current one."""
+        """Set a node's state from a claim that overrides its current state."""
         key, state, incarnation, accuser = claim
         peer = self._peers.setdefault(key, PeerState())
         had_departed = peer.state >= State.DEAD

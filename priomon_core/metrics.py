@@ -3,15 +3,16 @@
 *Positions.* Every metric has a scale on which its error bound has length 1. On a linear scale (cpu:
 5 points), the position of a value is `value / bound`. On a log scale (network: a factor of 2), it
 is `log(value / floor) / log(bound)`, and 0 for values up to the floor, because it does not matter
-whether an idle link carries 3 or 9 B/s. The distance between two positions is the error *in
-bounds*, which means the same for every metric. The filter compares it with 1, the simulator reports
-it, and plots use it to show different metrics on one axis.
+whether an idle link carries 3 or 9 B/s. The distance between two positions is the error *in units
+of the bound*, which is comparable across metrics. The filter compares it with 1, the simulator
+reports it, and plots use it to show different metrics on one axis.
 
-*Levels.* On the wire and in replicas, a value is an integer level: its position in tenths of a
-bound, rounded to the nearest level on the same side of the alarm threshold. Observers therefore
-have exactly the value that was published, and the filter compares new samples with that value.
+*Quantization.* On the wire and in replicas, a value is quantized to an integer, called `level` in
+the code: its position in tenths of a bound, rounded to the nearest integer on the same side of the
+alarm threshold. Observers therefore have exactly the value that was published, and the filter
+compares new samples with that value.
 
-The level `ABSENT + n` means that the metric has not been measured for n seconds.
+The quantized value `ABSENT + n` means that the metric has not been measured for n seconds.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ class Metric:
             the priority.
         alarm: A threshold. A sample that crosses it is published however small the change. A value
             that equals the threshold counts as above it.
-        alarm_level: The lowest level above the alarm, or one past the largest level without one.
+        alarm_level: The lowest quantized value in alarm, or `largest_level + 1` without an alarm.
     """
 
     name: str
@@ -124,7 +125,7 @@ class Metric:
             self._reject(f"the alarm {self.alarm} is too large for the bound; widen the bound")
         lowest = -self.largest_level if self.signed else 0
         highest = self.largest_level + 1
-        # A binary search. `bisect` cannot index this many levels on a 32-bit machine.
+        # A binary search. `bisect` cannot index a range this large on a 32-bit machine.
         while lowest < highest:
             middle = (lowest + highest) // 2
             if self.value(middle) < self.alarm:
@@ -147,14 +148,14 @@ class Metric:
 
     @property
     def largest_level(self) -> int:
-        """The largest level that may be published, so that its value fits in a double."""
+        """The largest quantized value that may be published, so that it decodes to a double."""
         if self.scale == "linear":
             return MAX_LEVEL
         exponent = MAX_EXPONENT - max(math.log(self.floor), 0.0)
         return min(MAX_LEVEL, int(exponent / self._divisor * STEPS_PER_BOUND))
 
     def position(self, value: float) -> float:
-        """Return the position of a finite value on the metric's scale, in bounds."""
+        """Return the position of a finite value on the metric's scale, in error bounds."""
         if self.scale != "log":
             return value / self._divisor
         if value > self.floor:
@@ -162,7 +163,7 @@ class Metric:
         return 0.0
 
     def level(self, value: float) -> int:
-        """Return the level nearest to a finite value that is on the same side of the alarm."""
+        """Quantize a finite value, without rounding it across the alarm threshold."""
         try:
             level = round(self.position(value) * STEPS_PER_BOUND)
         except OverflowError:  # the position is infinite
@@ -172,11 +173,11 @@ class Metric:
         return min(level, self.alarm_level - 1)
 
     def is_above(self, level: int) -> bool:
-        """Return whether a level is above the alarm threshold."""
+        """Return whether a quantized value is at or above the alarm threshold."""
         return self.alarm_level <= level < ABSENT
 
     def value(self, level: int) -> float:
-        """Return the value of a level in `unit`. On a log scale, level 0 is shown as 0."""
+        """Convert a quantized value back to `unit`. On a log scale, 0 converts to 0."""
         position = level / STEPS_PER_BOUND
         if self.scale != "log":
             return position * self._divisor
@@ -185,7 +186,7 @@ class Metric:
         return 0.0
 
     def error(self, level: int, value: float) -> float:
-        """Return the distance between a published level and the true value, in bounds."""
+        """Return the distance between a quantized value and the true value, in error bounds."""
         return abs(self.position(value) - level / STEPS_PER_BOUND)
 
 

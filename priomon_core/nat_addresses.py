@@ -63,7 +63,7 @@ def local_address_of(address: Address) -> Address:
 
 
 def describe_router(address: Address) -> str | None:
-    """Return the router's address or "a firewall" for a placeholder, and None for other ones."""
+    """Return what a node is behind: its router's address, "a firewall", or None if neither."""
     group = nat_group_of(address.host)
     if group is None:
         return None

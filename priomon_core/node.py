@@ -50,12 +50,12 @@ class GossipNode(Receiver):
     All times are integer nanoseconds on the driver's clock, which must never run backwards.
 
     Args:
-        directory: Maps between the keys of origins and peers.
+        directory: Maps between node keys and peer addresses.
         stream: Returns the random generator for a purpose: "gossip", "watch" (failure detection)
             or "reads".
         phase: The delay of the first round; later rounds follow exactly one period apart. Without
             it, the first round starts at once and the second after 0.5 to 1.5 periods, so that
-            nodes that start together do not stay in step.
+            nodes that start together do not stay synchronized.
         reads: Whether the node takes part in quorum reads.
         sample_every: The sampling interval, by default one period. A sample is moved to a nearby
             round, so that its changes are sent at once.
@@ -102,7 +102,7 @@ class GossipNode(Receiver):
 
         self._directory = directory
         self._settings = gossip
-        self._notes: NotesView | None = None  # with the stores; see `notes`
+        self._notes: NotesView | None = None  # created lazily with the stores; see `notes`
 
         self.congestion = self.strategy.congestion
         self.congestion.is_enabled = self.strategy.adapts_rate
@@ -143,7 +143,7 @@ class GossipNode(Receiver):
 
     @property
     def notes(self) -> NotesView:
-        """The stores, with the interface of releases before 0.3.0.
+        """The shared key-value stores, wrapped in the interface of releases before 0.3.0.
 
         They are created on first use, because most simulated nodes never need them.
         """
@@ -155,7 +155,7 @@ class GossipNode(Receiver):
 
     @property
     def watch(self) -> FailureDetection | None:
-        """The name of `detection` in releases before 0.3.0."""
+        """An alias of `detection`, which had this name before release 0.3.0."""
         return self.detection
 
     def set_metrics(self, metrics: Sequence[Metric]) -> None:
@@ -172,7 +172,7 @@ class GossipNode(Receiver):
             VersionOverflowError: The node must restart as a new generation to publish again.
         """
         if now >= self.sample_due:
-            # Follow a sample that was moved half-way, so that samples and rounds converge.
+            # Shift the schedule by half of this sample's offset, so samples and rounds converge.
             drift = now - self._nominal_sample_at
             self._nominal_sample_at += drift // 2 + self._sample_interval
             self._sample_interval = self._sample_every
@@ -188,7 +188,7 @@ class GossipNode(Receiver):
                 self.monitor.enforce_rate(start, now)
 
     def wake(self, now: int) -> None:
-        """Do whatever is due: failure detection, a round, and the strategy's flush."""
+        """Run the work that is due: failure detection, a gossip round, and the strategy's flush."""
         if now < self.deadline:
             return
         detection = self.detection
@@ -220,7 +220,7 @@ class GossipNode(Receiver):
         if detection is not None:
             if not detection.note_sender(message.sender, now):
                 return
-            if message.claims:  # before the message itself makes its sender known
+            if message.claims:  # check now, because handling the message may add its sender
                 detection.membership.note_stranger(message.sender, now)
         start = len(self.outbox)
         part = HANDLERS.get(type(message))
@@ -266,8 +266,8 @@ class GossipNode(Receiver):
         partners: Sequence[Peer] = ()
         if needs_partners or (detection is not None and detection.needs_to_gossip(now)):
             partners = self._choose_partners()
-        # A node that needs a partner and finds none is alone, and skips the round. But nodes with
-        # a data budget are never chosen, and may still be there.
+        # A node that needs a partner and finds none is alone, and skips the round. Nodes with a
+        # data budget are never chosen as partners, so the round still runs if there are any.
         if partners or not needs_partners or self.replica.metered:
             strategy.round(partners, now)
 
@@ -288,7 +288,7 @@ class GossipNode(Receiver):
         self.sample_due = self._next_sample_time()
 
     def _next_sample_time(self) -> int:
-        """Return the time of the next sample, moved to a round within half an interval."""
+        """Return the next sample time, aligned with a round if one is within half an interval."""
         nominal = self._nominal_sample_at
         rounds_ahead = (nominal - self.round_due + self._period // 2) // self._period
         nearest_round = self.round_due + max(0, rounds_ahead) * self._period
@@ -330,7 +330,7 @@ class GossipNode(Receiver):
         """Start a read of the origin with the key `target`, and return the read's number.
 
         `ended_reads` returns the outcome after at most `within` ns. Raises `QueryError`, and sends
-        nothing, if the target is unknown or the level needs more nodes than are known.
+        nothing, if the target is unknown or the consistency level needs more nodes than are known.
         """
         return self._require_reads().start(target, level, within, now, self._state_of)
 

@@ -1,12 +1,12 @@
 """Quorum reads: asking other nodes for their copy of an origin's values.
 
 A read queries as many nodes in parallel as its consistency `Level` needs, in random order and live
-nodes first. It ends as soon as the level is met. If answers are late, it queries twice as many new
-nodes at each step, so it succeeds even if most nodes have died unnoticed. Once all nodes were
-queried, it repeats the query to the silent ones, with exponential backoff.
+nodes first. It ends as soon as the consistency level is met. If answers are late, it queries twice
+as many new nodes at each step, so it succeeds even if most nodes have died unnoticed. Once all
+nodes were queried, it repeats the query to the silent ones, with exponential backoff.
 
-A node is replaced at once if it does not know the target, disagrees in an `agree` read, or is
-declared dead. A read fails before its timeout only if every live node has answered.
+Another node is queried at once if a queried node does not know the target, disagrees in an `agree`
+read, or is declared dead. A read fails before its timeout only if every live node has answered.
 
 The driver calls `Reads.wake` at `deadline`, and drains `outcomes`.
 """
@@ -51,10 +51,10 @@ IsReachable = Callable[[int], bool]
 
 
 class PeerLocator(Protocol):
-    """Finds the peer of an origin. `AgentReplica` implements it."""
+    """Finds the peer address of a node. `AgentReplica` implements it."""
 
     def peer_of(self, key: int) -> Peer | None:
-        """Return the peer of an origin, or None if it is unknown."""
+        """Return the peer address of a node, or None if it is unknown."""
         ...
 
 
@@ -79,7 +79,7 @@ class Level:
 
     @property
     def agrees(self) -> bool:
-        """Whether the answers must be equal."""
+        """Whether this consistency level requires identical answers."""
         return self.kind == "agree"
 
     def others(self, nodes: int) -> int:
@@ -111,10 +111,11 @@ def parse_level(text: str) -> Level:
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """The copy of a read's target that the node `key` has. Times are ns on the reader's clock.
+    """One node's copy of the values being read. Times are ns on the reading node's clock.
 
-    `levels` are either all of them, or those that changed after the reader's own version. `times`
-    has each metric's sample time, as far as the reader can know it (see `LatestValues`).
+    `key` identifies the node that has the copy. `levels` are the quantized values: either all of
+    them, or only those that changed after the reader's own version. `times` has each metric's
+    sample time, as far as the reader can know it (see `LatestValues`).
     """
 
     key: int
@@ -126,14 +127,14 @@ class Reading:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """The result of a read. It is partial unless the level was `met`.
+    """The result of a quorum read. It is partial unless the consistency level was `met`.
 
     Attributes:
         began, ended: The start and end of the read (ns).
         messages: The number of queries sent and answers received.
         answers: One reading per node, in order of arrival.
         result: The agreed reading, or else the freshest one including the reader's own. It always
-            has all levels.
+            has the values of all metrics.
     """
 
     number: int
@@ -200,14 +201,14 @@ class Read:
         self.steps = 0
         self.messages = 0
         self.alive: list[int] = []  # nodes that were not queried yet
-        self.suspected: list[int] = []  # likewise; these come last
+        self.suspected: list[int] = []  # suspects that were not queried yet; they are asked last
         self.unanswered: dict[int, list[int]] = {}  # the times of the queries to each node
         self.answers: dict[int, Reading] = {}
         self._needed = needed
 
     @property
     def since(self) -> int:
-        """The version in the queries. To be compared, answers must have all levels."""
+        """The version after which queries ask for changes. It is 0 if answers must be compared."""
         return 0 if self.level.agrees else self.own.version
 
     @property
@@ -249,7 +250,7 @@ class Read:
             agreed, _ = Counter(map(_content, answers)).most_common(1)[0]
             result = next(reading for reading in answers if _content(reading) == agreed)
         elif result is not self.own and not self.level.agrees:
-            # The answer has only the changes. The other levels are those of the reader's copy.
+            # The answer has only the changes. The other values are those of the reader's copy.
             levels = dict(self.own.levels) | dict(result.levels)
             times = {**self.own.times, **result.times}
             result = replace(result, levels=tuple(sorted(levels.items())), times=times)
@@ -384,7 +385,10 @@ class Reads(Receiver):
         self.deadline = min((other.deadline for other in self._reads.values()), default=NEVER)
 
     def _step(self, number: int, read: Read, now: int) -> None:
-        """Query the next batch of nodes, or the silent ones again if no others are left."""
+        """Query the next batch of nodes.
+
+        If all were queried, retry those that have not answered.
+        """
         count = min(read.missing << read.steps, MAX_PARALLEL_QUERIES)
         keys = read.draw_peers(count, self._random)
         if not keys:

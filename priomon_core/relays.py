@@ -1,9 +1,10 @@
 """Relays for nodes behind NAT or a firewall, which can receive only replies.
 
-A node that was contacted by such a node recently replies through the NAT mapping that this opened.
-All other nodes send via a *relay*, which has a mapping of its own. The relays of a node are the
-next directly reachable nodes after it in key order. So all nodes with the same roster choose the
-same relays, nothing has to be announced, and when a relay dies the next node takes its place.
+When such a node sends a datagram, it opens a NAT mapping through which the recipient can reply for
+a while. All other nodes send via a *relay*, for which a mapping is kept open. The relays of a node
+are the next directly reachable nodes after it in key order. So all nodes that know the same members
+choose the same relays, nothing has to be announced, and when a relay dies the next node takes its
+place.
 
 A node behind NAT pings its relays often enough to keep the mappings open. A node with a data budget
 cannot afford that, and is reachable only after it has sent something.
@@ -19,20 +20,20 @@ from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
 
 RELAY_FORMAT = 2  # the first wire format with relays
-RELAYS_PER_NODE = 2  # they alternate, so if one dies, every second datagram still arrives
-NAT_TIMEOUT_NS = 25 * SECOND  # a mapping surely lasts this long; many expire after 30 s
+RELAYS_PER_NODE = 2  # used in turn, so if one relay dies, every second datagram still arrives
+NAT_TIMEOUT_NS = 25 * SECOND  # a safe lifetime for a NAT mapping; many expire after 30 s
 KEEPALIVE_INTERVAL_NS = 15 * SECOND
 
 
 class Directory(Protocol):
-    """Maps between the keys of origins and peers. `AgentReplica` implements it."""
+    """Maps between node keys and peer addresses. `AgentReplica` implements it."""
 
     def key_at(self, peer: Peer) -> int | None:
-        """Return the key of the origin at a peer, or None if none is known."""
+        """Return the key of the node at a peer address, or None if none is known."""
         ...
 
     def peer_of(self, key: int) -> Peer | None:
-        """Return the peer of an origin, or None if it is unknown."""
+        """Return the peer address of a node, or None if it is unknown."""
         ...
 
     def home(self, key: int) -> object:
@@ -41,17 +42,17 @@ class Directory(Protocol):
 
 
 class Relays:
-    """Decides how one node reaches the others. All times are in ns."""
+    """Decides whether a node reaches each peer directly or via a relay. All times are in ns."""
 
     def __init__(self, replica: Replica, directory: Directory) -> None:
         self.any_behind_nat = False
         """Whether `needs_relay` has ever been asked about a node behind NAT."""
         self._replica = replica
         self._directory = directory
-        self._open_mappings: dict[int, int] = {}  # the last direct message of nodes behind NAT
+        self._open_mappings: dict[int, int] = {}  # last direct message time, by node behind NAT
         self._keepalive_sent: dict[int, int] = {}  # by relay
         self._rotation = 0
-        self._cache: dict[int, list[int]] = {}  # of `relays_of`
+        self._cache: dict[int, list[int]] = {}  # the results of `relays_of`
         self._cached_roster = (0, 0)
 
     def note_direct(self, sender: int, now: int) -> None:

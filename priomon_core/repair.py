@@ -14,24 +14,25 @@ swapped.
 
 A digest or delta that exceeds the datagram limit is split into intervals of the key space, each a
 message of its own. A digest that also exceeds the burst limit continues in the next round. In a
-delta that does, the least urgent entries wait; see `Values.shed`.
+delta that exceeds the burst limit, the least urgent entries are left for a later round; see
+`Values.shed`.
 
 `Repair` costs almost nothing while little differs. It uses a two-level hash tree, after Demers et
 al., "Epidemic Algorithms for Replicated Database Maintenance" (PODC 1987). A sends a 4-byte hash of
 all its versions. If B's hash differs, B answers with the hashes of 2^b *buckets*, intervals of the
 key space with about eight origins each. A answers with its versions in the buckets that differ. B
-treats these as a digest in which everything else is equal, and continues as above. A plain digest
+treats these as a digest whose other buckets match its own, and continues as above. A plain digest
 replaces the buckets if there are few origins, or if most buckets differ.
 
 Recent updates are still in flight, and would show up as differences that need no repair. So nodes
 normally compare in a *lull*, when neither side has seen a change for two rounds. If there is no
-lull, each node periodically starts a forced (`firm`) comparison. It does so more often while new
-origins are arriving, but at most so often that the explicit digests take one datagram per round.
+lull, each node periodically starts a forced (`firm`) exchange. It does so more often while new
+origins are arriving, but limits the explicit digests to an average of one datagram per round.
 
 `Transfer` fetches origins in batches from a peer that knows many more. It requests a batch as soon
 as half of the previous one has arrived, so a new node learns a large cluster in a few round trips.
-The answers clock the transfer, as acknowledgements do in TCP, so it cannot flood a slow line. Lost
-origins are requested again.
+The replies pace the transfer, as acknowledgements do in TCP, so it cannot flood a slow network
+link. Lost origins are requested again.
 """
 
 from __future__ import annotations
@@ -71,9 +72,9 @@ from priomon_core.table import (
 
 INTERVAL_BYTES = 2 * KEY_BYTES  # the interval of keys that a partial digest covers
 COUNT_BYTES = 2  # the number of entries in a datagram
-MAX_SLACK_BYTES = 100  # that splitting may leave unused at the end of a datagram
-MAX_SKIPPED_ROUNDS = 3  # in a row while the line is full; not more, because rounds are also probes
-AGED_EVERY = 4  # on a slow line, aged updates compete with critical ones only in every fourth delta
+MAX_SLACK_BYTES = 100  # the most space that splitting may leave unused in a datagram
+MAX_SKIPPED_ROUNDS = 3  # in a row on a saturated link; kept low because rounds are also probes
+AGED_EVERY = 4  # on a slow link, waiting raises an update's priority only in every fourth delta
 
 
 class Scuttlebutt(Strategy):
@@ -92,13 +93,13 @@ class Scuttlebutt(Strategy):
         self._shed_start = 0  # the entry from which the next oversized delta is filled
         self._shed_count = 0
         self._stable_roster = replica.roster
-        self._stable_rounds = 0  # for which the roster has not changed
+        self._stable_rounds = 0  # rounds since the roster last changed
         self._has_shrunk = False  # whether the roster's last change made it smaller
         self._partners: Sequence[Peer] = ()  # of the current round
         self._skipped_rounds = 0
 
     def seeks(self, now: int) -> bool:
-        """Return whether to start an exchange. A node whose line is full skips a few rounds."""
+        """Return whether to start an exchange. A node on a saturated link skips a few rounds."""
         is_full = self.congestion.is_active and not self.congestion.has_room(None, now)
         if is_full and self._skipped_rounds < MAX_SKIPPED_ROUNDS:
             self._skipped_rounds += 1
@@ -113,7 +114,7 @@ class Scuttlebutt(Strategy):
         self.send_digest(peers)
 
     def watch_roster(self) -> None:
-        """Count the rounds for which the roster has been stable. Call this once per round."""
+        """Count the rounds since the set of known origins changed. Call this once per round."""
         known = self.replica.roster_size
         checksum = self.replica.roster_checksum
         if known == self._stable_roster[0] and checksum == self._stable_roster[1]:
@@ -124,7 +125,7 @@ class Scuttlebutt(Strategy):
             self._stable_rounds = 0
 
     def is_stable(self) -> bool:
-        """Return whether the roster has been stable for long enough to use positional messages."""
+        """Return whether the set of known origins is stable enough for messages to omit keys."""
         return self._stable_rounds >= self._settling
 
     def send_digest(self, peers: Sequence[Peer]) -> None:
@@ -214,7 +215,7 @@ class Scuttlebutt(Strategy):
         return parts
 
     def _answer_digest(self, digest: Digest, source: Peer, now: int) -> None:
-        """Answer with a delta, or with an explicit digest if the peer has a different roster."""
+        """Answer a digest with a delta, or with a keyed digest if the peer knows other origins."""
         replica = self.replica
         start = digest.start
         count = digest.count
@@ -275,7 +276,7 @@ class Scuttlebutt(Strategy):
     def send(self, draft: Delta, peer: Peer, now: int) -> None:
         """Send a delta, in parts if it exceeds a datagram.
 
-        The size of `draft` counts only its versions so far.
+        On entry, `draft.size` covers only the version numbers. This method adds the rest.
         """
         if not self.replica.drop_withheld(draft):
             return
@@ -300,7 +301,7 @@ class Scuttlebutt(Strategy):
         self.outbox += [(peer, part) for part in parts]
 
     def _send_within(self, draft: Delta, peer: Peer, max_bytes: int, now: int) -> None:
-        """Send the most urgent entries of a delta over a slow line, in about `max_bytes`."""
+        """Send the most urgent entries of a delta over a slow link, in about `max_bytes`."""
         values = self.replica.values
         largest_entry = 16 + 4 * values.metrics
         if draft.introductions:
@@ -362,7 +363,7 @@ class Scuttlebutt(Strategy):
 
 
 def _delta_header(introductions: int, updates: int, requests: int) -> int:
-    """Return the bytes before a delta's entries, given three counts below 2^21.
+    """Return the size of a delta's header in bytes. Each count must be below 2^21.
 
     The varint sizes are written out because this runs for every message.
     """
@@ -374,14 +375,14 @@ def _delta_header(introductions: int, updates: int, requests: int) -> int:
 
 ORIGINS_PER_BUCKET = 8
 DIGEST_ENTRY_BYTES = KEY_BYTES + 1  # in an explicit digest, while versions are below 128
-LULL_ROUNDS = 2  # without a change; about the time that an update needs to reach all nodes
+LULL_ROUNDS = 2  # rounds without a change; about the time that an update needs to reach all nodes
 
 
 class Repair(Scuttlebutt):
     """Anti-entropy with hashes, for strategies that spread updates by pushing them.
 
     Call `due` once per round, and `compare` when it returns True. `firm` then says whether the
-    comparison is forced, which it is at least once in `every` rounds.
+    exchange is forced, which happens at least once in `every` rounds.
     """
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
@@ -390,12 +391,12 @@ class Repair(Scuttlebutt):
         self.every = settings.repair
         self._transfer = Transfer(replica, settings.burst, settings.period)
         self._is_fetching = False
-        self._quiet_rounds = 0  # in a row without a change
+        self._quiet_rounds = 0  # consecutive rounds without a change
         self._rounds_since_forced = 0
         self._changes_last_round = 0
 
     def due(self, alone: bool) -> bool:
-        """Return whether to compare in this round. A node that is `alone` always does."""
+        """Return whether to run anti-entropy in this round. Always true if the node is `alone`."""
         self.watch_roster()
         changes = self.changes()
         if changes == self._changes_last_round and self._stable_rounds:
@@ -415,26 +416,26 @@ class Repair(Scuttlebutt):
         return self.firm or self._quiet_rounds >= LULL_ROUNDS
 
     def changes(self) -> int:
-        """Return how many updates the node has applied or published, not counting introductions."""
+        """Return how many updates the node has applied or published."""
         published: int = self.replica.versions.cells[self.replica.own]
         return self.replica.useful + published
 
     def compare(
         self, peer: Peer, firm: bool, pulse: Pulse | None = None, asks: bool = False
     ) -> None:
-        """Start a comparison by sending the hash of all known versions."""
+        """Start an anti-entropy exchange by sending the hash of all known versions."""
         summary = Summary(self.replica.key, self.replica.checksum(), pulse, asks, firm)
         self.outbox.append((peer, summary))
 
     def exchange(self, peer: Peer) -> None:
-        """Send a digest to a peer with a different roster, whose hashes would differ anyway."""
+        """Send a digest, skipping the hashes, to a peer that knows a different set of origins."""
         positional = self.replica.roster_size < self._transfer.portion
         digest = self._build_digest(0, self.replica.versions.length, positional)
         for part in self._split_digest(digest):
             self.outbox.append((peer, part))
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Take the next step of a comparison."""
+        """Handle the next message of an anti-entropy exchange."""
         if isinstance(message, Summary):
             self._answer_summary(message, source)
         elif isinstance(message, Buckets):
@@ -455,7 +456,7 @@ class Repair(Scuttlebutt):
         Scuttlebutt.send(self, draft, peer, now)
 
     def fetch(self, came: int, now: int) -> None:
-        """Record that `came` introductions arrived, and request the next batch if it is due."""
+        """Record that `came` new origins arrived, and request the next batch if it is due."""
         if not self._is_fetching:
             return
         slots = self._transfer.next(came, now)
@@ -464,7 +465,7 @@ class Repair(Scuttlebutt):
             self.request(slots, self._transfer.peer, self._transfer.key, now)
 
     def _answer_summary(self, summary: Summary, source: Peer) -> None:
-        """Continue a comparison if the hashes differ, or confirm a forced one if they are equal."""
+        """Send bucket hashes if the peer's hash differs, or confirm a match if `firm` is set."""
         if summary.checksum is None:
             return
         if self.replica.checksum() == summary.checksum:
@@ -495,7 +496,7 @@ class Repair(Scuttlebutt):
     def _send_selection(self, theirs: Buckets, peer: Peer) -> None:
         """Send this node's versions in the buckets whose hashes differ from the peer's."""
         replica, bits = self.replica, theirs.bits
-        if replica.roster_size < 2 << bits:  # the peer knows more than twice as many: fetch them
+        if replica.roster_size < 2 << bits:  # the peer knows over twice as many origins; fetch them
             self.outbox.append((peer, self._build_digest(0, replica.versions.length, True)))
             return
         marks = zero_row(1 << bits)
@@ -515,7 +516,7 @@ class Repair(Scuttlebutt):
             )
 
     def _answer_selection(self, selection: Selection, peer: Peer, now: int) -> None:
-        """Answer a selection as if it were a digest that is equal outside its buckets."""
+        """Answer a `Selection` like a digest, assuming that the other buckets match."""
         replica, row = self.replica, selection.row
         count = replica.versions.length
         if row is None or (selection.roster is not None and selection.roster != replica.roster):
@@ -539,9 +540,9 @@ class Repair(Scuttlebutt):
         )
 
 
-ORIGINS_PER_DATAGRAM = 16  # a batch has this many for each datagram of a burst
-RETRIES_PER_PERIOD = 4  # an unanswered request counts as lost after this fraction of a period
-TRANSFER_TIMEOUT_PERIODS = 5  # without progress; the peer is then gone, or has forgotten the rest
+ORIGINS_PER_DATAGRAM = 16  # the batch size is this number times the `burst` setting
+RETRIES_PER_PERIOD = 4  # an unanswered request counts as lost after a quarter of a period
+TRANSFER_TIMEOUT_PERIODS = 5  # without progress; the peer is then gone, or lacks the other origins
 
 
 class Transfer:
@@ -559,7 +560,7 @@ class Transfer:
         self._period = period
         self._retry_timeout = period // RETRIES_PER_PERIOD
         self.lacking: dict[int, int] = {}
-        self._awaited = 0  # introductions until the next batch is requested
+        self._awaited = 0  # origins still to arrive before the next batch is requested
         self._asked_at = 0
         self._progress_at = 0
 
@@ -581,7 +582,7 @@ class Transfer:
             self.lacking.setdefault(keys[draft.start + offset], long_ago)
 
     def next(self, came: int, now: int) -> list[int]:
-        """Record that `came` introductions arrived, and return the slots to request now."""
+        """Record that `came` new origins arrived, and return the slots to request now."""
         self._awaited -= came
         if came:
             self._progress_at = now
@@ -595,7 +596,7 @@ class Transfer:
         return self._request_batch(now)
 
     def _request_batch(self, now: int) -> list[int]:
-        """Forget the origins that have arrived, and return the slots of the next batch."""
+        """Remove the received origins from `lacking`, and return the slots of the next batch."""
         batch: list[int] = []
         for key, asked_at in list(self.lacking.items()):
             slot = self._replica.values.find(key)

@@ -1,8 +1,9 @@
 """A node's copy of the state of all origins, and the rules for updating it.
 
-A `Replica` is a row of versions, one per origin in key order. It changes only when the node itself
-publishes, or when it applies a delta or a push, so a version never decreases. The values that
-belong to a version are in `table.Values`.
+An *origin* is one generation of one node (see identity.py). A `Replica` is a version vector: an
+array with one version per origin, in key order. An origin's index in it is its *slot*. The vector
+changes only when the node itself publishes, or when it applies a delta or a push, so a version
+never decreases. The values that belong to a version are in `table.Values`.
 
 A simulation knows all origins in advance, so its replicas have fixed slots and share one `Values`.
 An agent discovers origins as it runs, so it uses an `AgentReplica` with its own `LatestValues`.
@@ -39,11 +40,11 @@ from priomon_core.update_log import PeerGroup
 
 MAX_EVENTS = 4096  # in each queue of events
 MAX_ORIGINS = 20_000  # limits the memory that a hostile or faulty peer can make an agent use
-IDENTITY_CHECKS = 5  # for a contested identity: datagrams get lost, and answers can be forged
+IDENTITY_CHECKS = 5  # attempts to verify an identity; datagrams get lost, and answers can be forged
 
 
 class Replica:
-    """One node's versions of all origins.
+    """One node's version vector: the latest version that it has of each origin.
 
     Attributes:
         own, key: The node's own slot and key.
@@ -53,14 +54,14 @@ class Replica:
         passed_over: The node's next publication gets a version above this one.
         delivered, useful: The number of updates received, and how many of them were new.
         companions: Other rows with one cell per slot, which are kept in step with `versions`.
-        audiences: The peer groups that log every update.
+        audiences: The groups of neighbours for which every update is logged until it is sent.
         withheld: By slot, 1 for a departed origin. None until there is one.
         barred: By slot, 1 for a forgotten or superseded origin. None until there is one.
 
     Events, which detection.py drains. All are empty unless `has_events` is set:
         superseded: (key, key of the newer generation) of origins that were replaced.
         arrived: The identities of new nodes. Only an `AgentReplica` reports these.
-        displaced: The keys of origins whose address another origin has taken. Likewise.
+        displaced: The keys of origins whose address another origin has taken. Also agents only.
     """
 
     def __init__(self, values: Values, versions: Row, own: int) -> None:
@@ -89,15 +90,15 @@ class Replica:
 
     @property
     def roster(self) -> tuple[int, int]:
-        """The size and checksum of the roster."""
+        """The size and checksum of the set of known origins that have not died or left."""
         return self.roster_size, self.roster_checksum
 
     def roster_of(self, start: int, count: int) -> tuple[int, int]:
-        """Return the size and checksum of the roster within `count` slots from `start` on."""
+        """Return the size and checksum of the present origins in `count` slots from `start` on."""
         return table.compute_roster(self.present_in(start, count), self.values.keys, start)
 
     def checksum(self) -> int:
-        """Return a 32-bit hash of the versions of all present origins."""
+        """Return a 32-bit hash of the versions of all known origins that have not departed."""
         if self._checksum < 0:
             self._checksum = table.compute_checksum(self.present(), self.values.keys)
         return self._checksum
@@ -116,7 +117,7 @@ class Replica:
         return self.versions.part(start, count)
 
     def present(self) -> Row:
-        """Return the versions that nodes compare. The caller must not change them.
+        """Return the version vector for anti-entropy. The caller must not change it.
 
         Departed origins have version 0, because nodes that join later never learn of them.
         """
@@ -125,7 +126,7 @@ class Replica:
         return self.present_in(0, self.versions.length)
 
     def present_in(self, start: int, count: int) -> Row:
-        """Return `count` cells of `present` from slot `start` on."""
+        """Return the part of `present()` that covers `count` slots from `start` on."""
         versions = self.interval(start, count)
         if self.withheld is None:
             return versions
@@ -174,13 +175,13 @@ class Replica:
     # Attaching other state
 
     def companion(self) -> Row:
-        """Return a new row of zeros that stays aligned with `versions` as origins come and go."""
+        """Return a new array of zeros, one per slot, that is resized together with `versions`."""
         row = zero_row(self.versions.length)
         self.companions.append(row)
         return row
 
     def audience(self) -> PeerGroup:
-        """Return a new peer group, which logs every update until it is removed from `audiences`."""
+        """Return a new `PeerGroup`, which logs every update until removed from `audiences`."""
         group = PeerGroup(self.versions, self.values)
         self.audiences.append(group)
         return group
@@ -222,12 +223,12 @@ class Replica:
             self.survey()
 
     def take(self, push: Push, link: int, now: int, teller: PeerGroup | None = None) -> Row | None:
-        """Apply the entries of a push that are newer and leave no gap.
+        """Apply the entries of a push that are newer and whose base version this node has.
 
-        The push arrived on `link` (0 for none). `teller` is the peer group that consists of only
-        the sender, if there is one.
+        The push arrived on `link` (0 for none). `teller` is the peer group whose only member is the
+        sender, or None.
 
-        Returns the slots of the entries that would have left a gap, or None if there are none.
+        Returns the slots of the entries whose base version is missing, or None if there are none.
         """
         entries = push.entries
         applied, discovered, gaps = update_log.apply_entries(self.versions, entries)
@@ -283,7 +284,7 @@ class Replica:
             self.has_events = True
 
     def survey(self) -> None:
-        """Recompute the roster after origins were added or removed."""
+        """Recompute the size and checksum of the roster after origins were added or removed."""
         self.roster_size, self.roster_checksum = self.roster_of(0, self.versions.length)
         self.metered = 0
         if self.values.has_budgets:
@@ -293,7 +294,7 @@ class Replica:
     # Departed origins
 
     def withhold(self, key: int, departed: bool) -> None:
-        """Set whether an origin has departed. Its values stay, but leave the roster."""
+        """Set whether an origin has departed. If so, it keeps its values but leaves the roster."""
         slot = self.values.find(key)
         if slot is None:
             return
@@ -303,9 +304,11 @@ class Replica:
         self.survey()
 
     def drop_withheld(self, delta: Delta) -> bool:
-        """Remove introductions of departed origins from a delta. Return whether anything is left.
+        """Remove departed origins that the recipient does not know from a delta.
 
-        The delta must be a draft, whose `size` counts only its versions.
+        Returns whether the delta has any entries left.
+
+        The delta must be a draft, whose `size` covers only the version numbers so far.
         """
         if delta.introductions and self.withheld is not None:
             withheld = self.withheld.part(delta.start, delta.count)
@@ -356,9 +359,9 @@ class Replica:
 class LatestValues(Values):
     """An agent's store: the identity and the newest values of every origin.
 
-    An update carries only one age, that of its newest change. So a value from an introduction, or
-    from an update that covers several versions, may look fresher than it is, by at most its
-    metric's longest silence.
+    An update carries only one age, that of its newest change. So a value from an origin's first
+    update, or from an update that covers several versions, may look fresher than it is, by at most
+    its metric's refresh interval (`Metric.longest_silence`).
 
     An update also does not say in which version each metric changed. `changed` is therefore the
     first version since which the value is known to be the same, which may be later than the real
@@ -366,7 +369,7 @@ class LatestValues(Values):
     and changed back in versions that only other nodes have seen.
 
     Attributes:
-        identity_changes: A counter that grows whenever an origin is introduced or removed.
+        identity_changes: A counter that grows whenever an identity is added or removed.
         recorder: Called for each stored publication, with its slot, changes and sample time (ns).
     """
 
@@ -390,7 +393,7 @@ class LatestValues(Values):
         return identity
 
     def identities(self) -> list[Identity]:
-        """Return the identities of all introduced origins, in key order."""
+        """Return all known identities, in key order."""
         return [identity for identity in self._identities if identity is not None]
 
     def current(self, name: str) -> Identity | None:
@@ -403,7 +406,7 @@ class LatestValues(Values):
         return [known for known in found if known is not None]
 
     def at(self, address: Address) -> int | None:
-        """Return the key of the origin that was most recently introduced with this address."""
+        """Return the key of the origin that was most recently recorded with this address."""
         return self._by_address.get(address)
 
     def set_identity(self, slot: int, identity: Identity) -> None:
@@ -425,7 +428,7 @@ class LatestValues(Values):
         self._by_address[identity.address] = identity.key
 
     def remember_generation(self, identity: Identity) -> None:
-        """Keep a removed origin's generation for its name, unless another one is known."""
+        """Keep a removed origin in the name index, unless the name has another generation there."""
         for name in (identity.name, identity.full_name):
             self._by_name.setdefault(name, identity)
 
@@ -436,7 +439,7 @@ class LatestValues(Values):
                 del self._by_name[name]
 
     def reindex(self, identity: Identity) -> None:
-        """Index an origin again after another one with its name or address was removed."""
+        """Restore an origin's index entries after removing one with the same name or address."""
         self.remember_generation(identity)
         self._by_address.setdefault(identity.address, identity.key)
 
@@ -469,7 +472,7 @@ class LatestValues(Values):
         del self._identities[slot]
 
     def _resize(self, slot: int, by: int) -> None:
-        """Insert (`by` 1) or remove (-1) a slot in all rows."""
+        """Insert (`by` = 1) or remove (`by` = -1) a slot in all per-slot arrays."""
         self.layout += 1
         for row in (self.keys, self.introduction, self.budget, self.published, self.crossed):
             row.resize(slot, by)
@@ -518,11 +521,11 @@ class LatestValues(Values):
         self._apply(slot, update.version, tuple(changes), sampled_at)
 
     def _is_repeated(self, slot: int, metric: int, level: int, base: int, sampled_at: int) -> bool:
-        """Return whether a level is in an update only because it changed soon after `base`."""
+        """Return whether an update only repeats a value that this node has stored since `base`."""
         cell = slot * self.metrics + metric
         if self.changed[cell] <= base or self._levels[slot][metric] != level:
             return False
-        # An older level may have been published again, and then its new sample time matters.
+        # An unchanged value may have been republished, and then its new sample time matters.
         silence = self.identity(slot).metrics[metric].longest_silence * SECOND
         return sampled_at - self._sampled[cell] < silence / 2
 
@@ -546,7 +549,7 @@ class LatestValues(Values):
 class AgentReplica(Replica):
     """The replica of an agent, whose slots are inserted and removed as origins come and go.
 
-    A digest can create a slot for a key, and an introduction then supplies the identity. A newer
+    A digest can create a slot for a key, and a later update then supplies the identity. A newer
     generation of a name replaces the older one, even at another address, and the older one is never
     accepted again.
 
@@ -555,7 +558,7 @@ class AgentReplica(Replica):
             published.
         outdated: (identity, newer generation) of origins that were refused as too old.
         contested: By key, how many more times to ask an origin to confirm its identity. An identity
-            never changes, so if two introductions differ, only the origin knows which is false. A
+            never changes, so if two received copies differ, only the origin knows which is false. A
             generation that replaces another is checked too, because it may have been forged.
         trusts: Whether to skip that check of new generations.
     """
@@ -574,7 +577,7 @@ class AgentReplica(Replica):
 
     @property
     def holdings(self) -> LatestValues:
-        """The name of `latest` in releases before 0.3.0."""
+        """An alias of `latest`, which had this name before release 0.3.0."""
         return self.latest
 
     @property
@@ -605,7 +608,10 @@ class AgentReplica(Replica):
     # Adding origins
 
     def slot(self, key: int) -> int | None:
-        """Return an origin's slot, creating it if needed. Return None if refused or full."""
+        """Return an origin's slot, creating it if needed.
+
+        Returns None if the origin is refused or the replica is full.
+        """
         slot = self.latest.find(key)
         if slot is None and len(self.latest.keys) < MAX_ORIGINS and key not in self._refused:
             slot = self._insert(key)
@@ -655,7 +661,7 @@ class AgentReplica(Replica):
             self.contested.setdefault(key, IDENTITY_CHECKS)
 
     def become(self, identity: Identity) -> None:
-        """Give the node itself a new identity without any version. Other origins are kept."""
+        """Give this node a new identity that has published nothing yet. Other origins are kept."""
         old_key = self.key
         self._remove_older_generations(identity)
         self._remove(identity.key)  # in the rare case that another node has the same key

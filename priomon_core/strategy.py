@@ -28,7 +28,7 @@ class Receiver:
 
 
 class Strategy(Receiver):
-    """Decides what to send to which peer. A node creates it as `Mine(replica, settings)`.
+    """Decides what to send to which peer. A node calls `YourClass(replica, settings)`.
 
     A strategy appends (peer, message) to `outbox` and updates `replica`, and has no other effects.
     It must define `round` and `receive`. All times are in ns.
@@ -47,7 +47,7 @@ class Strategy(Receiver):
     Attributes that the node or its driver sets:
         choose: Returns the peers for one more exchange.
         departed: The keys of the nodes that are dead or have left.
-        guests: The number of NAT groups that have contacted this node recently. Their nodes may
+        guests: The number of NATs whose nodes have contacted this node recently. Those nodes may
             have no other way into the cluster.
         thrift: A node that is overspending its data budget sends updates only with every n-th
             pulse. This is n; see `data_budget.throttle_factor`.
@@ -76,15 +76,15 @@ class Strategy(Receiver):
         raise NotImplementedError
 
     def seeks(self, now: int) -> bool:
-        """Return whether this round needs peers even if failure detection needs none."""
+        """Return whether the strategy needs gossip partners in this round."""
         return True
 
     def step(self, due: int) -> int:
-        """Return when to start the round that is scheduled for `due`, within half a period."""
+        """Return when to start the round scheduled for `due`, at most half a period from `due`."""
         return due
 
     def greet(self, peer: Peer, now: int) -> None:
-        """Start an exchange with a new peer. Override this if `round` does more than that."""
+        """Start an exchange with a new peer. Override this if `round` has other effects."""
         self.round((peer,), now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
@@ -101,7 +101,7 @@ class Strategy(Receiver):
         return False
 
     def published(self, now: int) -> None:
-        """React to a publication of the node itself."""
+        """Handle the publication of new values by this node."""
 
     def assume_told(self) -> None:
         """Assume that all other nodes already know everything that this node knows."""
@@ -120,7 +120,7 @@ def needs_streams(name: str) -> bool:
 
 
 def strategies_that_send(message: Any) -> tuple[str, ...]:
-    """Return the built-in strategies that may have sent a message, or nothing if any may have."""
+    """Return the built-in strategies that send this message, or () if all of them can."""
     match message:
         case Push() if message.begin or message.prune or message.got or message.pulse is not None:
             return ("tree",)
@@ -130,6 +130,6 @@ def strategies_that_send(message: Any) -> tuple[str, ...]:
             return ("rumor",)
         case Push() | Summary() | Buckets() | Selection():
             return ("rumor", "tree")
-        case Digest(probe=True):  # the others send digests too, but not to start a round
+        case Digest(probe=True):  # other strategies send digests too, but not as probes
             return ("scuttlebutt",)
     return ()

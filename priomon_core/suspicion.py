@@ -1,8 +1,8 @@
 """The timeout of a suspicion, which shrinks as other nodes confirm it (Lifeguard, section IV-B).
 
-The timeout falls logarithmically from its maximum with one accuser to its minimum with
-`MAX_CONFIRMATIONS` more, so the first confirmation counts most. A single accuser may be cut off or
-slow itself, and the long timeout gives the suspect time to refute.
+The timeout falls logarithmically from its maximum, with a single accuser, to its minimum, with
+`MAX_CONFIRMATIONS` confirmations, so the first confirmation counts most. A single accuser may be
+cut off or slow itself, and the long timeout gives the suspect time to refute.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ class Suspicion:
     """A suspicion that started at `began` and times out at `deadline`. All times are in ns.
 
     `accusers` maps each accuser's key to the time at which its accusation arrived. `needed`
-    confirmations reduce the timeout to its minimum. That is at most `possible`, the number of nodes
-    that could confirm, so in a cluster of two the timeout starts at its minimum.
+    confirmations reduce the timeout to its minimum. `needed` is at most `possible`, the number of
+    nodes that could confirm, so in a cluster of two the timeout starts at its minimum.
     """
 
     __slots__ = ("accusers", "began", "deadline", "factor", "max_timeout", "min_timeout", "needed")
@@ -48,7 +48,7 @@ class Suspicion:
         return True
 
     def postpone(self, by: int) -> None:
-        """Delay the deadline by a time in which this node could not receive a refutation."""
+        """Delay the deadline by `by` ns, during which this node could not receive a refutation."""
         self.began += by
         self.deadline += by
 

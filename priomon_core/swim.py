@@ -12,7 +12,8 @@ long as no ack arrives, a probe goes through these steps:
 4. At the end of the period, suspect the target.
 
 Neither a one-way link nor a few lost datagrams therefore cause a suspicion. At 20% packet loss, one
-probe in 550,000 does, and more if replies take longer than a quarter of the period.
+probe in 550,000 causes a false suspicion, and more do if replies take longer than a quarter of the
+period.
 
 Each helper acks the request at once. If most do not, the problem is probably local, and the node
 lengthens its timeouts (`Awareness`).
@@ -67,7 +68,7 @@ class Means(Protocol):
 
 
 class Detector(Protocol):
-    """A failure detector, created as `Mine(means, settings, period)`. All times are in ns."""
+    """A failure detector, created as `YourClass(means, settings, period)`. All times are in ns."""
 
     probes: bool
     """Whether the partner of an exchange must reply even if it has nothing to send."""
@@ -87,7 +88,7 @@ class Detector(Protocol):
         ...
 
     def stalled(self, late: int) -> None:
-        """Handle a pause of this node for `late` ns, during which silence means nothing."""
+        """Handle a pause of this process for `late` ns, during which it could not see replies."""
         ...
 
 
@@ -111,7 +112,7 @@ class Awareness:
         self.score = min(self.score + by, MAX_AWARENESS_SCORE)
 
     def scale(self, timeout: int) -> int:
-        """Return a timeout that is lengthened according to the score."""
+        """Return a timeout multiplied by the health score plus one."""
         return timeout * (self.score + 1)
 
 
@@ -169,7 +170,7 @@ class Swim:
         self.deadline = min(self.deadline, probe.ping_at)
 
     def heard(self, key: int, now: int) -> None:
-        """Close the probe of a node, and record its reply wherever it is a helper."""
+        """Close the probe of a node that replied, and mark it as a responsive helper in others."""
         if self.deadline == NEVER:  # no probe is open
             return
         if self._open.pop(key, None) is not None:
@@ -226,7 +227,7 @@ class Swim:
             self._means.ask(helper, key)
 
     def _fail(self, key: int, probe: Probe, now: int) -> None:
-        """Suspect the target of an expired probe, unless this node is to blame."""
+        """Suspect the target of an expired probe, unless a local problem explains the failure."""
         if not probe.rounds:
             return  # this node woke too late to ask helpers
         if self.congestion is not None and self.congestion.is_blocked(now):

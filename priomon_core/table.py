@@ -1,4 +1,4 @@
-"""Rows of integers with one cell per origin, in key order, and the loops over them.
+"""Integer arrays (*rows*) with one cell per origin, in key order, and the loops over them.
 
 Every operation whose cost grows with the number of origins is a loop in this file. Uncompiled, the
 loops run over a Python array; compiled (see table.pxd), they run over a C array. The results are
@@ -61,7 +61,7 @@ _MIX_2 = 0x846CA68B
 
 
 class Row:
-    """An array of 32-bit integers: a view of the buffer `memory`, or zeros of its own."""
+    """An array of 32-bit integers that views the buffer `memory`, or else allocates zeros."""
 
     def __init__(self, length: int, memory: Any = None) -> None:
         self.length = length
@@ -200,7 +200,7 @@ def varint_size(number: int) -> int:
 
 
 def level_size(level: int) -> int:
-    """Return the size of a level in bytes. A negative level always takes 8 (see encoding.py)."""
+    """Return the size of a quantized value in bytes, which is 8 if negative (see encoding.py)."""
     return varint_size(level) if level >= 0 else 8
 
 
@@ -216,13 +216,14 @@ def _version_size(version: int) -> int:
 
 
 def versions_size(versions: Row) -> int:
-    """Return the size of the non-zero cells of a row as varints, without `REQUEST_FLAG`."""
+    """Return the total varint size of the non-zero versions in a row, ignoring `REQUEST_FLAG`."""
     cells = versions.cells
     flag = _REQUEST_FLAG
     size = 0
     for i in range(versions.length):
         cell = cells[i]
-        size += _version_size(cell & (flag - 1)) + (cell == flag)  # a requested 0 takes a byte
+        # A request for version 0 takes a byte.
+        size += _version_size(cell & (flag - 1)) + (cell == flag)
     return size
 
 
@@ -255,7 +256,7 @@ def copy_present(versions: Row, withheld: Row, out: Row) -> None:
 
 
 def digest_end(versions: Row, start: int, stop: int, entry: int, budget: int) -> int:
-    """Return the end of the longest digest from slot `start` on that fits in `budget` bytes.
+    """Return the end slot of the longest digest from slot `start` that fits in `budget` bytes.
 
     Each known origin takes `entry` bytes in addition to its version.
     """
@@ -304,8 +305,7 @@ def answer_digest(own: Row, theirs: Row, out: Row) -> tuple[int, int, int, int]:
     The delta has an update where `own` is newer, and a request where `theirs` is newer. An update
     for an origin that the peer does not know at all is an *introduction*.
 
-    Returns the numbers of updates, of introductions among them and of requests, and the size of
-    all their versions.
+    Returns (updates including introductions, introductions, requests, bytes of all versions).
     """
     own_cells = own.cells
     their_cells = theirs.cells
@@ -354,7 +354,7 @@ def merge_delta(own: Row, delta: Row) -> tuple[int, int]:
 def serve_requests(own: Row, requests: Row, out: Row) -> tuple[int, int, int]:
     """Write the updates that answer a delta's requests to `out`.
 
-    Returns the numbers of updates and of introductions among them, and the size of their versions.
+    Returns (updates, updates of origins that are new to the peer, bytes of all versions).
     """
     own_cells = own.cells
     entries = requests.cells
@@ -377,7 +377,7 @@ def serve_requests(own: Row, requests: Row, out: Row) -> tuple[int, int, int]:
 
 
 def drop_introductions(delta: Row, since: Row, withheld: Row) -> tuple[int, int]:
-    """Remove the introductions of `withheld` origins from a delta.
+    """Remove from a delta the `withheld` origins that the recipient does not know yet.
 
     Returns how many were removed, and the size of their versions.
     """
@@ -500,7 +500,7 @@ def copy_marked(versions: Row, keys: LongRow, shift: int, marks: Row, out: Row) 
 
 
 def fill_unmarked(own: Row, theirs: Row, keys: LongRow, shift: int, marks: Row) -> None:
-    """Copy the unmarked buckets from `own` to `theirs`, so that only marked buckets can differ."""
+    """Copy the versions in unmarked buckets from `own` to `theirs`, so that those are equal."""
     for i in range(own.length):
         if not marks.cells[keys.cells[i] >> shift]:
             theirs.cells[i] = own.cells[i]
@@ -510,7 +510,10 @@ def fill_unmarked(own: Row, theirs: Row, keys: LongRow, shift: int, marks: Row) 
 
 
 class Update(NamedTuple):
-    """A received update: the `levels` that changed up to `version`, and their encoded `age`."""
+    """A received update: the quantized values that changed up to `version`, and their age.
+
+    `age` is a byte from `messages.encode_age`.
+    """
 
     version: int
     age: int
@@ -520,13 +523,13 @@ class Update(NamedTuple):
 class Values:
     """The base class for storing the publications of all origins.
 
-    Each origin has a *slot*, its index in key order. Each stored publication has a *line*, `slot *
-    depth + version * step`. An agent stores only the newest publication of each origin (depth 1,
-    step 0), and a simulation stores all of them (step 1).
+    Each origin has a *slot*, its index in key order. Each stored publication has a *record index*,
+    `slot * depth + version * step` (`line` in the code). An agent stores only the newest
+    publication of each origin (depth 1, step 0), and a simulation stores all of them (step 1).
 
     Attributes by slot:
         keys: The origins' keys.
-        introduction: The extra bytes that an introduction takes, compared with an update.
+        introduction: The extra bytes for sending the origin's identity instead of its key.
         budget: The data budget in bytes per month, or 0.
         younger, older: The slots of the node's next and previous generation, or -1. Only a
             simulation stores several generations of a node; otherwise these rows are None.
@@ -538,13 +541,13 @@ class Values:
     Attributes by slot and metric (each origin has room for `metrics` metrics):
         priority: The metric's priority.
 
-    Attributes by line:
+    Attributes by record index:
         published: The time of the publication (ns).
         crossed: The version at which a value last crossed its alarm threshold.
 
-    Attributes by line and metric:
+    Attributes by record index and metric:
         changed: The version at which the value last changed.
-        width: The size of its level on the wire.
+        width: The size of the quantized value on the wire.
 
     Other attributes:
         has_budgets, has_critical, has_crossed: Whether any origin ever had a data budget, had a
@@ -591,11 +594,11 @@ class Values:
         raise NotImplementedError
 
     def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """Return the metrics that changed after version `since`, with their levels at `version`."""
+        """Return (metric, quantized value at `version`) for each metric changed after `since`."""
         raise NotImplementedError
 
     def sampled(self, slot: int, version: int) -> Sequence[int]:
-        """Return the time (ns) at which each metric's level at `version` was sampled."""
+        """Return the time (ns) at which each metric's value at `version` was sampled."""
         raise NotImplementedError
 
     def identity(self, slot: int) -> Identity:
@@ -612,7 +615,7 @@ class Values:
         return None
 
     def budget_rank(self, key: int) -> int:
-        """Return 0 for an origin without a data budget, and otherwise more for a smaller budget.
+        """Return a rank that is 0 without a data budget, and grows as the budget gets smaller.
 
         Budgets with the same number of binary digits have the same rank.
         """
@@ -633,7 +636,7 @@ class Values:
     # The size and urgency of updates
 
     def size_of_changes(self, slot: int, since: int, version: int) -> int:
-        """Return the bytes for the age, metric mask and levels of an update from `since` on."""
+        """Return the encoded size of the changes after version `since`: age, mask and values."""
         if self.recent.length:
             behind = self.recent.cells[4 * slot] - version
             steps = version - since
@@ -653,7 +656,7 @@ class Values:
         return size + last_metric // 7  # the mask is a varint, with seven metrics per byte
 
     def cache_sizes(self, slot: int, version: int) -> None:
-        """Add the sizes of a new version's updates to `recent`."""
+        """Cache in `recent` the encoded sizes of the updates that lead to a new version."""
         sizes = 0
         for steps in range(min(4, version)):
             size = self.size_of_changes(slot, version - steps - 1, version)
@@ -675,7 +678,8 @@ class Values:
 
         The class is that of the most urgent metric that changed after version `since`, and critical
         if a value crossed its alarm threshold. It improves by one for every `ageing` ns since the
-        publication, so that no update starves. `time` is the result of the method `time`.
+        publication, so that no update starves. `time` is the current time, converted with
+        `Values.time`.
         """
         line = slot * self.depth + version * self.step
         first = line * self.metrics
@@ -704,7 +708,7 @@ class Values:
         Index 0 of the rows is slot `start`. `since` has the recipient's versions, in which
         `REQUEST_FLAG` is ignored. The first entry is always included.
 
-        Returns the part's end and size, and its numbers of introductions, other updates and
+        Returns the part's end index and size, and its numbers of new origins, other updates and
         requests.
         """
         entries = delta.cells

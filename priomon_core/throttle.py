@@ -1,12 +1,14 @@
-"""Priority scheduling for a tree link that crosses a slow line.
+"""Priority scheduling for a tree link that runs over a slow network link.
 
-A link is throttled while the node at either end has a rate limit (see congestion.py). A
-throttled link does not follow the rhythm of the pulses. It sends only while the node's line is
-idle, so updates wait in the replica, where they can be batched, and not in a network queue.
+A link is throttled while the node at either end has a rate limit (see congestion.py). A throttled
+link does not send in step with the root's heartbeats (pulses). It sends only while the node's
+network link is idle, so updates wait in the replica, where they can be batched, and not in a
+network queue.
 
-- Critical updates leave as soon as the line is idle, and may use the whole line. The link whose
-  critical updates have waited longest goes first. Headers take about 90 bytes per datagram, so
-  batching matters, and it needs no timer: the busier the line, the more each datagram carries.
+- Critical updates leave as soon as the network is idle, and may use all of its bandwidth. The tree
+  link whose critical updates have waited longest goes first. Headers take about 90 bytes per
+  datagram, so batching matters, and it needs no timer: the busier the network, the more each
+  datagram carries.
 - Ordinary (non-critical) updates are limited by a token bucket that fills at the link's share of
   the rate. Critical updates drain the same bucket, so ordinary ones get only what is left.
 
@@ -30,17 +32,17 @@ from priomon_core.replica import Replica
 from priomon_core.table import varint_size
 from priomon_core.update_log import Entries, PeerGroup, new_entries
 
-PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the line of a push without entries
+PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the wire for a push without entries
 MIN_BATCH = PUSH_OVERHEAD + 120  # bytes; smaller pushes of ordinary updates would be mostly headers
 MAX_CRITICAL_PAYLOAD = 400  # bytes per push, unless the bucket holds more
-RESERVED_NS = SECOND // 50  # line time in every push that is reserved for ordinary updates
-IDLE_BACKLOG_NS = SECOND // 30  # a line with less than this left to send counts as idle
-PEER_BURST_NS = SECOND // 2  # unused time of the peer's line that critical updates may catch up on
+RESERVED_NS = SECOND // 50  # transmission time in every push that is reserved for ordinary updates
+IDLE_BACKLOG_NS = SECOND // 30  # a network link with a shorter backlog counts as idle
+PEER_BURST_NS = SECOND // 2  # idle time of the peer's link that critical updates may use as credit
 MIN_RETRY_NS = 2 * SECOND
 
 
 class Throttle:
-    """The send schedule of link number `link`, which leads to the node `key`. Times are in ns.
+    """The send schedule of the tree link `link` to the node `key`. All times are in ns.
 
     Attributes:
         critical_since: When the oldest unsent critical update was noticed, or `NEVER`.
@@ -74,7 +76,7 @@ class Throttle:
         self._filled_at = now
         self._peer_busy_until = now  # when the peer can take more critical updates
         self._tried_at: dict[str, int] = {}  # by action; see `try_again`
-        self._scanned_length = 0  # of the update log, at the last search for critical updates
+        self._scanned_length = 0  # the update log's length at the last scan for critical updates
 
         # By the key of the origin
         self._waiting_since: dict[int, int] = {}
@@ -82,7 +84,7 @@ class Throttle:
         self._sent_origins: set[int] = set()
 
     def set_rate(self, rate: int) -> None:
-        """Set the link's share of the slower line, in bytes per second."""
+        """Set this tree link's share of the lower rate limit, in bytes per second."""
         self._rate = rate
         self._batch = max(rate * self._period // SECOND, MIN_BATCH)
 
@@ -99,11 +101,11 @@ class Throttle:
             self.critical_since = now
 
     def is_line_idle(self, now: int) -> bool:
-        """Return whether the node's line has sent, or nearly sent, all earlier datagrams."""
+        """Return whether the node's network link has (nearly) finished sending its datagrams."""
         return self._congestion.backlog(now) <= IDLE_BACKLOG_NS
 
     def has_tokens(self) -> bool:
-        """Return whether the link is within its share, so that it can afford a control message."""
+        """Return whether the token bucket is not overdrawn, so a control message may be sent."""
         return self._tokens >= 0
 
     def has_spare(self) -> bool:
@@ -111,7 +113,7 @@ class Throttle:
         return self._tokens >= max(MIN_BATCH, self._batch // 2)
 
     def spend(self, size: int, now: int) -> None:
-        """Charge a message of `size` bytes to the bucket and to the node's line."""
+        """Charge a message of `size` bytes to the token bucket and to the node's send backlog."""
         self._tokens = max(self._tokens - size - DATAGRAM_OVERHEAD, -self._batch)
         self._congestion.reserve_line(size, now)
 
@@ -124,10 +126,10 @@ class Throttle:
         return True
 
     def note_push(self, push: Push, acked: int) -> int:
-        """Remember what a received push asks for, and return the link's new `acked` number.
+        """Record a push's ack and retransmission requests, and return the new `acked` number.
 
-        Answers wait until the line is idle. There is no retransmission timer, because the next push
-        reveals the loss of the previous one.
+        Replies wait until the network link is idle. There is no retransmission timer, because the
+        next push reveals the loss of the previous one.
         """
         self.owes_ack |= push.asks
         if not push.got or push.got - 1 < acked:
@@ -140,7 +142,7 @@ class Throttle:
     def select(self, group: PeerGroup, keyed: bool, is_due: bool, now: int) -> Entries | None:
         """Return the updates for the next push, or None if they should wait.
 
-        They never wait if a push `is_due` for another reason.
+        Set `is_due` if a push is being sent anyway. The updates then do not wait.
         """
         sends_critical = self.critical_since != NEVER and now >= self._peer_busy_until
         if not (is_due or sends_critical or self._tokens >= self._batch):
@@ -182,7 +184,7 @@ class Throttle:
             if source == self._link:
                 continue  # the peer sent this itself, and `Flow.build_pushes` leaves it out
             key = values.keys[slot]
-            # Introductions have no base. They are large, and may contain nothing urgent.
+            # New origins have no base version. They are large, and may contain nothing urgent.
             if classes[position] == Priority.CRITICAL and base > 0:
                 since = self._critical_since.setdefault(key, noticed_at)
                 critical.append(_Candidate(since, position, key, size))
@@ -193,7 +195,7 @@ class Throttle:
         return critical, ordinary
 
     def _pace_critical(self, size: int, now: int) -> None:
-        """Delay the next critical push until the peer's line has had time for `size` bytes."""
+        """Delay the next critical push until the peer has had time to receive `size` bytes."""
         rate = self._congestion.critical_rate_to(self._key)
         if rate:
             start = max(self._peer_busy_until, now - PEER_BURST_NS)
@@ -203,7 +205,7 @@ class Throttle:
         """Return the updates whose position is not in `waiting`.
 
         The link's first update of an origin carries everything since version 1. The peer may have
-        missed updates while the line was overloaded, and requesting each would cost far more.
+        missed updates while the network was overloaded, and requesting each would cost far more.
         """
         values = self._replica.values
         selected = new_entries(updates.count)
@@ -233,7 +235,7 @@ class Throttle:
 
 
 class _Candidate(NamedTuple):
-    """A pending update. Those with the lowest `order` are sent first."""
+    """A pending update. Updates with a lower `order` are sent first."""
 
     order: float
     position: int  # in the list of pending updates
@@ -242,7 +244,10 @@ class _Candidate(NamedTuple):
 
 
 def _take_in_order(updates: list[_Candidate], budget: int) -> tuple[int, list[_Candidate]]:
-    """Fill `budget` bytes with at least one update. Return the bytes used and the other updates."""
+    """Take updates in order while they fit in `budget` bytes, but always at least one.
+
+    Returns the number of bytes used, and the remaining updates.
+    """
     updates.sort()
     used = 0
     for taken, update in enumerate(updates):

@@ -15,12 +15,12 @@ Rounds
     possible. Critical updates are sent immediately, and so are alarms (`MAX_ALARM_SENDS`).
 
 Shape
-    A node periodically offers its pulse to a random peer in a `Summary`, and does so more often if
-    the pulse is late. It grafts a link to a peer that has a newer pulse or a shorter path to the
-    root, and a peer without a free link refuses. The first pulse over the new link makes that peer
-    the parent. Only then is the old link pruned, so a lost datagram disconnects no node. A pulse
-    from any other neighbour is a duplicate, and that link is pruned. A descendant never has a
-    newer pulse than its ancestor, so a graft cannot close a cycle.
+    A node periodically advertises its latest pulse to a random peer in a `Summary`, and does so
+    more often if the pulse is late. It grafts a link to a peer that has a newer pulse or a shorter
+    path to the root, and a peer without a free link refuses. The first pulse over the new link
+    makes that peer the parent. Only then is the old link pruned, so a lost datagram disconnects no
+    node. A pulse from any other neighbour is a duplicate, and that link is pruned. A descendant
+    never has a newer pulse than its ancestor, so a graft cannot close a cycle.
 
 Packet loss
     Pushes are numbered. Each one acknowledges the peer's pushes and lists the missing ones, which
@@ -29,16 +29,17 @@ Packet loss
     finds anything else. It runs every `repair` rounds, and in every round while there is no tree.
 
 New links
-    New neighbours compare what they knew before the link existed; see `links.SyncState`. They
-    postpone this while many new origins are arriving, because the comparison would fetch what
-    pushes are about to deliver. A node forwards new origins at most twice per round trip.
+    New neighbours run an anti-entropy exchange for the updates that predate their link; see
+    `links.SyncState`. They postpone this while many new origins are arriving, because the exchange
+    would fetch what pushes are about to deliver. A node forwards new origins at most twice per
+    round trip.
 
 Data budgets
     All children normally share one update log (a `PeerGroup`), and the parent has another. A
     *metered* link has its own log and a send interval; see data_budget.py. It carries one push per
     interval. Critical updates are sent immediately and retransmitted until they are acknowledged.
 
-Slow lines
+Slow networks
     A link is *throttled* while either end has a rate limit; see congestion.py. It has its own log
     too, and a `Throttle` decides what it carries and when. It may skip pulses, so it marks them as
     not busy, which makes the nodes below wait longer for the next one. If most nodes have no limit,
@@ -69,24 +70,24 @@ from priomon_core.table import varint_size
 from priomon_core.throttle import Throttle
 from priomon_core.update_log import INTRODUCED, Entries, PeerGroup, has_alarm
 
-KEEPALIVE_PERIODS = 2  # between pushes to the parent while the cluster is busy
-LINK_TIMEOUT_PERIODS = IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS  # of silence, then it is dropped
-LOSSY_PERIODS = 30  # for which a link counts as lossy after a loss
-MAX_EARLY_SENDS = 32  # extra sends per round to introduce new nodes or to find a tree
+KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
+LINK_TIMEOUT_PERIODS = IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS  # then a silent link is dropped
+LOSSY_PERIODS = 30  # how long a link counts as lossy after a loss
+MAX_EARLY_SENDS = 32  # extra sends per round to announce new nodes or to find a parent
 MAX_ALARM_SENDS = 8  # extra sends per round to forward alarms
-EXPLORE_PERIODS = 10  # after a change of parent, in which every round looks for a better one
+EXPLORE_PERIODS = 10  # after a parent change, look for a better parent each round for this long
 MAX_TRICKLE_ORIGINS = 8  # more new origins in one message mean that the cluster is starting
-COMPARISON_ROUND_TRIPS = 3  # the duration of a comparison
-PRUNE_COPIES = 3  # on a metered link, where a peer would notice a lost prune only minutes later
-MIN_LINKS = 3  # that a node accepts even in the smallest cluster
-FIRST_SEARCH_DIVISOR = 16  # an orphan retries after this fraction of a period, then backs off
+COMPARISON_ROUND_TRIPS = 3  # the duration of an anti-entropy exchange
+PRUNE_COPIES = 3  # prunes sent on a metered link, where noticing a lost one takes minutes
+MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
+FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
 
-# Slow lines
+# Slow network links
 THROTTLE_TICKS = 8  # how often per period throttled links are polled
-MAX_PULSE_PAUSE_PERIODS = 3  # after which a pulse or keepalive is sent even on a busy line
-MIN_LINK_RATE = 400  # bytes per second that a link should have
-MAX_SLOW_LINKS = 4  # if more links would get less than MIN_LINK_RATE each
-SLOW_REPAIR_FACTOR = 4  # near a slow line, anti-entropy runs this many times less often
+MAX_PULSE_PAUSE_PERIODS = 3  # after this long, a pulse or keepalive is sent even under congestion
+MIN_LINK_RATE = 400  # the minimum rate that each tree link should get, in bytes per second
+MAX_SLOW_LINKS = 4  # the link limit if a node cannot give each link MIN_LINK_RATE
+SLOW_REPAIR_FACTOR = 4  # near a slow network link, anti-entropy runs this many times less often
 
 # tree.pxd declares these as C integers.
 _LOW = Priority.LOW
@@ -127,13 +128,13 @@ class Tree(Strategy):
         self._flushed_at = 0
         self._early_sends = RateLimit(MAX_EARLY_SENDS, settings.period // 1024)
         self._alarm_sends = RateLimit(MAX_ALARM_SENDS, settings.period // 50)
-        self._has_unsent_alarm = False  # of another node
+        self._has_unsent_alarm = False  # whether another node's alarm still has to be forwarded
         self._changes_at_pulse = 0  # `Repair.changes` at this node's last pulse as the root
         self._useful_at_sample = 0  # `Replica.useful` at the last sample
         self._grew_at = 0  # when many new origins last arrived at once
         self._introduced_at = 0  # when new origins were last forwarded
 
-        # Slow lines
+        # Slow network links
         self._has_throttles = False
         self._is_near_slow_line = False
         self._is_blocked = False  # `Congestion.is_blocked` at the start of the round
@@ -143,7 +144,7 @@ class Tree(Strategy):
     # The Strategy interface
 
     def seeks(self, now: int) -> bool:
-        """Return whether the node needs a partner to find a parent or to compare with."""
+        """Return whether the node needs a gossip partner, to find a parent or for anti-entropy."""
         needs_parent = self._needs_parent(now)
         self._repair.due(needs_parent)
         if not (needs_parent or self._repair.firm):
@@ -151,7 +152,7 @@ class Tree(Strategy):
         return self._repair.seeks(now) and self._intervals.may_search(now)
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Send a pulse if this is the root, offer the pulse to peers, and maintain the links."""
+        """Send a pulse if this node is the root, advertise the pulse, and maintain the links."""
         if self._is_near_slow_line or self.congestion.is_active:
             self._adapt_to_slow_lines(now)
         if self._intervals.own or self._is_near_slow_line:
@@ -211,7 +212,7 @@ class Tree(Strategy):
         self._schedule(now)
 
     def gathers(self) -> bool:
-        """Return whether updates have arrived since the last call in an otherwise quiet cluster."""
+        """Return whether to republish early: updates have just arrived in a mostly idle cluster."""
         has_updates = self.replica.useful > self._useful_at_sample
         self._useful_at_sample = self.replica.useful
         return has_updates and not self._heartbeat.pulse.busy and not self._is_near_slow_line
@@ -226,7 +227,7 @@ class Tree(Strategy):
         self._flow.mark_all_sent()
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Handle a push or a comparison message, then forward alarms and new origins."""
+        """Handle a push or an anti-entropy message, then forward alarms and new origins."""
         link = self.links.get(source)
         known = self.replica.roster_size
         if known == 1:
@@ -270,12 +271,12 @@ class Tree(Strategy):
             self.deadline = min(self.deadline, self._next_throttle_tick(now))
 
     def _must_sync_with_parent(self) -> bool:
-        """Return whether an ordinary link to the parent still needs a comparison."""
+        """Return whether the parent link needs anti-entropy, and is not metered or throttled."""
         parent = self._parent
         return parent is not None and parent.needs_sync() and parent.group is None
 
     def _has_lossy_link(self, now: int) -> bool:
-        """Return whether a lossy link may need attention before the node's next turn."""
+        """Return whether a lossy link may need an ack or a resend before the next regular push."""
         parent = self._parent
         is_leaf = len(self.links) == 1
         if parent is not None and is_leaf and not parent.has_gap and parent.acked >= parent.sent:
@@ -292,7 +293,7 @@ class Tree(Strategy):
         return min(self._parent.round_trip, self._ack_timeout)
 
     def _is_learning(self, now: int) -> bool:
-        """Return whether new origins are arriving faster than a comparison would fetch them."""
+        """Return whether new origins are arriving faster than anti-entropy would fetch them."""
         return now - self._grew_at < COMPARISON_ROUND_TRIPS * self._round_trip()
 
     def _try_introduce(self, now: int) -> bool:
@@ -312,7 +313,7 @@ class Tree(Strategy):
         metrics = values.identity(self.replica.own).metrics
         return _CRITICAL in [metric.priority for metric in metrics]
 
-    # Comparisons
+    # Anti-entropy
 
     def _receive_comparison(
         self, message: Message, source: Peer, link: Link | None, now: int
@@ -336,7 +337,7 @@ class Tree(Strategy):
             link.restart_sync()  # the peer cannot tell whether it received every part
 
     def _advance_sync(self, message: Message, link: Link) -> None:
-        """Update a link's `SyncState` after a comparison message was received and answered."""
+        """Update a link's `SyncState` after an anti-entropy message was received and answered."""
         is_digest = isinstance(message, Digest | Selection)
         if is_digest or _count_messages(self.outbox, (Digest, Selection)):
             link.note_digest()
@@ -346,8 +347,8 @@ class Tree(Strategy):
         elif isinstance(message, Delta):
             if message.recipient != self.replica.key:
                 return
-            # Failure detection asks about departed nodes at any time. The answer must not end a
-            # comparison on a metered link, which gets no other repair for minutes.
+            # Failure detection asks about departed nodes at any time. The answer must not end an
+            # exchange on a metered link, which gets no other repair for minutes.
             if not link.interval or self.replica.names_present(message):
                 link.note_delta(bool(message.introductions))
         elif is_digest and link.interval:
@@ -357,7 +358,7 @@ class Tree(Strategy):
                 link.finish_sync()
 
     def _secure_metered_answer(self, link: Link, now: int) -> None:
-        """Make sure that losing a comparison message in the outbox cannot delay an alarm.
+        """Make sure that losing an anti-entropy message in the outbox cannot delay an alarm.
 
         Deltas are not acknowledged, but pushes are. So the critical updates in a delta are also
         queued as a push, which is retransmitted until the peer acknowledges it.
@@ -376,10 +377,10 @@ class Tree(Strategy):
             return self._repair.is_stable()
         return link.roster_checksum == self.replica.roster_checksum
 
-    # Slow lines
+    # Slow network links
 
     def _adapt_to_slow_lines(self, now: int) -> None:
-        """Give each link its share of the rate, and relax the timing. Called once per round."""
+        """Divide the rate limit among the links, and lengthen timeouts. Called once per round."""
         congestion = self.congestion
         self._step_down_if_slow(now)
         congestion.neighbours = [link.key for link in self.links.values()]
@@ -402,9 +403,9 @@ class Tree(Strategy):
             self._repair.every = self.settings.repair * repair_factor
 
     def _step_down_if_slow(self, now: int) -> None:
-        """Become a leaf if this node's line is slow and faster nodes can do its work."""
+        """Become a leaf if this node's network link is slow and faster nodes can do its work."""
         congestion = self.congestion
-        # Stepping up again would reshape the tree, so a node waits until its limit ends.
+        # Taking children again would reshape the tree, so wait until the rate limit ends.
         is_minority = self._heartbeat.declines and congestion.rate > 0
         if not is_minority:
             is_minority = congestion.is_slower_than_peers(now) and congestion.are_slow_lines_rare()
@@ -420,17 +421,17 @@ class Tree(Strategy):
                     self._prune(link)
 
     def _is_too_slow_to_forward(self, now: int) -> bool:
-        """Return whether this node's line would delay the updates of other nodes."""
+        """Return whether this node's network link would delay the updates of other nodes."""
         if self.congestion.rate < MIN_LINKS * MIN_LINK_RATE:
             return True
         return self.congestion.status(now).behind > 2 * self._period
 
     def _set_throttle(self, link: Link, now: int) -> None:
-        """Start, adjust or end the throttle of a link. A metered link needs none."""
+        """Start, adjust or stop throttling a link. Metered links are never throttled."""
         rate = 0 if link.interval else self.congestion.link_rate(link.key)
         if not rate:
             if link.throttle is not None and not link.interval:
-                # The peer goes back to a shared log, and a comparison fetches what it lacks.
+                # The peer goes back to a shared log, and anti-entropy fetches what it lacks.
                 self._intervals.remove_link(link)
                 link.invalidate_sync()
             link.throttle = None
@@ -449,12 +450,12 @@ class Tree(Strategy):
         self._has_throttles = True
 
     def _next_throttle_tick(self, now: int) -> int:
-        """Return when the line becomes idle, or the next regular poll if that is sooner."""
+        """Return when the network link becomes idle, or the next regular poll if that is sooner."""
         tick = self._period // THROTTLE_TICKS
         return now + min(self.congestion.backlog(now) or tick, tick)
 
     def _serve_throttled_links(self, now: int) -> None:
-        """Let each throttled link push, starting with the one with the oldest critical update."""
+        """Push over each throttled link, starting with the link with the oldest critical update."""
         queue = []
         for link in self.links.values():
             if link.throttle is not None and link.group is not None and link.is_open():
@@ -465,7 +466,7 @@ class Tree(Strategy):
             self._push_throttled(link, now)
 
     def _push_throttled(self, link: Link, now: int) -> None:
-        """Push over a throttled link if the line is idle. Retransmissions go first."""
+        """Push over a throttled link if the network is idle. Retransmissions go first."""
         throttle = link.throttle
         group = link.group
         assert throttle is not None and group is not None
@@ -513,7 +514,7 @@ class Tree(Strategy):
             return
         self._changes_at_pulse = changes
         self._push_to_children(parts, True, now)
-        if self._intervals.own:  # otherwise a second tree would take long to find this one
+        if self._intervals.own:  # on metered nodes, separate trees would otherwise merge slowly
             self._offer_to(self.choose(), compares=False)
 
     def _search(self, partners: Sequence[Peer], now: int) -> None:
@@ -529,7 +530,7 @@ class Tree(Strategy):
             self._offer_to([*self.choose(), *self.choose()], compares=False)
 
     def _may_search(self, now: int) -> bool:
-        """Return whether the node's line and data budget allow it to contact one more peer."""
+        """Return whether the node's rate limit and data budget allow it to contact another peer."""
         return self.congestion.has_room(None, now) and self._intervals.may_search(now)
 
     def _prune_surplus(self) -> None:
@@ -545,7 +546,10 @@ class Tree(Strategy):
         self._prune(children[-1])
 
     def _offer_to(self, peers: Sequence[Peer], compares: bool = True) -> None:
-        """Offer the pulse to peers and ask for theirs. With `compares`, start a due comparison."""
+        """Advertise this node's pulse to peers, and ask for theirs.
+
+        With `compares`, the same message also starts an anti-entropy exchange if one is due.
+        """
         firm = compares and self._repair.firm
         for peer in peers:
             checksum = self.replica.checksum() if firm else None
@@ -562,7 +566,10 @@ class Tree(Strategy):
         return self._heartbeat.is_overdue(now)
 
     def _counts_toward_degree(self, link: Link) -> bool:
-        """Return False for the metered leaves of an unmetered node, which cost almost nothing."""
+        """Return whether a link counts toward the node's maximum number of links.
+
+        Links from an unmetered node to its metered leaves do not, because they cost almost nothing.
+        """
         return self._intervals.own > 0 or not link.interval
 
     def _free_links(self) -> int:
@@ -582,10 +589,10 @@ class Tree(Strategy):
         return degree - used
 
     def _offered_pulse(self, peer_root: int) -> Pulse:
-        """Return the pulse to offer to a non-neighbour that follows `peer_root`.
+        """Return the pulse to advertise to a non-neighbour whose root is `peer_root`.
 
-        A node without a free link reports `NO_FREE_LINK_HOPS`. A relay always accepts another
-        tree, which may have no other route to the rest of the cluster.
+        A node without a free link reports `NO_FREE_LINK_HOPS`. A NAT relay always accepts a node
+        from another tree, because that tree may have no other route to the rest of the cluster.
         """
         own = self._heartbeat.pulse
         if self._free_links() > 0 or (self.guests and peer_root != own.root):
@@ -593,7 +600,7 @@ class Tree(Strategy):
         return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
 
     def _maintain(self, link: Link, now: int) -> None:
-        """Compare with a neighbour if needed, probe it if silent, or drop it if it is gone."""
+        """Sync with a neighbour if needed, probe it if it is silent, or drop it if it is gone."""
         if link.interval:
             self._maintain_metered(link, now)
             return
@@ -668,7 +675,11 @@ class Tree(Strategy):
         self._heartbeat.period = max(self._period, interval)
 
     def _receive_offer(self, message: Summary, peer: Peer, now: int) -> None:
-        """Follow an offered pulse, graft a link in order to follow it, or offer a better one."""
+        """Handle a pulse that a peer advertises.
+
+        If it is better than this node's pulse, adopt it or request a link to the peer. If it is
+        worse, reply with this node's pulse.
+        """
         offered = message.pulse
         if offered is None:
             return
@@ -694,7 +705,7 @@ class Tree(Strategy):
         return self._needs_parent(now) and self._early_sends.try_acquire(now)
 
     def _is_better(self, offered: Pulse, sender: int, now: int) -> bool:
-        """Return whether to follow the pulse of the node `sender`."""
+        """Return whether the pulse from the node `sender` offers a better root or path."""
         if self.replica.is_spared(sender):
             return False
         return self._heartbeat.is_better(offered, self._parent is not None, self.departed, now)
@@ -782,7 +793,7 @@ class Tree(Strategy):
             self._drop(link)
             link = None
 
-        # Positional entries name origins by their rank, so they need the same roster.
+        # Positional entries name origins by their rank, so both nodes must know the same origins.
         is_readable = (
             not push.entries.count
             or not push.positional
@@ -827,7 +838,7 @@ class Tree(Strategy):
 
     def _forward(self, push: Push, link: Link, is_latest: bool, now: int) -> None:
         """Pass on the updates of a push that brought no new pulse."""
-        if link is not self._parent:  # updates from below wait for this node's turn
+        if link is not self._parent:  # updates from below wait for the next push to the parent
             if link.group is None and self._repair.is_stable():
                 self._heartbeat.note_child_update(now)
             return
@@ -843,7 +854,7 @@ class Tree(Strategy):
             self._offer_to(self.choose())
 
     def _receive_begin(self, push: Push, link: Link) -> None:
-        """Handle a link's first push. Later updates are pushed, and earlier ones are compared."""
+        """Handle a link's first push. Pushes carry later updates, and anti-entropy earlier ones."""
         link.begin(push.number)
         if link is not self._parent and link.group is None:
             self._flow.start_child_log()
@@ -851,7 +862,7 @@ class Tree(Strategy):
             self._repair.compare(link.peer, firm=True)
 
     def _accept_graft(self, push: Push, peer: Peer, old: Link | None, now: int) -> Link | None:
-        """Accept a graft if a link is free. Otherwise send a prune and return None."""
+        """Accept a link request if a link is free. Otherwise send a prune and return None."""
         if not push.grafts() or (old is None and self._free_links() <= 0 and not self.guests):
             self._send_prune(peer)
             return None
@@ -893,7 +904,7 @@ class Tree(Strategy):
     # Sending pushes
 
     def _private_group(self, link: Link | None) -> PeerGroup | None:
-        """Return the peer group that consists of only this neighbour, if there is one."""
+        """Return the peer group whose only member is the neighbour on `link`, or None."""
         if link is None:
             return None
         if link.group is not None:
@@ -919,7 +930,7 @@ class Tree(Strategy):
         return self._flow.pending(children, lowest, now, keyed)
 
     def _push_to_children(self, parts: list[Entries], has_pulse: bool, now: int) -> None:
-        """Push `parts` to the children that share a log, and serve the links that have their own.
+        """Push `parts` to the children that share a log, then push over links with their own log.
 
         If there is a new pulse, it is sent even without updates.
         """
@@ -979,7 +990,7 @@ class Tree(Strategy):
         if critical:
             link.alarms.take(link.interval, now)
         last = pushes[-1]
-        # Lost introductions can wait for the next push, so they need no acknowledgement.
+        # A push with only new origins needs no ack, because its loss can wait for the next push.
         if self._intervals.is_leaf or (critical and not _only_introduces(last)):
             link.must_ack = last.number
             last.asks = True
@@ -998,7 +1009,7 @@ class Tree(Strategy):
     def _push(self, link: Link, pushes: list[Push], always: bool, now: int) -> None:
         """Send pushes over a link, and report which of the peer's pushes are missing.
 
-        With `always`, an empty push is sent if there is no other.
+        With `always`, an empty push is sent if `pushes` is empty.
         """
         is_lossy = now < link.lossy_until
         round_trip = link.round_trip or self._ack_timeout
@@ -1025,7 +1036,7 @@ class Tree(Strategy):
             self._send(push, link, is_last)
 
     def _send(self, push: Push, link: Link, with_pulse: bool = True) -> None:
-        """Add the acknowledgement to a push, and the pulse if it goes to a child, and send it."""
+        """Add an ack to a push, add the pulse if the recipient is a child, and send the push."""
         push.got = link.expected
         push.size += varint_size(push.got)
         if push.missing:
@@ -1087,7 +1098,7 @@ def _count_requests(outbox: Outbox) -> int:
 
 
 def _only_introduces(push: Push) -> bool:
-    """Return whether every entry of a push introduces a new origin."""
+    """Return whether every entry of a push announces a new origin."""
     return all(base == INTRODUCED for _, _, _, base, _, _ in push.entries)
 
 
@@ -1104,7 +1115,7 @@ class LinkIntervals:
         self.is_leaf = False
         self._replica = replica
         self._period = period
-        self._roster_checksum = -1  # of the roster for which the intervals were computed
+        self._roster_checksum = -1  # the roster's checksum when the intervals were computed
         self._search_backoff = Backoff(period)
         self._alarms = TokenBucket(OWN_ALARM_BURST)
 
@@ -1120,7 +1131,10 @@ class LinkIntervals:
         return True
 
     def add_link(self, link: Link) -> None:
-        """Give a link the longer interval of its two nodes, and its own log if it is metered."""
+        """Set a link's send interval to the longer of its two nodes' intervals.
+
+        A metered link also gets its own update log.
+        """
         link.interval = max(self.own, self._interval_of(link.key)) if self._replica.metered else 0
         if link.interval and link.throttle is not None:
             link.throttle = None  # the link keeps the log that it had as a throttled link
@@ -1150,15 +1164,16 @@ class LinkIntervals:
     def is_due(self, link: Link, now: int) -> bool:
         """Return whether this pulse should carry all updates to a metered child.
 
-        An unmetered parent never decides this, because its leaves poll it. The margin of a quarter
-        interval allows for pulses that arrive early.
+        This is always false on an unmetered parent, because its metered leaves poll it instead. The
+        margin of a quarter interval allows for pulses that arrive early.
         """
         return self.own > 0 and now - link.flushed_at >= link.interval * 3 // 4
 
     def is_alarm(self, now: int) -> bool:
         """Return whether the node's latest update crossed an alarm threshold and may be sent now.
 
-        On a metered node, a value that keeps crossing its threshold soon has to wait.
+        On a metered node, a token bucket limits the alarms of a value that keeps crossing its
+        threshold.
         """
         values = self._replica.values
         own = self._replica.own

@@ -7,9 +7,10 @@ until the whole group has acknowledged the push. Work and memory therefore grow 
 updates, not with the number of origins, and an idle node has nothing to scan.
 
 *Entries.* A push carries a list of `Entries`, sorted by slot. Each entry has a *rank*, its index
-among the known origins, which identifies the origin if sender and receiver have the same roster.
-It carries all changes after its *base*, the version that the group certainly has, so it applies
-even if earlier pushes were lost. `apply_entries` decides which entries a receiver may apply.
+among the known origins, which identifies the origin if sender and receiver know the same origins.
+An entry carries all changes after its *base*, the version that the group certainly has, so it
+applies even if earlier pushes were lost. `apply_entries` decides which entries a receiver may
+apply.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ _PRIORITY_CLASSES = len(Priority)
 _STALE = -1  # in `Entries.before`: the receiver already had this version
 _GAP = -2  # in `Entries.before`: the receiver lacks the entry's base
 _SMALL_LOG = 64  # records; a log of this size is not worth shrinking
-_MAX_UNACKED_PER_ORIGIN = 16  # older records are dropped, and repair.py makes up for them
+_MAX_UNACKED_PER_ORIGIN = 16  # older records are dropped, and anti-entropy repairs the loss
 
 
 class UpdateLog:
@@ -103,7 +104,7 @@ class UpdateLog:
         self.count = index + 1
 
     def append_from(self, other: UpdateLog, index: int) -> None:
-        """Append a copy of a record.
+        """Append a copy of the record at `index` in the log `other`.
 
         To filter a log in place, set its `count` to 0 and append the records to keep from itself.
         """
@@ -126,7 +127,7 @@ class UpdateLog:
         return first_above(self.numbers, self.count, number)
 
     def vacate(self, slot: int, by: int) -> None:
-        """Adjust the records to a change of slots; see `PeerGroup.vacate`."""
+        """Adjust the records after a slot was inserted or removed; see `PeerGroup.vacate`."""
         count = self.count
         self.count = 0
         for index in range(count):
@@ -152,7 +153,7 @@ class Workspace:
         self._bitmap = LongRow((capacity + 31) >> 5)  # 32 slots per cell; all 0 between calls
 
     def record_bases(self, log: UpdateLog, begin: int, end: int) -> None:
-        """Set `bases[slot]` to the `previous` of each origin's oldest record in `begin:end`."""
+        """Set `bases[slot]` to each origin's version before its oldest record in `begin:end`."""
         bases = self.bases.cells
         slots = log.slots
         previous = log.previous
@@ -160,7 +161,7 @@ class Workspace:
             bases[slots[index]] = previous[index]
 
     def condense(self, log: UpdateLog, begin: int, end: int, out: UpdateLog) -> None:
-        """Merge the records `begin:end` into one per origin, and write these to `out` by slot.
+        """Merge the records `begin:end` into one per origin, and write them to `out` by slot.
 
         A merged record has the oldest base and the newest source. `out` may be `log` itself.
         """
@@ -183,9 +184,9 @@ class Workspace:
 
 
 class PeerGroup:
-    """Neighbours that get the same pushes from the node with these `versions`.
+    """A set of neighbours that receive the same pushes, and the updates that they still lack.
 
-    A new group lacks nothing.
+    `versions` is the local node's version vector. A new group is assumed to be up to date.
     """
 
     def __init__(self, versions: Row, values: Values) -> None:
@@ -202,14 +203,14 @@ class PeerGroup:
         return workspace
 
     def _unsent_with_space(self, records: int) -> UpdateLog:
-        """Return `unsent` with space for more records. It stays short even if nothing is sent."""
+        """Return the `unsent` log with space for more records, compacting it if it is long."""
         log = self.unsent
         if log.count > 2 * self._versions.length:
             self._workspace().condense(log, 0, log.count, log)
         log.reserve(records)
         return log
 
-    # The node learns something
+    # Logging the updates that this node applies
 
     def log_published(self, slot: int, previous: int) -> None:
         """Log that the node itself has published the version after `previous`."""
@@ -234,7 +235,8 @@ class PeerGroup:
     def set_source(self, delta: Row, start: int, link: int, is_sender: bool) -> None:
         """Record that an applied delta arrived on `link`, so that it is not sent back there.
 
-        `is_sender` means that the group is only that neighbour, which then lacks none of it.
+        `is_sender` means that the delta's sender is the group's only member, so the group already
+        has these updates.
         """
         log = self.unsent
         for index in range(log.count):
@@ -249,7 +251,7 @@ class PeerGroup:
         self.unsent.vacate(slot, by)
         self.unacked.vacate(slot, by)
 
-    # The group learns something
+    # Recording the updates that the group has received
 
     def mark_known(self, entries: Entries) -> None:
         """Record that the whole group has the versions in `entries`."""
@@ -272,7 +274,7 @@ class PeerGroup:
             log.drop_first(count)
 
     def split_from(self, others: PeerGroup, link: int) -> None:
-        """Make this group the single neighbour on `link`, which was a member of `others`."""
+        """Initialize this group for the neighbour on `link`, formerly a member of `others`."""
         self._workspace().condense(others.unsent, 0, others.unsent.count, others.unsent)
         for mine, theirs in ((self.unsent, others.unsent), (self.unacked, others.unacked)):
             mine.count = 0
@@ -320,7 +322,10 @@ class PeerGroup:
         return entries
 
     def mark_sent(self, parts: list[Entries]) -> None:
-        """Move the records of these parts of the last `pending` list to `unacked`."""
+        """Move the records that were sent from `unsent` to `unacked`.
+
+        `parts` must come from the list that the last call of `pending` returned.
+        """
         log = self.unsent
         count = log.count
         log.count = 0
@@ -382,7 +387,7 @@ class Entries:
     """The `count` entries of push `number`, sorted by slot and stored as columns in one array.
 
     `size` is their size on the wire. `keyed` entries identify their origins by key. If all
-    recipients have the same roster, ranks identify them instead.
+    recipients know the same origins, ranks identify them instead.
 
     Columns:
         slots, ranks: The origin's slot, and its index among the known origins.
@@ -445,7 +450,7 @@ class Entries:
         self.count = index + 1
 
     def put_from(self, other: Entries, index: int) -> None:
-        """Append a copy of an entry."""
+        """Append a copy of the entry at `index` in the list `other`."""
         self.put(
             other.slots[index],
             other.ranks[index],
@@ -478,7 +483,7 @@ class Entries:
         return part
 
     def without(self, link: int) -> Entries:
-        """Return the entries that did not arrive on `link`. Usually that is this same list."""
+        """Return the entries that did not arrive on `link`, or this list itself if none did."""
         count = 0
         for index in range(self.count):
             count += self.sources[index] != link
@@ -526,7 +531,7 @@ def _add_entry(
 def _priority_class(
     values: Values, slot: int, previous: int, version: int, time: int, ageing: int
 ) -> int:
-    """Return the priority class of an update. An introduction is always critical."""
+    """Return the priority class of an update. An origin's first update is always critical."""
     if not previous:
         return 0
     return values.weigh(slot, previous, version, time, ageing)[0]
@@ -544,7 +549,7 @@ def classify_entries(entries: Entries, values: Values, now: int, ageing: int) ->
 
 
 def assign_ranks(entries: Entries, versions: Row, known: int) -> None:
-    """Fill in the ranks of a list. `known` is the number of known origins in `versions`."""
+    """Set each entry's rank: its origin's index among the `known` origins in `versions`."""
     rank = 0
     previous_slot = 0
     for index in range(entries.count):
@@ -585,7 +590,7 @@ def trim_to_budget(entries: Entries, classes: Row, budget: int) -> None:
 
 
 def take_part(entries: Entries, begin: int, budget: int) -> Entries:
-    """Return the longest part from index `begin` on that fits in `budget`, at least one entry."""
+    """Return the entries from index `begin` on that fit in `budget` bytes, but at least one."""
     size = entries.sizes[begin]
     end = begin + 1
     while end < entries.count and size + entries.sizes[end] <= budget:
@@ -600,10 +605,11 @@ def take_part(entries: Entries, begin: int, budget: int) -> Entries:
 def apply_entries(own: Row, entries: Entries) -> tuple[int, int, int]:
     """Apply the entries of a push that are newer than `own` and leave no gap.
 
-    An entry leaves no gap if it introduces its origin, or if the origin is known at the entry's
-    base or a later version. The result for each entry is written to its `before`.
+    An entry leaves no gap if it carries its origin's identity and all values, or if the origin is
+    known at the entry's base or a later version. The result for each entry is written to its
+    `before`.
 
-    Returns the numbers of applied entries, of origins that were unknown before, and of gaps.
+    Returns three counts: applied entries, new origins, and entries skipped because of a gap.
     """
     applied = 0
     discovered = 0

@@ -67,7 +67,7 @@ KEY_END = 1 << KEY_BITS
 MAX_BUCKET_BITS = 16
 MIN_NOTE_BYTES = Note("k", "", 1, 0, 1).size
 _MIN_PUSH_ENTRY_BYTES = 4
-_POSITIONAL_FLAG = 128  # in the exponent of a selection
+_POSITIONAL_FLAG = 128  # set in the byte that holds `Selection.bits`
 
 
 def cluster_tag(cluster: str) -> int:
@@ -104,9 +104,9 @@ class Codec:
     def decode(self, data: bytes, replica: AgentReplica) -> Message:
         """Decode a datagram, and add the origins that it mentions to `replica`.
 
-        The message leaves out updates that the node cannot use: those of origins that were never
-        introduced or do not fit in the replica, of old generations, and of the node itself. A delta
-        for another recipient is decoded as empty.
+        The message leaves out updates that the node cannot use: those of origins whose identity is
+        unknown or that do not fit in the replica, of old generations, and of the node itself. A
+        delta for another recipient is decoded as empty.
 
         Raises only `WireError`, and allocates memory only in proportion to the size of `data`.
         """
@@ -139,7 +139,7 @@ class Codec:
 
 
 def put_update(out: bytearray, version: int, age: int, levels: tuple[Change, ...]) -> None:
-    """Append a version with its age and levels. Version 0 has neither."""
+    """Append a version with its age and quantized values. Version 0 has neither."""
     put_varint(out, version)
     if not version:
         return
@@ -284,7 +284,7 @@ def _put_delta(out: bytearray, delta: Delta, replica: Replica, now: int) -> None
 
 def _put_correction(out: bytearray, correction: Correction, replica: Replica, now: int) -> None:
     put_integer(out, correction.recipient)
-    out += b"\1\0\0"  # one introduction, no other updates, no requests
+    out += b"\1\0\0"  # one new origin, no other updates, no requests
     put_identity(out, correction.identity)
     put_update(out, version=1, age=255, levels=())
 
@@ -329,7 +329,7 @@ def _fill_delta(
     updates: Mapping[int, Update],
     requests: Mapping[int, int],
 ) -> None:
-    """Introduce the identities to the replica, and add the usable entries to an empty delta."""
+    """Add the identities to the replica, and add the usable entries to an empty delta."""
     accepted = {identity.key: replica.introduce(identity) is not None for identity in identities}
     delta.count = len(replica.versions)
     delta.row = Row(delta.count)
@@ -345,7 +345,7 @@ def _fill_delta(
                 replica.disputed |= not is_introduction
                 continue
         elif not accepted.get(key, replica.versions[slot] > 0):
-            continue  # a refused introduction, or an update of an unknown origin
+            continue  # a refused identity, or an update of an unknown origin
         delta.row[slot] = update.version
         delta.updates[slot] = update
         if is_introduction:
@@ -468,13 +468,13 @@ def _resolve_entries(
     identities: Sequence[Identity],
     positional: bool,
 ) -> tuple[Entries, dict[int, Update]]:
-    """Introduce the identities to the replica, and return the usable entries with their updates."""
+    """Add the identities to the replica, and return the usable entries with their updates."""
     refused = set()
     for identity in identities:
         if replica.introduce(identity) is None and identity != replica.identity:
             refused.add(identity.key)
     for identity in identities:
-        if replica.latest.find(identity.key) is None:  # replaced by a later introduction
+        if replica.latest.find(identity.key) is None:  # replaced by a later identity in this push
             refused.add(identity.key)
     slots_by_rank = []
     if positional and parsed:
@@ -663,7 +663,7 @@ def _read_sync(reader: Reader, sender: int, replica: AgentReplica) -> Sync:
 
 
 def put_note(out: bytearray, note: Note) -> None:
-    """Append a note."""
+    """Append a key-value entry of the legacy shared state."""
     put_text(out, note.key)
     put_text(out, note.text)
     put_varint(out, note.counter)
@@ -672,7 +672,7 @@ def put_note(out: bytearray, note: Note) -> None:
 
 
 def read_note(reader: Reader) -> Note:
-    """Read a note."""
+    """Read a key-value entry of the legacy shared state."""
     note = Note(
         key=reader.text("key of a note"),
         text=reader.text("text of a note"),
@@ -707,7 +707,7 @@ def _read_notes(reader: Reader, sender: int, replica: AgentReplica) -> Notes:
 
 
 class _Form(NamedTuple):
-    """The first byte of a message class on the wire, and the functions that handle the rest."""
+    """The wire format of a message class: its first byte, and its encoder and decoder."""
 
     kind: int
     put: Callable[[bytearray, Any, Replica, int], None]
@@ -719,7 +719,7 @@ _FORMS: dict[type[Message], _Form] = {
     Digest: _Form(0x41, _put_digest, _read_digest),
     Delta: _Form(0x42, _put_delta, _read_delta),
     Correction: _Form(0x42, _put_correction, _read_delta),
-    Call: _Form(0x43, _put_call, _read_call),  # and the next three
+    Call: _Form(0x43, _put_call, _read_call),  # 0x43 to 0x46, one for each kind of call
     Query: _Form(0x47, _put_query, _read_query),
     Push: _Form(0x50, _put_push, _read_push),
     Feedback: _Form(0x51, _put_feedback, _read_feedback),
