@@ -105,7 +105,10 @@ class Running:
         return {node["name"]: node for node in self.get("/v1/nodes")["nodes"]}
 
     def complete(self, *names: str) -> dict[str, dict[str, Any]]:
-        """Wait until the agent knows exactly these nodes with their CPU and memory. Return them."""
+        """Wait until the agent knows exactly the named nodes, and return them by name.
+
+        Each node must also have reported its CPU and memory metrics.
+        """
 
         def nodes_if_complete() -> dict[str, dict[str, Any]] | None:
             nodes = self.nodes()

@@ -39,7 +39,7 @@ class BriefEvents(EventSource):
 
 
 class Service:
-    """An agent's HTTP API in a thread. `left` is set once it is asked to leave."""
+    """An agent's HTTP API, served in a thread. `left` is set when a leave request arrives."""
 
     def __init__(
         self,

@@ -86,7 +86,7 @@ class Visitor:
         )
 
     def tab_to(self, words: str) -> None:
-        """Press Tab until this text has the focus, checking that the focus is always visible."""
+        """Press Tab until the element with this text is focused. The focus must stay visible."""
         for _ in range(60):
             self.strike(Keys.TAB)
             focused = self.driver.switch_to.active_element

@@ -40,9 +40,10 @@ def seeds(number: int) -> list[object]:
 
 @dataclass
 class CoreMember:
-    """One run of a node, until it crashes or leaves. It is paused until `resumes` (ns).
+    """One lifetime of a node, from its start until it crashes or leaves.
 
-    `renewals` has each new identity that it took, with the reason.
+    The node is paused until the time `resumes` (ns). `renewals` lists each new identity that the
+    node adopted, with the reason.
     """
 
     replica: AgentReplica
@@ -64,7 +65,7 @@ class CoreMember:
 
 
 class CoreCluster:
-    """A cluster whose `members` are the latest run of each node.
+    """A cluster whose `members` map each node's name to its latest `CoreMember`.
 
     `loss` is the packet loss rate, and `cut(source, target)` returns whether a link is down. Like
     agents, nodes know the first node as a seed, and discover the others.
@@ -136,16 +137,16 @@ class CoreCluster:
         return Random(self.random.random())
 
     def sample(self, member: CoreMember) -> None:
-        """Give a node a random sample."""
+        """Feed a node one sample of random metric values."""
         member.node.sample([self.random.random() * 100] * len(BUILT_IN), self.now)
 
     def crash(self, *names: str) -> None:
-        """Stop nodes without a goodbye."""
+        """Stop nodes without sending a leave message."""
         for name in names:
             self.members[name].up = False
 
     def leave(self, name: str) -> None:
-        """Stop a node with a goodbye."""
+        """Stop a node gracefully, with a leave message."""
         member = self.members[name]
         member.node.leave()
         self._flush(member)
@@ -175,7 +176,7 @@ class CoreCluster:
         self.now = end
 
     def until(self, condition: Callable[[], bool], seconds: float) -> float:
-        """Advance the time in steps of 0.1 s until a condition holds, and return the seconds."""
+        """Advance the time in 0.1 s steps until a condition holds. Return the seconds elapsed."""
         for tenths in range(round(seconds * 10) + 1):
             if condition():
                 return tenths / 10

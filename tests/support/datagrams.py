@@ -1,4 +1,4 @@
-"""Builds datagrams with arbitrary content, true or false."""
+"""Builds datagrams with arbitrary content, including forged data."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ Updates = Mapping[int, Update]  # by key
 
 
 class FakeValues(Values):
-    """Values that return the given updates and identities."""
+    """A `Values` store that serves fixed updates and identities."""
 
     def __init__(
         self, keys: Iterable[int], updates: Updates, identities: Iterable[Identity] = ()
@@ -39,15 +39,15 @@ class FakeValues(Values):
         self._identities = {identity.key: identity for identity in identities}
 
     def age(self, slot: int, version: int, now: int) -> int:
-        """See `Values.age`."""
+        """Return the age of the fixed update for the origin in `slot`."""
         return decode_age(self._updates[self.keys[slot]].age)
 
     def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """See `Values.changes`."""
+        """Return the metric changes of the fixed update for the origin in `slot`."""
         return self._updates[self.keys[slot]].levels
 
     def identity(self, slot: int) -> Identity:
-        """See `Values.identity`."""
+        """Return the fixed identity of the origin in `slot`."""
         return self._identities[self.keys[slot]]
 
 
@@ -102,7 +102,7 @@ def delta(
 
 
 def introduce(replica: AgentReplica, identity: Identity, version: int) -> int | None:
-    """Add an origin at a version to a replica without a message, and return its slot."""
+    """Add an origin to a replica at the given version, and return its slot. Sends nothing."""
     slot = replica.introduce(identity)
     if slot is not None:
         replica.values.store(slot, Update(version, 0, ((0, version),)), 0)

@@ -1,4 +1,4 @@
-"""Distributions of delays as rows (see priomon_sim/network/latency.py), all times in ns."""
+"""Builds the latency distribution tuples of priomon_sim/network/latency.py. Times are in ns."""
 
 from __future__ import annotations
 

@@ -90,7 +90,10 @@ FLEET = {
 
 
 class Machine:
-    """A machine whose values wander around its profile. If `restless`, it always publishes."""
+    """A simulated machine whose metrics drift randomly around the averages in its profile.
+
+    A `restless` machine publishes on every sample.
+    """
 
     def __init__(
         self,
@@ -154,7 +157,7 @@ class Machine:
 
 
 class DemoCluster:
-    """Feeds the agent of `program` the updates of `count` machines, including its own."""
+    """Feeds the agent of `program` with updates for `count` machines, including the local one."""
 
     def __init__(self, program: Program, count: int, restless: bool) -> None:
         self._program = program
@@ -211,7 +214,7 @@ class DemoCluster:
                 DIED_SECONDS_AGO - STEP_SECONDS < ago <= DIED_SECONDS_AGO
                 and "web-3" in self.machines
             ):
-                # It has to be registered as a member before it dies.
+                # The machine must be registered as a member before it dies.
                 self.agent.registry.update(self.agent.now_ns(), round(today / SECOND) - ago)
                 self._declare_dead(self.machines.pop("web-3"))
         self.agent.now_ns, history._clock, history._recorder._clock = (

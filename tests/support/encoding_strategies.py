@@ -20,7 +20,8 @@ def with_encoding_checks(
 ) -> Any:
     """Return a subclass of `strategy` that encodes and decodes every message that it sends.
 
-    Its `counts` has the number of messages of all nodes, by `kind(message, number of origins)`.
+    The subclass's `counts` attribute counts the messages that all nodes send, keyed by
+    `kind(message, number of origins)`.
     """
 
     class CheckedStrategy(strategy):  # type: ignore[misc]

@@ -84,7 +84,7 @@ class FakeAgent:
     def add_node(
         self, identity: Identity, version: int, changes: Sequence[Change], age: int = 0
     ) -> None:
-        """A node without a description gets the agent's own metrics."""
+        """Add a peer. If its identity describes no metrics, it gets the agent's own metrics."""
         slot = self.replica.introduce(
             identity if identity.about else replace(identity, about=self.identity.about)
         )

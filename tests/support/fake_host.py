@@ -1,4 +1,4 @@
-"""A machine for the health collectors, with files in a directory and scripted commands."""
+"""A fake host for the health collectors, with files in a directory and scripted commands."""
 
 from pathlib import Path
 
@@ -9,10 +9,10 @@ BOOTED = 1_800_000_000.0
 
 
 class FakeHost(Host):
-    """A host with virtual time.
+    """A fake host with a virtual clock.
 
-    `programs` maps names to functions of the arguments, and `responses` maps the name of a socket
-    file and a request target to parsed JSON or an exception.
+    `programs` maps each command name to a function that receives the command's arguments.
+    `responses` maps a socket file name and a request target to parsed JSON or an exception.
     """
 
     def __init__(self, root):

@@ -12,9 +12,9 @@ WriteFiles = Callable[[Mapping[str, object]], Path]  # the type of the `machine`
 
 
 def redirect_psutil(monkeypatch: pytest.MonkeyPatch, root: Path) -> None:
-    """Make psutil take the load and the cores from the files below `root`.
+    """Make psutil read the load average and the CPU count from the files under `root`.
 
-    `psutil.PROCFS_PATH` does not cover those two.
+    Setting `psutil.PROCFS_PATH` does not affect these two values.
     """
 
     def getloadavg():

@@ -123,7 +123,7 @@ class Fleet(VirtualCluster):
                 self.crash(name)
 
     def disagreement(self) -> str:
-        """Describe the first wrong view that any machine has, or return ""."""
+        """Describe the first mismatch between a machine's view and the truth, or return ""."""
         for observer, agent in self.agents.items():
             for name, other in self.agents.items():
                 nodes = [node for node in machines.describe_nodes(agent) if node["name"] == name]

@@ -1,6 +1,7 @@
-"""A fuzzer for arbitrary well-formed messages about itself, real nodes and invented nodes.
+"""A fuzzer that forges well-formed gossip messages about itself, real nodes and invented nodes.
 
-It encodes the messages of docs/wire.md itself, because the real encoder produces only honest ones.
+The fuzzer has its own encoder for the format in docs/wire.md, because the real encoder cannot
+produce false messages.
 """
 
 from __future__ import annotations
@@ -79,7 +80,7 @@ TEXTS = (
 
 
 class Liar:
-    """A lying node with the identity `own` that knows the nodes `others`."""
+    """A node that sends forged messages. `own` is its identity, and `others` are its peers."""
 
     def __init__(self, random: Random, own: Identity, others: Sequence[Identity]) -> None:
         self._random = random
@@ -145,7 +146,7 @@ class Liar:
             if len(out) <= MAX_DATAGRAM_BYTES:
                 return bytes(out)
 
-    # What messages are made of
+    # Message fields
 
     def _key(self) -> int:
         random = self._random

@@ -31,7 +31,7 @@ EVERY = 0.05  # seconds between two lies
 
 
 class AgentReader:
-    """The parts that consume an agent's state: alerts, history, the page and Prometheus."""
+    """The consumers of an agent's state: alerts, history, the web page and Prometheus metrics."""
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
@@ -42,7 +42,7 @@ class AgentReader:
         self._recorder = Recorder(agent, lambda: agent.now_ns())
 
     def look(self) -> None:
-        """Run the periodic work of each part once."""
+        """Run the periodic work of each consumer once."""
         agent = self._agent
         agent.registry.update(
             agent.now_ns(),
@@ -64,7 +64,7 @@ class AgentReader:
 
 
 class LiarScenario:
-    """Several honest agents and one liar."""
+    """A cluster of several honest agents and one node that sends forged messages."""
 
     def __init__(self, seed: int) -> None:
         self.loop = VirtualLoop()
@@ -84,7 +84,7 @@ class LiarScenario:
         self._random = Random(seed)
 
     def lie(self, lies: int, deceived: Sequence[Agent] = ()) -> None:
-        """Send a number of lies to all or some of the honest agents."""
+        """Send forged messages to some or all of the honest agents."""
         for number in range(lies):
             target = self._random.choice(deceived or self.agents)
             self.cluster.deliver(
@@ -95,7 +95,7 @@ class LiarScenario:
                 self.readers[number // 10 % len(self.readers)].look()
 
     def wrong(self) -> list[str]:
-        """Return the ways in which honest agents have a wrong view of each other."""
+        """Return the errors in the honest agents' views of each other."""
         found = []
         for observer in self.agents:
             for other in self.agents:

@@ -30,7 +30,7 @@ Factory = Callable[[Replica, GossipSettings], Strategy]
 
 @dataclass
 class LossyNode:
-    """A node, with the highest version of each origin that it has ever had."""
+    """A node, together with the highest version that it has ever held of each origin."""
 
     identity: Identity
     replica: AgentReplica
@@ -40,10 +40,10 @@ class LossyNode:
 
 
 class LossyNetwork:
-    """A cluster in virtual time. With `rough`, datagrams are duplicated and reordered.
+    """A cluster in virtual time. If `rough` is true, datagrams are duplicated and reordered.
 
-    `history[key][version - 1]` has the levels that an origin published, by metric. `sent` has the
-    kind and size of every message.
+    `history[key][version - 1]` maps each metric to the quantized value that the origin had
+    published at that version. `sent` lists the kind and size of every message.
     """
 
     def __init__(
@@ -72,7 +72,7 @@ class LossyNetwork:
     def start(
         self, name: str, generation: int = 1, metrics: Sequence[Metric] = METRICS
     ) -> LossyNode:
-        """Start a node whose address all others know. It replaces any node with its name."""
+        """Start a node whose address all other nodes know, replacing any node of that name."""
         for address in [
             address for address, member in self.nodes.items() if member.identity.name == name
         ]:
@@ -106,7 +106,7 @@ class LossyNetwork:
         return Random(self.random.random())
 
     def publish(self, member: LossyNode, metrics: range | list[int]) -> None:
-        """Publish random levels, from so few choices that many change and change back."""
+        """Publish random quantized values, drawn from a small set so that values often recur."""
         changes = [
             (m, self.random.choice((0, 7, -7 if METRICS[m].signed else 7, 299))) for m in metrics
         ]

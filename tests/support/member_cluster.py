@@ -14,7 +14,11 @@ NOON = 1_800_000_000  # the Unix time at which each cluster starts
 
 
 class MemberCluster:
-    """A cluster with member registries. `stored` and `notes` survive a node's restart."""
+    """A cluster in which each node has a member registry.
+
+    `stored` (members) and `notes` (shared entries) stand in for the state on disk that survives a
+    restart.
+    """
 
     def __init__(self, names: int, **settings: object) -> None:
         self.cluster = CoreCluster(names, **settings)

@@ -95,15 +95,15 @@ class Fleet:
         ]
 
     def knows(self, number: int, name: str, jobs: float) -> bool:
-        """Return whether an agent shows the current value of a queue."""
+        """Return whether an agent sees a node's queue on the same side of the alarm as `jobs`."""
         (node,) = self.ask(number, f"/v1/nodes/{name}")["nodes"]
         value = node["metrics"]["queue"]["value"]
         return value is not None and (value >= 100) == (jobs >= 100)
 
     def alarm(self, number: int) -> float | None:
-        """Raise an agent's queue above its alarm threshold.
+        """Move an agent's queue metric across its alarm threshold.
 
-        Return the seconds until all agents know, or None after a timeout.
+        Return the seconds until all agents see the change, or None after a timeout.
         """
         jobs = 5 if self.queues[number].read_text() == "500" else 500
         self.queues[number].write_text(str(jobs))
@@ -132,7 +132,7 @@ def until(condition: Callable[[], bool], timeout: float) -> float | None:
 
 
 def on_line() -> int:
-    """Return the bytes at the interface so far, counted for both sender and receiver."""
+    """Return the network interface's byte count so far, counting both sender and receiver."""
     listed = json.loads(
         subprocess.run(["nft", "--json", "list", "ruleset"], capture_output=True, check=True).stdout
     )

@@ -69,7 +69,7 @@ class MovingCluster(VirtualCluster):
         ) and len(seen) == len(self.agents)
 
     def lie(self, name: str, place: Address) -> None:
-        """Make an agent answer every NAT probe with this address."""
+        """Make an agent answer every NAT probe with this false address."""
         probes = self.agents[name].nat_probes
         truth = probes.receive
 

@@ -16,11 +16,12 @@ Evaluations = dict[str, bool | None]
 
 
 class Inbox:
-    """Runs each node's notifier once a second, and records (seconds, sender, changes).
+    """Runs each node's notifier every second, and records (seconds, sender, changes) per message.
 
-    `rules` returns a node's evaluations in addition to its outages. `channel` returns whether a
-    node's message is delivered, or None if the attempt never ends. `registry` returns a node's
-    member registry, if it has one.
+    Tests can replace three callbacks, each of which takes a node's name. `rules` returns the node's
+    alert rule results, which are added to the outages that it detects. `channel` returns whether
+    the node's notification is delivered, or None if the attempt hangs. `registry` returns the
+    node's member registry, or None.
     """
 
     def __init__(self, cluster: CoreCluster) -> None:
@@ -60,12 +61,12 @@ class Inbox:
 
     @property
     def changes(self) -> list[Change]:
-        """All changes that were delivered."""
+        """All alert state changes that were delivered."""
         return [change for _, _, changes in self.received for change in changes]
 
 
 def settled(count: int, seed: int = 1, loss: float = 0.1) -> Inbox:
-    """Return the empty inbox of a cluster in which all nodes know each other."""
+    """Start a cluster, wait until all nodes know each other, and return its empty `Inbox`."""
     cluster = CoreCluster(count, seed, loss=loss)
     cluster.until(cluster.well, 60)
     inbox = Inbox(cluster)

@@ -1,4 +1,4 @@
-"""Helpers for tests and tools that open the page of a real agent."""
+"""Helpers for tests and tools that open the web page of a real agent."""
 
 from __future__ import annotations
 

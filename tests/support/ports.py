@@ -6,7 +6,7 @@ import atexit
 import socket
 from contextlib import ExitStack, suppress
 
-# Below those that Linux hands out for port 0 and for outgoing connections.
+# Below the ephemeral range, which Linux uses for port 0 and for outgoing connections.
 PORTS = range(26_000, 32_000)
 
 

@@ -94,7 +94,7 @@ def write_certificate(path, days_left=60, lifetime_days=90):
 
 @pytest.fixture
 def serve():
-    """A function that starts a `Site`, which runs until the test ends."""
+    """Provide a function that starts a `Site`. Each site runs until the test ends."""
     with ExitStack() as stack:
         yield lambda *arguments, **options: stack.enter_context(Site(*arguments, **options))
 
@@ -109,7 +109,10 @@ def closed_port():
 
 @pytest.fixture
 def hosts(monkeypatch):
-    """The only names that resolve, each to a list of addresses or an error. Unsets proxies too."""
+    """Replace DNS with a dict that maps host names to a list of addresses or an error.
+
+    Other names do not resolve. Proxy settings are unset too.
+    """
     table = {}
     resolve = socket.getaddrinfo
 

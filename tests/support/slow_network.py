@@ -1,4 +1,4 @@
-"""Nodes on slow lines in virtual time. Like agents, they start with only two seed addresses.
+"""Nodes on slow links in virtual time. Like agents, they start with only two seed addresses.
 
 The simulator gives every node its peers from the start, so it cannot show how a cold start
 overloads the seeds. Here every message is encoded, and crosses two token bucket filters like those
@@ -27,7 +27,7 @@ LATENCY_NS = SECOND // 1000
 
 
 class Line:
-    """One direction of a line: `rate` bytes per second, behind a queue of `queue` bytes."""
+    """One direction of a network link: `rate` bytes per second, with a queue of `queue` bytes."""
 
     def __init__(self, rate, queue):
         self._rate = rate
@@ -35,7 +35,7 @@ class Line:
         self._busy_until = 0
 
     def cross(self, size, now):
-        """Return when a frame leaves the line, or None if the queue is full."""
+        """Return the time at which a frame leaves the link, or None if the queue is full."""
         burst = BURST_BYTES * SECOND // self._rate
         done_at = max(self._busy_until, now) + size * SECOND // self._rate
         if done_at - burst - now > self._queue * SECOND // self._rate:
@@ -45,7 +45,7 @@ class Line:
 
 
 class SlowNetwork:
-    """A cluster of `size` nodes that start within a second. `events` lists what they noticed."""
+    """A cluster of `size` nodes that start within a second. `events` has membership events."""
 
     def __init__(self, size, rate, queue=4000, seed=1):
         self.now = 0
@@ -69,7 +69,7 @@ class SlowNetwork:
             action(*arguments)
 
     def count_events(self, kind):
-        """Return how many events of a class the nodes have noticed."""
+        """Return how many membership events of the given class the nodes have reported."""
         return sum(isinstance(event, kind) for event in self.events)
 
     def _schedule(self, at, action, *arguments):

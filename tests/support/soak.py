@@ -47,8 +47,8 @@ from priomon_node.network.seal import Seal
 
 GOSSIP, HTTP = 7946, 7947
 INSIDE = "SOAK_INSIDE"
-# Seconds that an agent and its neighbours may differ: the longest silence of cpu, and detection at
-# 20% loss.
+# How long an agent's own health may disagree with its peers' view of it. This allows for the
+# maximum silence interval of the cpu metric, and for failure detection at 20% packet loss.
 MAX_DISAGREEMENT_SECONDS = 45.0
 WARM = 300.0  # seconds after which memory must not grow any more
 WITNESSES = 5  # nodes that are asked what they see of the others

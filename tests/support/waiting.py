@@ -1,4 +1,4 @@
-"""Waiting for a condition, however long a busy machine takes."""
+"""Polls for a condition, with a timeout that is long enough for a busy machine."""
 
 from __future__ import annotations
 

@@ -134,7 +134,7 @@ class Case:
         self.data = b""
 
     def listener(self) -> AgentReplica:
-        """Return a new replica of the receiver."""
+        """Return a new replica in the receiver's state."""
         replica = AgentReplica(ME, self.metrics)
         replica.publish(((0, 1),), 0)
         for other in self.others:
@@ -145,14 +145,18 @@ class Case:
         return replica
 
     def encode(self, message: Message, updates: Updates, listener: AgentReplica) -> bytes:
-        """Encode a message as a sender with the receiver's origins and these updates would."""
+        """Encode a message with these updates, as a sender that knows the receiver's origins."""
         identities = listener.latest.identities()
         return self.codec.encode(
             message, fake_replica(list(listener.values.keys), updates, identities), 0
         )
 
     def repeat(self, message: Message, listener: AgentReplica) -> bytes | None:
-        """Encode a decoded message again. Return None if its roster made it unreadable."""
+        """Re-encode a decoded message.
+
+        Return None if the message could not be fully decoded because sender and receiver know
+        different nodes.
+        """
         heard = {}
         if isinstance(message, (Delta, Push)):
             heard = {

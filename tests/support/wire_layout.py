@@ -1,6 +1,7 @@
-"""Parses datagrams using only the tables in docs/wire.md, which keeps that page exact.
+"""Parses datagrams using only the tables in docs/wire.md, so that tests catch errors in that page.
 
-Generating the page instead would need a description of every message that nothing else uses.
+Generating the page from code instead would require a schema for every message, which nothing else
+would use.
 """
 
 from __future__ import annotations
@@ -18,7 +19,11 @@ Fields = dict[str, Any]
 
 
 class Layout:
-    """The parsed tables: `kinds` by first byte, and `flags` by (message or part, field, bit)."""
+    """The tables of docs/wire.md, parsed.
+
+    `kinds` maps a datagram's first byte to its message kind. `flags` maps (message or part, field,
+    bit) to the name of a flag.
+    """
 
     def __init__(self, page: str) -> None:
         rows = [
