@@ -16,7 +16,7 @@ NEEDED = ("unshare", "ip", "nft")
     reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
 )
 def test_agents_on_metered_links_stay_within_their_data_budget() -> None:
-    script = Path(__file__).with_name("support/metered.py")
+    script = Path(__file__).parents[1] / "support/metered.py"
     done = subprocess.run(
         [sys.executable, script, "--minutes", "3", "--agents", "8", "--data", "1GB/month"],
         capture_output=True,

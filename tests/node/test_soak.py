@@ -16,7 +16,7 @@ NEEDED = ("unshare", "ip", "nft")
     reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
 )
 def test_agents_under_faults_keep_working_or_report_unhealthy() -> None:
-    soak = Path(__file__).with_name("support/soak.py")
+    soak = Path(__file__).parents[1] / "support/soak.py"
     done = subprocess.run(
         [sys.executable, soak, "--minutes", "3", "--agents", "12"], capture_output=True, text=True
     )
