@@ -143,7 +143,7 @@ class Cluster:
 @pytest.fixture
 def cluster(tmp_path, last_source, monkeypatch):
     # Polling faster would keep the agents busy for minutes.
-    monkeypatch.setattr("tests.support.waiting.PAUSE", 0.3)
+    monkeypatch.setattr("tests.support.waiting.POLL_SECONDS", 0.3)
     webhook = WebhookServer()
     cluster = Cluster(tmp_path, last_source, webhook)
     with serving(webhook):
