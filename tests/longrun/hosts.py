@@ -24,10 +24,13 @@ from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel import SubprocessTransport
 from priomon_node.concurrency import Worker
+from priomon_node.data_usage import DataUsage
 from priomon_node.logs import Log
 from priomon_node.measure import samples
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
+from priomon_node.network.invitations import Invitations
+from priomon_node.network.seal import Seal
 from priomon_node.network.tokens import Tokens
 from priomon_node.settings.agent import load
 from priomon_node.web.api import create_app
@@ -154,6 +157,12 @@ class World:
                 lambda data, target: self.deliver(data, current_host.get(), target),
             ),
         ]
+        # These classes bind the real clock and generator as default arguments when they are
+        # imported.
+        substitutes = {getattr(owner, name): new for owner, name, new in replacements}
+        for constructor in (DataUsage.__init__, Invitations.__init__, Seal.__init__):
+            defaults = tuple(substitutes.get(value, value) for value in constructor.__defaults__)
+            replacements.append((constructor, "__defaults__", defaults))
         with ExitStack() as stack:
             for owner, name, replacement in replacements:
                 stack.enter_context(patch.object(owner, name, replacement))
