@@ -25,7 +25,6 @@ HEARSAY = 0  # `LineReport.number` of another node's guess; the node's own repor
 HEARSAY_TTL_NS = 40 * SECOND
 FORWARD_COUNT = 5  # echoes on which each node forwards a report; this reaches 99% of the nodes
 MAX_RATE = (1 << 35) - 1  # bytes per second
-MIN_REPORT_BYTES = KEY_BYTES + 6
 MIN_REPORT_BYTES = KEY_BYTES + 6  # bytes
 
 

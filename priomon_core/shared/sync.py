@@ -173,7 +173,7 @@ def _decode_range(reader: Reader) -> RangeItem:
     span = Range(reader.byte("depth"), reader.varint("prefix"))
     values = tuple([reader.integer("hash") for _ in range(reader.count(4, "hashes"))])
     if step > Step.WANT:
-        raise WireError(f"unknown step {step} of a comparison")
+        raise WireError(f"unknown step {step} in an anti-entropy message")
     if span.depth + (step == Step.SPLIT) > MAX_DEPTH or span.prefix >= BRANCHES**span.depth:
         raise WireError(f"impossible range {span.prefix:x} at depth {span.depth}")
     if (step == Step.HASH and len(values) != 1) or (step == Step.SPLIT and len(values) != BRANCHES):

@@ -70,7 +70,6 @@ class Backfill:
         while True:
             while agent.is_alone or agent.identity.budget or not self._reachable_peers():
                 await sleep_until_tick(POLL_SECONDS)
-                await sleep_until_tick(POLL_SECONDS)
             upgraded = [
                 peer
                 for peer in self._reachable_peers()
