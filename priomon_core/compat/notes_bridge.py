@@ -111,7 +111,7 @@ class NotesBridge:
         self.table: NoteTable | None = None
         """The copy of the old agents' table, while there are old agents."""
         self.withheld = 0
-        """The number of entries that found no room in the table."""
+        """The number of entries that did not fit in the table."""
         self._stores = stores
         self._replica = replica
         self._outbox = outbox
@@ -195,9 +195,9 @@ class NotesBridge:
         self._exported = [table.changes, *(store.changes for store in stores)]
 
     def _export(self, table: NoteTable, store: Store, entries: Sequence[Entry], now: int) -> int:
-        """Add to the table what it lacks and has room for.
+        """Add missing entries to the table, up to its capacity.
 
-        Return the number of entries that found no room.
+        Return the number of entries that did not fit.
         """
         room = (
             len(entries)

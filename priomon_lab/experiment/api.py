@@ -98,7 +98,7 @@ class ExperimentApi:
             self._release(previous)
         self._participant = Participant(assignment, program, measure)
         self._acknowledged = 0
-        program.log.info("experiment started", run=assignment.run, name=assignment.name)
+        program.log.info("experiment begins", run=assignment.run, name=assignment.name)
         if self._idle_timer is not None:
             self._idle_timer.cancel()
         self._deadline = (
@@ -135,7 +135,7 @@ class ExperimentApi:
         if self._timeout_timer is not None:
             self._timeout_timer.cancel()
         self._release(participant)
-        self._program.log.info("experiment ended", run=participant.assignment.run)
+        self._program.log.info("experiment ends", run=participant.assignment.run)
         if self._once:
             self._program.stop.set()
         return {"run": participant.assignment.run}
@@ -184,7 +184,8 @@ class ExperimentApi:
 
     def _on_timeout(self) -> None:
         self._program.log.warning(
-            "experiment timed out", run=self._require_participant().assignment.run
+            "the orchestrator does not end its experiment",
+            run=self._require_participant().assignment.run,
         )
         self.end_experiment()
 

@@ -182,7 +182,7 @@ class AddressTracker:
         return self._agent.nat_probes.answers
 
     def _choose_peers(self) -> list[Address]:
-        """Return the peers to probe, preferring those in other subnets, which can observe NAT."""
+        """Return the peers to probe. Prefer other subnets, which see our address after NAT."""
         detection = self._agent.node.detection
         live = [] if detection is None else detection.random_live_peers(3 * MAX_PROBED_PEERS)
         candidates = live or self._agent.peers.list

@@ -54,8 +54,8 @@ class Distributions:
     """Lag, age (in seconds) and per-metric error distributions over (observer, origin) pairs.
 
     - `lag_by_priority`: the lag if only the updates of one priority count.
-    - `settled_error`: the error in bounds of the pairs that are up to date, which is the error
-      caused by the filter alone.
+    - `settled_error`: the error of up-to-date pairs, as a multiple of the error bound. Only the
+      filter causes this error.
     - `within_bound`: the number of pairs whose error is at most one bound.
     - `deliveries`: the latencies of the updates that were published in the same period.
     - `lag_by_observer`: each observer's mean lag. It is valid only for a single snapshot.

@@ -219,7 +219,7 @@ def test_experiment_can_be_started_read_and_ended(node: NodeFactory) -> None:
     ]
     assert entries[-1][0] == "ending"
     assert agent.request("DELETE") == (200, {"run": "test 1"})
-    assert agent.log == ["experiment started", "experiment ended"]
+    assert agent.log == ["experiment begins", "experiment ends"]
     agent.wait(1)
     assert "node stalled" not in agent.regular_log
 
@@ -363,14 +363,14 @@ def test_experiment_times_out_without_requests(node: NodeFactory) -> None:
     agent.wait(2.9)
     assert agent.in_experiment
     agent.wait(0.2)
-    assert agent.log[-2:] == ["experiment timed out", "experiment ended"]
+    assert agent.log[-2:] == ["the orchestrator does not end its experiment", "experiment ends"]
     assert not agent.in_experiment
     assert agent.request("POST")[0] == 409
     agent.request("PUT", body=document(duration=100, patience=3))
     agent.request("DELETE")
     agent.wait(10)
     # Ending an experiment cancels its timeout.
-    assert agent.log[-2:] == ["experiment started", "experiment ended"]
+    assert agent.log[-2:] == ["experiment begins", "experiment ends"]
 
 
 def test_experiment_times_out_after_its_duration(node: NodeFactory) -> None:
