@@ -172,7 +172,7 @@ def test_compose_from_up_to_down(project: Project) -> None:
     assert second["phase"] == "complete"
     assert [node["name"] for node in second["nodes"] if not node["live"]] == [victim]
     assert any(
-        entry["line"].startswith(f"{victim} at ") and "has not answered" in entry["line"]
+        entry["line"].startswith(f"{victim} at ") and "has not responded" in entry["line"]
         for entry in second["log"]
     )
     with Store(results / "live10.db", readonly=True) as store:
