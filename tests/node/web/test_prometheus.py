@@ -24,6 +24,7 @@ from priomon_node.measure.system import MemoryUsage
 from priomon_node.settings import deprecated
 from priomon_node.settings.series import family_names
 from priomon_node.web import prometheus
+from priomon_node.web.prometheus import own_agent
 
 HOME = Address("10.0.0.1", 7946)
 MACHINE: Any = SimpleNamespace(
@@ -170,7 +171,7 @@ def test_every_counter_in_the_source_is_exported() -> None:
     )
     counted = set(re.findall(r'counters\[f?"(\w+)', source))
     assert {"samples", "bytes_sent", "dropped_"} <= counted
-    assert counted <= {*prometheus.COUNTERS, *prometheus.LABELLED_COUNTERS}
+    assert counted <= {*own_agent.COUNTERS, *own_agent.LABELLED_COUNTERS}
 
 
 def test_deprecated_series_are_exported(still_agent: New) -> None:

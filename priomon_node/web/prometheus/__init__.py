@@ -1,0 +1,58 @@
+"""Exports what an agent knows in the Prometheus text format.
+
+    priomon_node_*      every node, labelled node="a"
+    priomon_line_*      nodes that limit their sending rate because of a slow network link
+    priomon_machine_*   the exact values of this agent's machine
+    priomon_agent_*     this agent
+    priomon_build_info, process_*   as in other exporters
+
+Each metric is a family whose name ends in its base unit, such as priomon_node_cpu_ratio. Series
+that were renamed are also exported under their old names, at the end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from itertools import chain
+from typing import TYPE_CHECKING
+
+from priomon_node import machines
+from priomon_node.web.prometheus.nodes import discovery_targets, line_families, node_families
+from priomon_node.web.prometheus.old_names import deprecated_families
+from priomon_node.web.prometheus.own_agent import agent_families, counter_families, machine_families
+from priomon_node.web.prometheus.process import process_families
+from priomon_node.web.prometheus.text_format import CONTENT_TYPE, Family, format_family
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+    from priomon_node.measure.samples import Machine as LocalMachine
+
+__all__ = ["CONTENT_TYPE", "discovery_targets", "render_chunks", "render_metrics"]
+
+
+def render_metrics(agent: Agent, counters: Mapping[str, int], machine: LocalMachine) -> str:
+    """Return the body of /metrics."""
+    return "".join(render_chunks(agent, counters, machine))
+
+
+def render_chunks(
+    agent: Agent, counters: Mapping[str, int], machine: LocalMachine
+) -> Iterator[str]:
+    """Yield the body of /metrics one metric family at a time, so the caller can pause in between.
+
+    All per-node values come from one snapshot, which is taken for the first chunk.
+    """
+    metrics = machines.cluster_metrics(agent)
+    current: dict[str, Family] = {}
+    for family in chain(
+        node_families(agent, metrics),
+        line_families(agent),
+        machine_families(machine),
+        agent_families(agent),
+        counter_families(counters),
+        process_families(),
+    ):
+        current[family.name] = family
+        yield format_family(family)
+    for family in deprecated_families(metrics, current):
+        yield format_family(family)
