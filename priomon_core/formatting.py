@@ -15,6 +15,7 @@ from typing import TypeVar
 Answer = TypeVar("Answer")
 
 FORMULA_START = re.compile(r"\s*[=+\-@]")
+MIN_NUMBER_WITH_EXPONENT = 1e9
 
 
 def format_duration(seconds: float) -> str:
@@ -39,17 +40,28 @@ def format_names(names: Sequence[str], most: int = 3) -> str:
     return f"{', '.join(leading)} and {last}"
 
 
+def format_number(value: float) -> str:
+    """Format a number with three significant digits: 0.5, 851, 1,020.
+
+    Only very large and very small numbers get an exponent.
+    """
+    rounded = float(f"{value:.3g}")
+    if 1000 <= abs(rounded) < MIN_NUMBER_WITH_EXPONENT:
+        return f"{rounded:,.0f}"
+    return f"{value:.3g}"
+
+
 def format_quantity(value: float, unit: str) -> str:
     """Format a value with three significant digits and its unit: 7%, 1.2 MB/s."""
     if unit == "%":
-        return f"{value:.3g}%"
+        return f"{format_number(value)}%"
     if not unit.startswith("B"):
-        return f"{value:.3g} {unit}"
+        return f"{format_number(value)} {unit}"
     for prefix in ("", "k", "M", "G", "T"):
-        if value < 1000 or prefix == "T":
+        if value < 999.5 or prefix == "T":  # anything larger would be rounded to 1,000
             break
         value /= 1000
-    return f"{value:.3g} {prefix}{unit}"
+    return f"{format_number(value)} {prefix}{unit}"
 
 
 def escape_terminal(text: str) -> str:

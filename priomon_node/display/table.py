@@ -13,7 +13,7 @@ from math import ceil, inf
 from textwrap import wrap
 from typing import Any, NamedTuple
 
-from priomon_core.formatting import format_duration, format_quantity
+from priomon_core.formatting import format_duration, format_number, format_quantity
 from priomon_core.metrics import CHECK_UNIT
 from priomon_node.display.text import (
     BAD,
@@ -297,6 +297,8 @@ def _render_cell(unit: str, reading: Sequence[Any] | None, bar_width: int, style
             (f" {reading_bar(reading, bar_width)}", style or DIM),
         ]
     text = format_quantity(value, unit)
+    if len(text) > NUMBER_COLUMNS:
+        text = format_number(value)
     if len(text) > NUMBER_COLUMNS:
         text = f"{value:.3g}"
     return [(_SPACER + align_right(text, NUMBER_COLUMNS), style)]
