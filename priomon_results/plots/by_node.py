@@ -40,7 +40,8 @@ def plot_traffic_by_node(groups: Groups) -> Chart:
     for index, (label, members) in enumerate(groups.items()):
         rates = np.sort([rate for run in members for rate in _send_rates(run)])
         if len(rates):
-            label += f": the busiest node sends {rates[-1] / median(rates):.2g} times the median"
+            if typical := median(rates):
+                label += f": the busiest node sends {rates[-1] / typical:.2g} times the median"
             panel.line(np.linspace(0, 1, len(rates)), rates, PALETTE[index % len(PALETTE)], label)
     if not panel.shapes:
         return make_chart(title, groups, reason="No traffic by node was stored.")

@@ -18,6 +18,7 @@ from priomon_core.metrics import BUILT_IN, Metric
 from priomon_node.cluster import UnknownMetricError, choose_node
 from priomon_node.machines import build_overview
 from tests.support.agent_server import Service, run
+from tests.support.ports import free_port
 
 DATABASE = {"role": "db", "rack": "3"}
 GPU = Metric("gpu_free", "B", 1e9)
@@ -86,7 +87,7 @@ def test_pick_filters_by_tags(agent: Any) -> None:
 
 def test_unreachable_agent_raises_error_with_advice() -> None:
     with pytest.raises(priomon.PriomonError, match="no agent is responding at") as caught:
-        priomon.nodes(url="http://127.0.0.1:1")
+        priomon.nodes(url=f"http://127.0.0.1:{free_port()}")
     assert "start one with `priomon up`" in caught.value.__notes__[0]
 
 

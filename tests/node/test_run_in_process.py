@@ -27,6 +27,7 @@ from priomon_node.network.keys import Key
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
 from priomon_node.network.udp import SocketError, UdpTransport
 from priomon_node.settings.agent import AgentSettings
+from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
 
@@ -95,7 +96,9 @@ def test_isolated_agent_broadcasts_to_find_peers(
     )
     (tmp_path / "key").touch(0o600)
     (tmp_path / "key").write_text(Key.generate().text)
-    agent = Inside(monkeypatch, key_file=tmp_path / "key", seeds=(Address("127.0.0.1", 9),))
+    agent = Inside(
+        monkeypatch, key_file=tmp_path / "key", seeds=(Address("127.0.0.1", free_port()),)
+    )
 
     async def scenario() -> None:
         await called.wait()

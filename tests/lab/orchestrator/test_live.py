@@ -26,6 +26,7 @@ from priomon_results.store import Store
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
+from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
 TRACE = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
@@ -346,14 +347,16 @@ def test_unsupported_scenario_is_rejected(
 
 def test_run_requires_one_reachable_agent_per_node(tmp_path: Path) -> None:
     config = scenario(tmp_path, nodes="2")
-    gone = Member("gone", Address("127.0.0.1", 1), Client("http://127.0.0.1:1"))
-    other = Member("other", Address("127.0.0.1", 2), Client("http://127.0.0.1:2"))
+    gone, other = (
+        Member(name, Address("127.0.0.1", port), Client(f"http://127.0.0.1:{port}"))
+        for name, port in (("gone", free_port()), ("other", free_port()))
+    )
     writer: Any = None
     with pytest.raises(
         LiveError, match="brief needs 2 agents, found 1; set nodes, or start more agents"
     ):
         LiveRun(config, plan_cluster(config), [gone], writer, ignore_progress)
     with pytest.raises(
-        UnreachableError, match=r"no agent is responding at http://127.0.0.1:[12] .*refused"
+        UnreachableError, match=r"no agent is responding at http://127.0.0.1:\d+ .*refused"
     ):
         LiveRun(config, plan_cluster(config), [gone, other], writer, ignore_progress).run(Event())

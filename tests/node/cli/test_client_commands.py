@@ -38,6 +38,7 @@ from priomon_node.web.api import Api
 from priomon_node.web.server import Certificate
 from tests.support.agent_server import Service, run
 from tests.support.certificates import Authority
+from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
 New = Callable[..., Any]
@@ -448,7 +449,7 @@ def test_shell_completion_lists_only_shell_safe_machine_names(
     # "a/b c" is left out, because a shell would misread it.
     assert complete_machine_name(parameter, parameter, "") == ["me"]
     assert complete_machine_name(parameter, parameter, "m") == ["me"]
-    monkeypatch.setenv("PRIOMON_URL", "http://127.0.0.1:1")
+    monkeypatch.setenv("PRIOMON_URL", f"http://127.0.0.1:{free_port()}")
     assert complete_machine_name(parameter, parameter, "") == []
 
 
@@ -456,7 +457,7 @@ def test_down_command_succeeds_without_a_running_agent(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr("priomon_node.cli.systemd.UNIT_FILE", tmp_path / "priomon.service")
-    monkeypatch.setenv("PRIOMON_URL", "http://127.0.0.1:1")
+    monkeypatch.setenv("PRIOMON_URL", f"http://127.0.0.1:{free_port()}")
     result = run("down")
     assert (result.exit_code, result.stdout.partition(";")[0]) == (0, "no agent is running here")
 

@@ -36,6 +36,7 @@ IN_TERMINAL = (
 TOP = [sys.executable, "-m", "priomon", "top"]
 CRASH = """
 from priomon_node.top.tty import full_screen
+from tests.support.ports import free_port
 with full_screen(0, 1) as screen:
     screen.wait_for_keys()
     raise ValueError("a bug")
@@ -183,7 +184,7 @@ def test_top_prints_once_without_a_terminal(still_agent: Callable[..., Any]) -> 
 
 
 def test_default_view_shows_this_machine_without_an_agent() -> None:
-    shown = CliRunner(env={"PRIOMON_URL": "http://127.0.0.1:1"}).invoke(main).stdout
+    shown = CliRunner(env={"PRIOMON_URL": f"http://127.0.0.1:{free_port()}"}).invoke(main).stdout
     assert "This machine is fine" in shown
     assert "`priomon up`" in shown
     assert "%" in shown
@@ -198,7 +199,7 @@ def test_default_view_switches_to_the_agent_once_it_responds() -> None:
                 raise UnreachableError("no agent is responding")
             return answer
 
-    source = AgentOrThisMachine(Asked(Client("http://127.0.0.1:1")), ThisMachine)
+    source = AgentOrThisMachine(Asked(Client(f"http://127.0.0.1:{free_port()}")), ThisMachine)
     assert source.overview()["headline"].startswith("This machine")
     assert source.details("here", 10).disks
     assert source.overview()["headline"] == "All is well"

@@ -432,7 +432,9 @@ def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_p
     visitor.driver.find_element(By.NAME, "add").send_keys("command:siren\n")
     visitor.until("#alerting [role=alert]", "That did not work: command runs code")
     visitor.driver.find_element(By.NAME, "add").clear()
-    visitor.driver.find_element(By.NAME, "add").send_keys("http://127.0.0.1:1/secret\n")
+    visitor.driver.find_element(By.NAME, "add").send_keys(
+        f"http://127.0.0.1:{free_port()}/secret\n"
+    )
     visitor.until("#alerting ul", "http 127.0.0.1")
     visitor.press("Test")
     until(lambda: "127.0.0.1: Connection refused" in visitor.read("#alerting ul"))

@@ -387,6 +387,14 @@ def test_traffic_and_sample_plots_exclude_the_warmup(make_run: MakeRun) -> None:
     assert [bar.x.max() for bar in shapes(panel, "filtered")] == [40 * 10] * 4
 
 
+def test_traffic_by_node_gives_no_ratio_if_most_nodes_sent_nothing(make_run: MakeRun) -> None:
+    fake = make_run()
+    samples = dict(fake.rows("node_sample"))
+    samples["bytes_sent"] = np.where(samples["node"] == 0, samples["bytes_sent"], 0)
+    (panel,) = plot_traffic_by_node({"fake": [RunRows(fake.run, lambda *_: samples)]}).panels
+    assert [shape.label for shape in panel.shapes] == ["fake"]
+
+
 def test_bar_chart_and_time_series_show_the_same_fraction_of_published_samples(
     make_run: MakeRun,
 ) -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from priomon_sim.runner import dask_pool
 from priomon_sim.runner.experiment import InterruptedRunError
+from tests.support.ports import free_port
 from tests.support.sim_cli import fail_runs, hide_imports, invoke
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
@@ -176,9 +177,10 @@ def test_unreachable_dask_scheduler_is_reported(
     file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(dask_pool, "CONNECT_TIMEOUT_SECONDS", 0.1)
-    result = invoke("sweep", file, "--on", "dask://127.0.0.1:9", "-o", tmp_path)
+    scheduler = f"dask://127.0.0.1:{free_port()}"
+    result = invoke("sweep", file, "--on", scheduler, "-o", tmp_path)
     assert result.exit_code == 1
-    assert "--on dask://127.0.0.1:9: no Dask scheduler answered within 0.1 s" in result.stderr
+    assert f"--on {scheduler}: no Dask scheduler answered within 0.1 s" in result.stderr
 
 
 def test_missing_dask_error_names_the_extra(
