@@ -198,8 +198,8 @@ def parse_description(text: str) -> Description:
     size = len(text.encode())
     if size > MAX_DESCRIPTION_BYTES:
         raise SettingError(
-            f"metrics and tags: expected at most {MAX_DESCRIPTION_BYTES} B to describe them, "
-            f"found {size}; use fewer"
+            f"the definitions of the metrics and tags take {size} B, "
+            f"but the limit is {MAX_DESCRIPTION_BYTES} B; use fewer metrics or tags"
         )
     metrics: list[Metric] = []
     tags: dict[str, str] = {}
@@ -233,7 +233,9 @@ def parse_description(text: str) -> Description:
 
 def _parse_release(version: str, highest: str, lowest: str = "1") -> Release:
     if not version.isprintable() or not 0 < int(lowest) <= int(highest):
-        raise ValueError("expected a printable version and a valid range of wire formats")
+        raise ValueError(
+            "invalid release: expected a printable version and a valid range of wire formats"
+        )
     return Release(version, int(lowest), int(highest))
 
 

@@ -155,5 +155,7 @@ def pack_host(host: str) -> bytes:
     except ValueError:
         raise SettingError(f"host {host!r}: expected an IP address") from None
     if isinstance(address, IPv6Address) and address.scope_id is not None:
-        raise SettingError(f"host {host!r}: a scoped address means nothing to other nodes")
+        raise SettingError(
+            f"host {host!r}: other nodes cannot use a scoped address (one with %interface)"
+        )
     return address.packed

@@ -308,7 +308,7 @@ class Agent(asyncio.DatagramProtocol):
         """
         target = self.replica.latest.current(name)
         if target is None:
-            raise QueryError(f"no node {name!r} is known here")
+            raise QueryError(f"this agent knows no node {name!r}")
         if self._transport is None:
             raise QueryError("this agent is not gossiping")
         number = self.node.query(target.key, level, within, self.now_ns())

@@ -474,7 +474,7 @@ class Program:
             keyring = self._load_keys(settings)
             if keyring is None:
                 raise KeyringError(
-                    "there is no key any more; restart the agent if it should run without one"
+                    "the new settings have no cluster key; to run without one, restart the agent"
                 )
             self.seal.use(keyring, settings.cluster)
             self.keyring = keyring

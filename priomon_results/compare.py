@@ -164,7 +164,8 @@ def group_chosen_runs(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
     if len(groups) > 2:
         listed = "; ".join(map(_describe_group, groups))
         raise CompareError(
-            f"{where}: the chosen runs form {len(groups)} groups ({listed}); choose runs from two"
+            f"{where}: the chosen runs form {len(groups)} groups ({listed}); "
+            "choose runs from exactly two groups"
         )
     return select_groups(runs, where)
 

@@ -96,7 +96,8 @@ class Store:
         if readonly and self.path.is_dir():
             stores = [str(file) for file in sorted(self.path.glob("*.db"))] or ["none"]
             raise StoreError(
-                f"{self.path}: this is a folder; name a store in it: {', '.join(stores)}"
+                f"{self.path}: this is a folder; give the path of a database in it: "
+                f"{', '.join(stores)}"
             )
         if readonly and not self.path.is_file():
             raise StoreError(

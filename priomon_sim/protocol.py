@@ -215,8 +215,8 @@ class Protocol(Scuttlebutt):
             return self.__host
         except AttributeError:
             raise SettingError(
-                f"{type(self).__name__}: timers and measures are available in the simulator only, "
-                "and not in __init__; use them in begin"
+                f"{type(self).__name__}: timers and measures are available only in the simulator, "
+                "and not in __init__(); use them in begin() or later"
             ) from None
 
     def ask(self, peer: int) -> None:

@@ -138,7 +138,8 @@ class NoteTable(Receiver):
         pieces = [text[start : start + size] for start in range(0, len(text), size)]
         if len(pieces) > MAX_PIECES:
             raise SettingError(
-                f"expected at most {MAX_PIECES * size} characters, found {len(text)}"
+                f"the text is too long: expected at most {MAX_PIECES * size} characters, "
+                f"found {len(text)}"
             )
         texts = {f"{key} {i}": f"{len(pieces)} {piece}" for i, piece in enumerate(pieces)}
         self.put(texts, now, lifetime)

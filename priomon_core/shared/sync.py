@@ -164,7 +164,10 @@ def decode_sync(reader: Reader, sender: int) -> Sync:
         entries.append(_decode_entry(reader, entries[-1].entry if entries else _NO_ENTRY))
     message = Sync(sender, ranges, tuple(entries), push, urgent, reader.finish())
     if not reader.data.startswith(message.body, HEADER_BYTES):
-        raise WireError("an entry repeats what it has in common with the one before")
+        raise WireError(
+            "invalid encoding: an entry repeats a field that it should inherit from the previous "
+            "entry"
+        )
     return message
 
 
@@ -177,7 +180,9 @@ def _decode_range(reader: Reader) -> RangeItem:
     if span.depth + (step == Step.SPLIT) > MAX_DEPTH or span.prefix >= BRANCHES**span.depth:
         raise WireError(f"impossible range {span.prefix:x} at depth {span.depth}")
     if (step == Step.HASH and len(values) != 1) or (step == Step.SPLIT and len(values) != BRANCHES):
-        raise WireError(f"wrong number of hashes for a range: {len(values)}")
+        raise WireError(
+            f"wrong number of hashes for a key range in an anti-entropy message: {len(values)}"
+        )
     return RangeItem(store, Step(step), span, values)
 
 

@@ -106,8 +106,8 @@ def read_assignment(document: object, may_import: bool = False) -> Assignment:
     ):
         if ":" in name and not may_import:
             raise SettingError(
-                f"this agent does not import {name} for an experiment; "
-                "install a package on it that registers the class by name, "
+                f"this agent does not import {name} on request; "
+                "install a package on the agent that registers the class as an entry point, "
                 "or let `python -m priomon_lab cluster` start the agents"
             )
     _validate(assignment)

@@ -184,7 +184,10 @@ class History:
     def _align_versions(
         self, probe: _Probe, publications: PublicationLog, silent: NDArray[np.bool_]
     ) -> tuple[Rows, Rows]:
-        """Return the published and the known versions, corrected for snapshot timing skew."""
+        """Return the versions that nodes have published, and those that they have received.
+
+        Agents take their snapshots at slightly different times; the result corrects for that.
+        """
         versions = probe.versions.astype(np.int64)
         own_versions = versions.diagonal()
         by_now, by_next_probe = (

@@ -58,23 +58,25 @@ def check_live_scenario(scenario: Scenario) -> None:
         )
     if scenario.start != "cold":
         raise SettingError(
-            f"start: found {scenario.start}, but real agents start with no state; expected cold"
+            f"start: found {scenario.start}, but real agents start with no state; set it to cold"
         )
     if scenario.together:
         raise SettingError(
-            "together: found true, but real agents do not synchronise their rounds; expected false"
+            "together: found true, but real agents do not synchronise their rounds; set it to false"
         )
     if scenario.older is not None:
         raise SettingError(
             f"older: found {scenario.older}, but real agents run the installed release; "
-            "expected none"
+            "remove this setting"
         )
     if scenario.network.routers:
-        raise SettingError("network.routers: real agents cannot emulate routers; expected none")
+        raise SettingError(
+            "network.routers: real agents cannot emulate routers; remove this setting"
+        )
     if scenario.network.bandwidth is not None and scenario.topology.role == "underlay":
         raise SettingError(
             "network.bandwidth: real agents cannot emulate shared underlay links; "
-            "expected none, or role: overlay"
+            "remove this setting, or set topology.role to overlay"
         )
     if scenario.duration > MAX_DURATION_NS:
         raise SettingError(

@@ -285,7 +285,7 @@ class TraceMerger:
         return latest
 
     def _by_node(self, name: str) -> list[int]:
-        """Sum a counter over the generations of each node."""
+        """Sum a counter for each node, over all of its restarts."""
         latest = self._latest_snapshots()
         return [sum(latest[slot][name] for slot in slots) for slots in self._generations.slots]
 
@@ -301,7 +301,7 @@ class TraceMerger:
         return [list(map(tuple, count.T.tolist())) for count in counts]
 
     def published(self) -> list[tuple[Any, Any]]:
-        """Return the publications of the tracked generations, for `Recorder.finish`."""
+        """Return the updates that the tracked nodes published, as input for `Recorder.finish`."""
         return publications_of(self._publications, self._recorder.tracks)
 
     def measured_series(self) -> list[NDArray[np.float64]]:

@@ -65,7 +65,10 @@ def _print_table(settings: AgentSettings, origins: dict[str, str]) -> None:
         text = _format_value(value, setting.metadata["default"])
         click.echo(f"{setting.name:<{width}}  {text}  ({origins[setting.name]})")
     if detected := detected_metrics(settings):
-        click.echo("\nDetected on this machine (turn off with `disable`, on under `metrics`):")
+        click.echo(
+            "\nDetected on this machine (to turn one off, list it under `disable`; "
+            "to turn one on, under `metrics`):"
+        )
         for name, state in detected.items():
             click.echo(f"  {name:<16}  {state}")
 

@@ -41,7 +41,7 @@ def decode_span(response: dict[str, Any], tier: Tier, before: float, now: float)
     """
     try:
         if not abs(response["unix_seconds"] - now) <= MAX_CLOCK_SKEW_SECONDS:
-            raise TrackError(f"its clock differs by more than {MAX_CLOCK_SKEW_SECONDS:g} s")
+            raise TrackError(f"the peer's clock differs by more than {MAX_CLOCK_SKEW_SECONDS:g} s")
         start = response["start"]
         if start is None:
             return None

@@ -165,8 +165,8 @@ class Keyring:
             try:
                 return _text_cipher(key).decrypt(nonce, ciphertext, about.encode()).decode()
             except InvalidTag:
-                raise ValueError(f"a text for {about} was changed") from None
-        raise ValueError(f"a text for {about} is encrypted with another key")
+                raise ValueError(f"the encrypted entry {about} is damaged or was changed") from None
+        raise ValueError(f"the entry {about} is encrypted with another key")
 
     def all_decrypt(self, encrypted: str) -> bool:
         """Return whether every key in this keyring can decrypt the encrypted text."""

@@ -344,7 +344,7 @@ def _build_rule(name: str, entry: RawValue) -> Rule:
         if threshold_keys and not built_in.metric:
             raise SettingError(
                 f"{', '.join(threshold_keys)}: this rule has no threshold; "
-                "expected for, nodes, severity or advice"
+                "it accepts only the keys `for`, `nodes`, `severity` and `advice`"
             )
         return replace(built_in, **fields)
 
@@ -359,7 +359,9 @@ def _build_rule(name: str, entry: RawValue) -> Rule:
             f"a custom rule needs `metric`, and `above` or `below`; the built-in rules are {names}"
         )
     if rule.within is not None and rule.above is None:
-        raise SettingError("`within` predicts when a value reaches `above`, so it needs that key")
+        raise SettingError(
+            "`within` needs `above`, because it predicts when the value will reach that threshold"
+        )
     return rule
 
 

@@ -43,8 +43,8 @@ def family_names(metrics: tuple[Metric, ...]) -> tuple[str, ...]:
             owner = metric_by_family[family]
             other = f"the metric {owner!r}" if owner else "one of PrioMon's own"
             raise SettingError(
-                f"metric {metric.name!r}: its series at /metrics would be {family}, like {other}; "
-                "choose another name"
+                f"metric {metric.name!r}: its Prometheus series would be named {family}, "
+                f"like {other}; rename the metric"
             )
         metric_by_family[family] = metric.name
     return tuple(metric_by_family)[len(NODE_FAMILIES) :]

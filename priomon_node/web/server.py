@@ -518,7 +518,7 @@ def listen(host: str, port: int, wait_for_address: bool = False) -> socket.socke
         reason = error.strerror or error
         raise PriomonError(
             f"cannot serve HTTP at {Address(host, port)}: {reason}; "
-            "choose another address with --http, or off"
+            "choose another address with --http, or disable HTTP with --http off"
         ) from error
     listener.setblocking(False)
     return listener

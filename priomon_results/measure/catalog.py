@@ -164,7 +164,10 @@ def _false_positive_reader(kind: str, accusation: str) -> Callable[[Summary], An
 
 
 def _format_false_positives(counts: Mapping[str, int]) -> str:
-    """Format counts as "12 (2 healthy, 10 parted) about 3 nodes, counted at each observer"."""
+    """Format the number of false positives, with their circumstances.
+
+    For example: "12 (2 healthy, 10 parted) about 3 nodes, counted at each observer".
+    """
     text = f"{counts['all']:,}"
     by_circumstance = [
         f"{count:,} {name}"

@@ -122,7 +122,10 @@ class DeliveryTracker:
         np.maximum.at(self._accounted_for, (nodes, columns), after)
 
     def _pending_batch(self, selected: Any) -> Batch:
-        """Return the pending deliveries of the pairs in the [nodes, origins] mask `selected`."""
+        """Return the updates that have not arrived yet, for some (node, origin) pairs.
+
+        `selected` is a boolean [nodes, origins] array that marks the pairs.
+        """
         if self._publications is None:
             empty = np.zeros(0, np.int64)
             return Batch(empty, empty, np.zeros(0), complete=False)
@@ -140,7 +143,10 @@ class DeliveryTracker:
     def _make_batch(
         self, origins: Integers, before: Integers, after: Integers, times: Integers, complete: bool
     ) -> Batch:
-        """Return one delivery for each version in (before, after], observed until `times`."""
+        """Return a batch with one delivery for each version above `before` and up to `after`.
+
+        Each delivery's duration runs from its publication until the matching entry of `times`.
+        """
         assert self._publications is not None
         counts = np.maximum(after - before, 0)
         # Concatenate the ranges before + 1 ... after, without a Python loop.

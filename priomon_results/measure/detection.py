@@ -139,7 +139,10 @@ class DetectionTracker:
         return self._current[node]
 
     def on_stop(self, node: int, at: int, *, announced: bool, knowing: Iterable[int]) -> None:
-        """Record that a node crashed or left. `knowing` lists the instances that know the node."""
+        """Record that a node crashed or left.
+
+        `knowing` lists the node instances that knew it, and are therefore expected to notice.
+        """
         instance = self._current.pop(node)
         self._running.discard(instance)
         self._paused.discard(instance)

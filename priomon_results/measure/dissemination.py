@@ -134,7 +134,10 @@ class DisseminationTracker:
             self.first_contact[self._first_origin] = 0.0  # an origin has its own update at once
 
     def _mark_reached(self, index: int, origin: int, version: int, now: int) -> None:
-        """Record `now` as when versions up to `version` reached `SHARES[index]` of the nodes."""
+        """Record that all updates up to `version` have now reached a share of the nodes.
+
+        The share is `SHARES[index]`.
+        """
         for update in self._updates[origin][self._reached[index, origin] : version]:
             update.reached[index] = (now - update.published_at) / 1e9
         self._reached[index, origin] = max(version, self._reached[index, origin])
@@ -291,7 +294,7 @@ def _stable_order(numbers: NDArray[np.int64]) -> NDArray[np.intp]:
 
 
 def _nodes_needed(others: int | NDArray[np.int64]) -> NDArray[np.int64]:
-    """Return the node count, rounded up, for each fraction in `SHARES` of `others` nodes."""
+    """Return how many of `others` nodes make up each fraction in `SHARES`, rounded up."""
     return np.ceil(np.round(np.multiply.outer(SHARES, others), 9)).astype(np.int64)
 
 

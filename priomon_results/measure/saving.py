@@ -220,7 +220,7 @@ def _step_cells(step: Step, factor: float | None) -> list[str]:
 
 
 def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str, Any]]:
-    """Return the bandwidth saving steps in the alternative order, as JSON data.
+    """Return the traffic after each successive optimization, as JSON data.
 
     The order is binary encoding, digest exchange, priority filter, push gossip. A step that was not
     measured is merged into the next one.

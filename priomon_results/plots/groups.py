@@ -75,7 +75,7 @@ def rows_after_warmup(run: RunRows, table: str, time: str = "t") -> Rows:
 
 
 def totals_after_warmup(run: RunRows, rows: Rows, *counters: str) -> Rows:
-    """Return the last-sampled rows, with the warm-up's totals subtracted from the `counters`."""
+    """Return a table's final rows, with the columns `counters` reduced by their warm-up part."""
 
     def rows_at(time: float) -> Rows:
         return {name: column[rows["t"] == time] for name, column in rows.items()}
@@ -146,7 +146,10 @@ def draw_bands(panel: Panel, groups: Mapping[str, Sequence[Curve]]) -> None:
 
 
 def quartile_curves(curves: Sequence[Curve]) -> Curve:
-    """Return x values [k] and the curves' quartiles [3, k], up to where the shortest one ends."""
+    """Return the quartiles of several curves, up to the end of the shortest curve.
+
+    The result is the x values, shaped [k], and the quartiles at those values, shaped [3, k].
+    """
     if len(curves) == 1:
         return curves[0][0], np.tile(curves[0][1], (3, 1))
     end = min(x[-1] for x, _ in curves)

@@ -145,9 +145,9 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
     shared = values_a.keys() & values_b.keys()
     if not shared:
         raise CompareError(
-            f"{first.path} and {second.path}: the sweeps share no point and seed (they vary "
-            f"{', '.join(a.units)} and {', '.join(b.units)});"
-            " compare sweeps of the same points"
+            f"{first.path} and {second.path}: the sweeps have no run with the same settings and "
+            f"seed (they vary {', '.join(a.units)} and {', '.join(b.units)}); "
+            "compare sweeps of the same points"
         )
     pairs: dict[str, dict[str, list[Pair]]] = defaultdict(lambda: defaultdict(list))
     # Skip a measure at a point if no run has a value for it.
@@ -226,7 +226,11 @@ def _test_difference(
     pooled_weight: int,
     pooled_variance: float | None,
 ) -> Difference:
-    """Run a paired t test, adding `pooled_weight` degrees of freedom with `pooled_variance`."""
+    """Run a paired t test on the differences between two sweeps.
+
+    The variance is blended with `pooled_variance`, which counts for `pooled_weight` degrees of
+    freedom.
+    """
     relative = [_relative_difference(*pair) for pair in pairs]
     mean = fmean(relative)
     freedom = len(relative) - 1 + pooled_weight

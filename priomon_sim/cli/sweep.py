@@ -330,7 +330,7 @@ def points(database: Path, sweep_id: int | None, file_format: Any, output: str) 
 @click.option(
     "--by",
     metavar="PATH",
-    help="Second setting: one line per value, or a heat map if it has many values.",
+    help="Second setting to plot. Each value gets a line; many values are drawn as a heat map.",
 )
 @PLOTS_FOLDER_OPTION
 @figure_options

@@ -60,7 +60,10 @@ def _parse_time_limit(
     "fixed_axes",
     multiple=True,
     metavar="AXIS",
-    help="Exclude an axis from the search, such as strategy. Can be repeated.",
+    help=(
+        "Keep a setting, such as strategy, at its current value instead of tuning it. "
+        "Can be repeated."
+    ),
 )
 @click.option(
     "--trials",

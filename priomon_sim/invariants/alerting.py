@@ -145,7 +145,7 @@ class Recipients:
         self._unreachable_since.setdefault(name, now)
 
     def power_failed(self) -> None:
-        """Stop expecting notifications for unreported incidents, because all nodes are down."""
+        """Record a power outage of all nodes, which excuses the notifications not yet sent."""
         for name in self._unreachable_since.keys() - self._reported_down:
             del self._unreachable_since[name]
 

@@ -159,7 +159,7 @@ class Cluster:
         generation = current + 1
         if generation > len(slots):
             raise SettingError(
-                f"{self._names[index]} has used up its restarts; "
+                f"{self._names[index]} has reached its maximum number of restarts; "
                 f"pass restarts={self._restarts + 1} or more to sim.run"
             )
         self.crash(node)

@@ -70,7 +70,10 @@ class ReplayRecorder:
 
 
 def publications_of(log: PublicationLog, slots: Iterable[int]) -> list[tuple[Any, Any]]:
-    """Return the (times, quantised values) published by each slot, for `Recorder.finish`."""
+    """Return the times and quantised values of the updates that the given origins published.
+
+    The result is input for `Recorder.finish`.
+    """
     publications = []
     for slot in slots:
         end = int(log.newest[slot]) + 1
@@ -135,7 +138,7 @@ def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[
 def _find_open_partition(
     faults: Iterable[dict[str, Any]], start: float, nodes: list[int]
 ) -> dict[str, Any] | None:
-    """Find an incomplete partition, such as a one-way one, with this start time and these nodes."""
+    """Find a partition with this start time and these nodes that is only one-way so far."""
     for fault in faults:
         if fault.get("apart") is False and fault["from"] == start and fault["nodes"] == nodes:
             return fault

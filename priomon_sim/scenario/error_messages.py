@@ -162,7 +162,7 @@ def _properties_at(schema: Schema, data: Any, path: YamlPath) -> dict[str, Any]:
 
 
 def _select_by_tag(models: list[Schema], data: Mapping[str, Any]) -> Schema:
-    """Return the first schema whose tags match `data`, or an empty schema if none does."""
+    """Return the first schema whose tag, such as `kind`, matches `data`, or else an empty one."""
     for model in models:
         properties = model.get("properties", {})
         if all(data.get(key) == properties[key]["const"] for key in TAG_KEYS if key in properties):

@@ -213,7 +213,8 @@ class ClassName:
         def check(name: Any) -> Any:
             if isinstance(name, UntrustedText) and ":" in name:
                 raise SettingError(
-                    "MODULE:CLASS can be named in the scenario file only, not in a request"
+                    "a class (MODULE:CLASS) can be named in the scenario file only, "
+                    "not in an HTTP request"
                 )
             if isinstance(name, str):
                 if name.lower() in self.kind.built_in:
@@ -233,7 +234,7 @@ class ClassName:
 
 def _reject_untrusted_path(path: object) -> object:
     if isinstance(path, UntrustedText):
-        raise SettingError("a file can be named in the scenario file only, not in a request")
+        raise SettingError("a file can be named in the scenario file only, not in an HTTP request")
     return path
 
 

@@ -179,7 +179,7 @@ class Gossip(Settings):
         if limit > MAX_UDP_PAYLOAD_BYTES:
             raise SettingError(
                 f"found {SIZE.format(limit)}, expected at most {MAX_UDP_PAYLOAD_BYTES} B (the UDP "
-                "maximum), or none"
+                "maximum), or `none` for no limit"
             )
         return limit
 

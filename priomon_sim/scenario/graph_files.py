@@ -96,7 +96,8 @@ def _parse_gml(path: Path, content: bytes) -> nx.Graph:
         return nx.parse_gml(text, label=None)
     except (nx.NetworkXError, ValueError, TypeError) as error:
         raise TopologyError(
-            f"{path}: not GML; expected graph [ node [ id ... ] edge [ source ... target ... ] ]"
+            f"{path}: not GML; expected a file of the form 'graph [ node [ id ... "
+            "] edge [ source ... target ... ] ]'"
         ) from error
 
 

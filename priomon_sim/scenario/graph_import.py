@@ -60,7 +60,7 @@ def import_graph(
     if missing := used - present - {*QUANTITIES}:
         raise TopologyError(
             f"{where}: no edge has the attribute {min(missing)!r}, "
-            "which topology.edge_attributes names"
+            "which is listed in topology.edge_attributes"
         )
     notes += _ignored_note(sorted(present - used))
     conditions: dict[Edge, dict[str, float]] = {}

@@ -134,7 +134,7 @@ class Drawn(Settings):
         """Sample the points. Raises `SettingError` if a range sets its own `points`."""
         if any(axis.points for axis in self.over.values()):
             raise SettingError(
-                "a range under `over` cannot set points; the sample's own points gives their number"
+                "a range under `over` cannot set `points`; set `points` next to `over` instead"
             )
         _check_count(self.points)
         points = []
@@ -183,13 +183,14 @@ class Space(Settings):
             if f"{a}.".startswith(f"{b}.") or f"{b}.".startswith(f"{a}."):
                 names = a if a == b else f"{a} and {b}"
                 raise SettingError(
-                    f"found {names} in two parts that are combined; vary each setting in only one"
+                    f"found {names} in two parts of the sweep that are combined; "
+                    "vary each setting in only one part"
                 )
         self.parts()  # raises SettingError if a part is invalid
         return self
 
     def paths(self) -> list[str]:
-        """Return the paths of the varied settings, once for each part that varies them."""
+        """Return the dotted paths of the settings that vary. A path may occur more than once."""
         paths = [*self.grid, *self.together]
         paths += dict.fromkeys(path for point in self.listed for path in point)
         for sample in (self.random, self.latin):
@@ -199,7 +200,10 @@ class Space(Settings):
         return paths
 
     def parts(self) -> list[list[Values]]:
-        """Return one list of points for each part except `either`. Raises `SettingError`."""
+        """Return the lists of points whose Cartesian product is this set, without the key `either`.
+
+        Raises `SettingError`.
+        """
         parts = []
         for path, axis in self.grid.items():
             parts.append([{path: value} for value in axis.steps()])

@@ -57,7 +57,7 @@ class TuningProblem:
 
     @property
     def tradeoff_index(self) -> int:
-        """The index of the goal that the Pareto frontier plots against the objective."""
+        """The index in `goals` of the goal that is plotted against the minimised measure."""
         return next(
             index for index, goal in enumerate(self.goals) if goal.measure != self.objective
         )

@@ -130,7 +130,7 @@ def make_search_space(
             axes.append(replace(axis, choices=choices))
     if not axes:
         raise SettingError(
-            f"--keep {', '.join(fixed_axes)}: nothing is left to tune; keep fewer axes"
+            f"--keep {', '.join(fixed_axes)}: nothing is left to tune; keep fewer settings fixed"
         )
     return SearchSpace(tuple(axes), scenario.gossip.strategy)
 

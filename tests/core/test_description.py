@@ -183,7 +183,7 @@ def test_parsing_stops_at_an_unknown_standard_metric() -> None:
         ("t\trole", "invalid line"),
         (
             "v\t2.0\t2\t3",
-            "invalid line .*: expected a printable version",
+            "invalid line .*: invalid release: expected a printable version",
         ),
         ("v\t2.0", "invalid line"),
         ("t\t1\tdb", "tag '1': expected letters"),
@@ -192,8 +192,8 @@ def test_parsing_stops_at_an_unknown_standard_metric() -> None:
         (
             "x" * (MAX_DESCRIPTION_BYTES + 1),
             (
-                f"expected at most {MAX_DESCRIPTION_BYTES} B to describe them, "
-                f"found {MAX_DESCRIPTION_BYTES + 1}"
+                f"metrics and tags take {MAX_DESCRIPTION_BYTES + 1} B, "
+                f"but the limit is {MAX_DESCRIPTION_BYTES} B"
             ),
         ),
     ],

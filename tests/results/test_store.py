@@ -314,7 +314,10 @@ def newer(path: Path) -> None:
         ),
         (
             lambda path: path.mkdir(),
-            "this is a folder; name a store in it: none|it cannot be opened or created; check that",
+            (
+                "this is a folder; give the path of a database in it: "
+                "none|it cannot be opened or created; check that"
+            ),
         ),
     ],
 )

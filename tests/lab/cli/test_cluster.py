@@ -163,7 +163,7 @@ def test_invariant_violation_is_reported_and_fails_the_command(
         ),
         (
             "start=known",
-            "error: start: found known, but real agents start with no state; expected cold\n",
+            "error: start: found known, but real agents start with no state; set it to cold\n",
         ),
         ("nodes=201", "error: nodes: found 201, but one machine can run at most 200 agents\n"),
         ("nodse=3", "error: --set nodse: unknown key 'nodse'; did you mean 'nodes'?\n"),

@@ -469,7 +469,7 @@ def test_invalid_assignment_is_rejected_with_a_reason(invalid: object, message: 
 @pytest.mark.parametrize(("part", "setting"), [("gossip", "strategy"), ("detection", "detector")])
 def test_custom_classes_are_rejected_unless_imports_are_allowed(part: str, setting: str) -> None:
     custom = document(**{part: document()[part] | {setting: "their_module:Theirs"}})
-    assert_rejected(custom, "this agent does not import their_module:Theirs for an experiment")
+    assert_rejected(custom, "this agent does not import their_module:Theirs on request")
     if setting == "strategy":
         with pytest.raises(SettingError, match="No module named 'their_module'"):
             read_assignment(custom, may_import=True)

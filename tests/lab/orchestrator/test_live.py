@@ -321,15 +321,15 @@ def test_stopped_run_keeps_its_results_and_releases_the_agents(tmp_path: Path) -
         ),
         (
             {"start": "known"},
-            "start: found known, but real agents start with no state; expected cold",
+            "start: found known, but real agents start with no state; set it to cold",
         ),
         (
             {"older": "1"},
-            "older: found 1, but real agents run the installed release; expected none",
+            "older: found 1, but real agents run the installed release; remove this setting",
         ),
         (
             {"network.routers": "[1]"},
-            ("network.routers: real agents cannot emulate routers; expected none"),
+            ("network.routers: real agents cannot emulate routers; remove this setting"),
         ),
         (
             {"duration": "3601 s"},

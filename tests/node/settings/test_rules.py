@@ -52,12 +52,12 @@ def test_settings_can_modify_disable_and_add_rules(tmp_path: Path) -> None:
         (
             "down: {above: 1}",
             "alerts.down: above: this rule has no threshold; "
-            "expected for, nodes, severity or advice",
+            "it accepts only the keys `for`, `nodes`, `severity` and `advice`",
         ),
         ("down: maybe", "alerts.down: expected critical, warning or off, found 'maybe'"),
         ("dwon: off", "alerts.dwon: there is no such rule; did you mean down?"),
         ("hot: {metric: cpu}", "alerts.hot: a custom rule needs `metric`, and `above` or `below`"),
-        ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: `within` predicts"),
+        ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: `within` needs `above`"),
         (
             "Hot day: {metric: cpu, above: 5}",
             "alerts.Hot day: expected a name of up to 40 lowercase letters",

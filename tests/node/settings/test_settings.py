@@ -542,7 +542,7 @@ def test_every_metric_field_can_be_set_in_the_settings_file() -> None:
         (
             "up: {unit: x, bound: 1, file: f}",
             (
-                "metrics.up: its series at /metrics would be priomon_node_up, "
+                "metrics.up: its Prometheus series would be named priomon_node_up, "
                 "like one of PrioMon's own"
             ),
         ),

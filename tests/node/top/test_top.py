@@ -27,6 +27,7 @@ from priomon_node.client import Client, UnreachableError
 from priomon_node.top.sources import AgentOrThisMachine, AgentSource
 from priomon_node.top.this_machine import ThisMachine
 from tests.support.agent_server import Service, run
+from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS, until
 
 IN_TERMINAL = (
@@ -36,7 +37,6 @@ IN_TERMINAL = (
 TOP = [sys.executable, "-m", "priomon", "top"]
 CRASH = """
 from priomon_node.top.tty import full_screen
-from tests.support.ports import free_port
 with full_screen(0, 1) as screen:
     screen.wait_for_keys()
     raise ValueError("a bug")

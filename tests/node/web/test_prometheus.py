@@ -251,7 +251,7 @@ def test_colliding_family_names_are_rejected() -> None:
     with pytest.raises(
         SettingError,
         match=(
-            "'wait_seconds': its series at /metrics would be priomon_node_wait_seconds, "
+            "'wait_seconds': its Prometheus series would be named priomon_node_wait_seconds, "
             "like the metric 'wait';"
         ),
     ):
@@ -265,7 +265,7 @@ def test_reserved_family_names_are_rejected(name: str, unit: str) -> None:
     with pytest.raises(
         SettingError,
         match=(
-            f"'{name}': its series at /metrics would be priomon_node_{name}.*, "
+            f"'{name}': its Prometheus series would be named priomon_node_{name}.*, "
             "like one of PrioMon's own"
         ),
     ):

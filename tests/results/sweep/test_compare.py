@@ -168,7 +168,7 @@ def test_sweeps_without_a_common_run_are_refused(make_sweep: MakeSweep) -> None:
     second = make_sweep({"network.loss": [1]}, lambda loss, seed: 1.0, name="b")
     with pytest.raises(
         CompareError,
-        match=r"share no point and seed \(they vary gossip\.fanout and network\.loss\)",
+        match=r"same settings and seed \(they vary gossip\.fanout and network\.loss\)",
     ):
         compared(first, second)
 

@@ -355,7 +355,7 @@ start: {warm: 1}
             "gossip: {datagram_limit: 64 KiB}",
             (
                 "4:26: gossip.datagram_limit: found 64 KiB, expected at most 65507 B (the UDP "
-                "maximum), or none"
+                "maximum), or `none` for no limit"
             ),
         ),
         (

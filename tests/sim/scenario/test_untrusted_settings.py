@@ -60,7 +60,9 @@ def test_untrusted_override_cannot_name_a_class(tmp_path: Path, name: str, text:
     path = tmp_path / "it.yaml"
     path.write_text(SCENARIO)
     assert "os:abort" in str(load(path, [(name, text)]))
-    with pytest.raises(ScenarioError, match="MODULE:CLASS can be named in the scenario file only"):
+    with pytest.raises(
+        ScenarioError, match=r"\(MODULE:CLASS\) can be named in the scenario file only"
+    ):
         load(path, [(name, text)], trusted=False)
 
 

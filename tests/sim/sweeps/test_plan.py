@@ -225,17 +225,17 @@ def test_more_than_a_million_runs_need_a_limit(plan_from: Any) -> None:
         ),
         (
             "  grid: {nodes: [4]}\n  zip: {nodes: [8]}\n",
-            "found nodes in two parts that are combined",
+            "found nodes in two parts of the sweep that are combined",
         ),
         (
             "  grid: {network: [{loss: 0}], network.loss: [0]}\n",
-            "found network and network.loss in two parts that are combined",
+            "found network and network.loss in two parts of the sweep that are combined",
         ),
         ("  zip: {nodes: [4, 8], gossip.fanout: [1]}\n", "nodes has 2, gossip.fanout has 1"),
         ("  list: [{}]\n", "found nothing to vary"),
         (
             "  random: {points: 2, over: {nodes: {from: 2, to: 4, points: 2}}}\n",
-            "a range under `over` cannot set points",
+            "a range under `over` cannot set `points`",
         ),
         ("  seeds: 2\n", "found nothing to vary"),
         ("  grid: {nodes: [4]}\n  skip_where: nodes > 2\n", "all points are skipped"),
