@@ -55,7 +55,10 @@ class HasStores(Protocol):
 
 
 class Subject(NamedTuple):
-    """The subject of an incident: the machine `node`, or its part with this `kind` and `name`."""
+    """The subject of an incident: the machine `node`, or its part with this `kind` and `name`.
+
+    A subject that belongs to the whole cluster, such as a check, has an empty `node`.
+    """
 
     node: str
     kind: str = MACHINE
@@ -76,6 +79,21 @@ class Subject(NamedTuple):
             prefix = prefix[:-1]
         return cls(node, kind, prefix + suffix)
 
+    @classmethod
+    def of_cluster(cls, kind: str, name: str) -> Subject:
+        """Return a subject that belongs to no machine."""
+        return cls.part("", kind, name)
+
+    @property
+    def is_cluster_wide(self) -> bool:
+        """Whether the subject belongs to no machine."""
+        return not self.node and self.kind != MACHINE
+
+    @property
+    def has_source(self) -> bool:
+        """Whether a feature reports the subject's state, as opposed to a rule on a metric."""
+        return self.kind not in (MACHINE, FILESYSTEM)
+
 
 class Incident(NamedTuple):
     """A rule, by its name, and a subject."""
@@ -85,11 +103,15 @@ class Incident(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The incident's name: "RULE NODE" for a machine, "RULE:KIND:NAME NODE" for a part."""
+        """The incident's name, which is the same on all nodes.
+
+        It is "RULE NODE" for a machine, "RULE:KIND:NAME NODE" for a part of a machine, and
+        "RULE:KIND:NAME" for a subject of the cluster.
+        """
         node, kind, name = self.subject
         if kind == MACHINE:
             return f"{self.rule} {node}".removesuffix(" ")
-        return f"{self.rule}:{kind}:{_escape(name)} {node}"
+        return f"{self.rule}:{kind}:{_escape(name)} {node}".removesuffix(" ")
 
     @classmethod
     def parse(cls, key: str) -> Incident:

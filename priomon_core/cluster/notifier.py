@@ -16,8 +16,8 @@ one if that fails. No step depends on a node having seen the change happen.
    lives, the others leave these incidents to it, even if they missed its lease.
 
 So a notification is sent twice only if its sender dies or is cut off after sending and before
-another node has the record. Before a node reports that nodes are down or back, a majority must
-confirm that it is not cut off itself (outages.py).
+another node has the record. Before a node reports that nodes are down or back, or reports on a
+subject of the whole cluster, a majority must confirm that it is not cut off itself (outages.py).
 
 *Resolutions.* A resolution is sent after the condition has been clear for `RESOLVE_DELAY_NS`. The
 delay doubles each time the incident comes back, which prevents storms. The sender announces a
@@ -34,7 +34,8 @@ instead of twenty messages. Resolutions wait for each other without a lease, whi
 nodes from reporting new incidents.
 
 *Reminders.* A node that is down is reported again once a day, and once when the outage gets worse:
-first its agent died, now the machine.
+first its agent died, now the machine. A disk, a check or a similar subject is also reported again
+when its severity rises.
 
 There is no elected leader, because consensus needs fixed members and stored votes. Nor does each
 rank simply wait a fixed time, as in Alertmanager: a message that takes longer than that would be
@@ -53,6 +54,7 @@ from priomon_core.cluster.incidents import (
     DOWN,
     MACHINES,
     AlertDetails,
+    Incident,
     NotificationLog,
     RecordState,
     live_keys,
@@ -415,7 +417,8 @@ class Notifier:
         last = max(each.at for each in due)
         last_in_batch = min(last, state.leased_at + BATCH_WAIT_NS)
         roll_call_began = max(state.leased_at, state.announced_at, last_in_batch)
-        if rule == DOWN and not self._outages.confirm_majority(roll_call_began, now):
+        needs_roll_call = rule == DOWN or Incident.parse(due[0].incident).subject.is_cluster_wide
+        if needs_roll_call and not self._outages.confirm_majority(roll_call_began, now):
             return False
         pings_done_at = min(last + PING_TIME_NS, first + BATCH_WAIT_NS)
         return now >= max(pings_done_at, state.leased_at + SETTLE_TIME_NS)
@@ -454,8 +457,10 @@ def _owner(record: Entry | None, state: RecordState) -> int | None:
 
 
 def _needs_reminder(incident: str, record: Entry | None, worse: Container[str]) -> bool:
-    if record is None or rule_of(incident) != DOWN:
+    if record is None:
         return False
+    if rule_of(incident) != DOWN:
+        return incident in worse and Incident.parse(incident).subject.has_source
     return record_age(record) >= REMINDER_INTERVAL_NS or incident in worse
 
 

@@ -232,6 +232,10 @@ class Replicator:
             self._countdown = max(COMPARE_INTERVALS[-1], interval // self._settings.period)
             self._routine_at = now + self._countdown * self._settings.period
 
+    def catch_up(self) -> None:
+        """Compare with peers in the next rounds, because this node may have missed a change."""
+        self._compare_soon(AFTER_URGENT_CHANGE)
+
     def _compare_soon(self, position: int) -> None:
         self._position = min(self._position, position)
         self._countdown = min(self._countdown, COMPARE_INTERVALS[position])

@@ -1,9 +1,10 @@
 """Alerting without a server: every agent evaluates the same rules, and one sends each notification.
 
 evaluator, conditions, forecasts, lifecycle    find out which alerts fire
+sources                                        the interface for checks, containers and the like
 dispatcher, channel_sender, channel, send      deliver notifications
 message, wording, webhooks                     compose their text and payloads
-shared_config, silences, views                 cluster-wide settings, and the HTTP API's data
+shared_config, silences, notices, views        cluster-wide settings, and the HTTP API's data
 service                                        wires these parts together
 """
 

@@ -29,14 +29,14 @@ class Part(TypedDict):
     """One alert in a message."""
 
     rule: str
-    node: str
+    node: str  # empty for a check or heartbeat
     severity: str
     state: State
     text: str
     since_unix_seconds: float
     title: NotRequired[str]  # the first sentence of `text`
-    url: NotRequired[str]  # the link to the machine's web page
-    subject: NotRequired[dict[str, str]]  # {kind, name} of the machine or file system
+    url: NotRequired[str]  # the link to the subject's web page
+    subject: NotRequired[dict[str, str]]  # {kind, name} of the machine, disk, check and so on
     reason: NotRequired[str]  # why the alert fires or was resolved
 
 

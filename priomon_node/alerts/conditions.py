@@ -53,22 +53,22 @@ SWAP_ALARM_MEMORY_PERCENT = 80.0
 
 
 class Finding(NamedTuple):
-    """A rule's condition that currently holds for a machine or one of its file systems."""
+    """A rule's condition that currently holds for a machine or another subject."""
 
     rule: Rule
-    node: str
+    node: str  # empty for a subject of the cluster
     since: int  # when the condition began, as far as the data shows (ns)
     text: str
     summary: str = ""  # see `Statement.summary`
     reason: Reason = Reason.CONDITION
-    part: Subject | None = None  # the file system, or None for the whole machine
+    part: Subject | None = None  # the subject, or None for a whole machine
     value: float = 0.0  # the file system's usage in percent
     is_check: bool = False  # whether the metric is a health check
     title: str = ""  # see `Statement.title`
 
     @property
     def subject(self) -> Subject:
-        """The machine or file system that the finding is about."""
+        """The machine or other subject that the finding is about."""
         return self.part or Subject(self.node)
 
     @classmethod

@@ -13,10 +13,18 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINE, Incident, Subject, open_incidents
+from priomon_core.cluster.incidents import (
+    CUT_OFF,
+    DOWN,
+    FILESYSTEM,
+    MACHINE,
+    Incident,
+    Subject,
+    open_incidents,
+)
 from priomon_core.cluster.outages import Outages
 from priomon_core.config import SECOND
 from priomon_core.messages import State
@@ -27,11 +35,18 @@ from priomon_node.alerts.conditions import Conditions, Finding, incident_of
 from priomon_node.alerts.filesystems import subject_of
 from priomon_node.alerts.forecasts import Forecasts, SeriesReader
 from priomon_node.alerts.lifecycle import MAX_GAP_NS, Alert, advance_alerts
-from priomon_node.alerts.older_agents import has_older_agents, machine_key, use_machine_keys
+from priomon_node.alerts.notices import agent_notices, alert_notice, notice_order
+from priomon_node.alerts.older_agents import (
+    duplicates_of_filesystem_incidents,
+    has_older_agents,
+    machine_key,
+    use_machine_keys,
+)
 from priomon_node.alerts.silences import Silence, active_silences
+from priomon_node.alerts.sources import Sources
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.concurrency import sleep_until_tick
-from priomon_node.health import NO_ANSWER, NO_ANSWER_CAUSES, find_problems
+from priomon_node.health import NO_ANSWER_CAUSES, find_problems
 from priomon_node.machines import Json, Machine, Machines, cluster_metrics, collect_machines
 from priomon_node.network.errors import UNREADABLE
 from priomon_node.settings.rules import ALARM, AWAY, Rule, alarm_name, group_rules, severity_rank
@@ -47,13 +62,6 @@ MAX_UNMEASURED_NS = 300 * SECOND
 MIN_SUSPEND_NS = 30 * SECOND
 # The time that the agent needs after such a pause to get fresh metrics and notification records.
 RESUME_DELAY_NS = 10 * SECOND
-NOTICE_SEVERITIES = {"critical": "bad", "warning": "warn"}  # by the severity of the rule
-
-
-def subject_json(subject: Subject) -> dict[str, str]:
-    """Return a subject as {kind, name}, the form that the API and notifications use."""
-    name = subject.node if subject.kind == MACHINE else subject.name
-    return {"kind": subject.kind, "name": name}
 
 
 class AlertEvaluator:
@@ -81,6 +89,8 @@ class AlertEvaluator:
         """The machines that are offline but trigger no alert, such as a sleeping laptop."""
         self.problem_sources: list[Callable[[], Iterable[str]]] = []
         """Callbacks through which this agent's components describe their current problems."""
+        self.sources = Sources(agent)
+        """The features that have subjects of their own, such as checks."""
         self._agent = agent
         self._report = report
         self._local_rules: Sequence[Rule] = rules
@@ -167,8 +177,11 @@ class AlertEvaluator:
         has_full_filesystem = any(finding.part for finding in findings.values())
         is_mixed = has_full_filesystem and has_older_agents(self.machines.values())
         findings, previous = use_machine_keys(findings, self.alerts, reported, is_mixed)
-        for incident in _duplicates_of_filesystem_incidents(findings, reported):
+        for incident in duplicates_of_filesystem_incidents(findings, reported):
             del findings[incident]
+        findings |= self.sources.evaluate(
+            self.rules, self.machines, cut_off is False, conditions.holding, now
+        )
 
         # Decide which of the other known incidents have ended.
         others = [key for key in dict.fromkeys([*previous, *reported]) if key not in findings]
@@ -324,6 +337,8 @@ class AlertEvaluator:
         if not sees_majority and (node != agent.identity.name or incident.rule == DOWN):
             return None
         machine = self.machines.get(node)
+        if incident.subject.has_source and (machine or not node):
+            return self.sources.end_reason(incident, was_seen=incident.key in self.alerts)
         if machine is None:
             knows_all_members = now - agent.started_ns >= MAX_GAP_NS
             if knows_all_members or agent.registry.is_removed(node, now):
@@ -341,7 +356,7 @@ class AlertEvaluator:
     ) -> None:
         """Keep a machine-wide incident open while any disk is full, as agents before 0.3 do."""
         for finding in findings:
-            if finding.part is None:
+            if finding.subject.kind != FILESYSTEM:
                 continue
             incident = machine_key(finding.rule.name, finding.node)
             if incident in self._end_reasons and incident in reported:
@@ -351,7 +366,7 @@ class AlertEvaluator:
         """Return the rules called `name`, even if no known machine declares their metric."""
         if name in self._rules_by_name:
             return self._rules_by_name[name]
-        rules = [rule for rule in self.rules if rule.name == name]
+        rules = [rule for rule in self.rules if rule.name == name and not rule.has_source]
         if not rules and name.endswith(alarm_name("")):
             metric = name.removesuffix(alarm_name(""))
             alarm_rules = [rule for rule in self.rules if rule.name == ALARM]
@@ -397,7 +412,7 @@ class AlertEvaluator:
                 summary = alert.summary
             fields = {"name": alert.node, "rule": alert.rule.name}
             if alert.part is not None:
-                fields["subject"] = alert.part.name
+                fields |= {"subject": alert.part.name, "subject_kind": alert.part.kind}
             self._report(event, **fields, reason=alert.reason.value, text=text, summary=summary)
 
     # Results
@@ -476,59 +491,26 @@ class AlertEvaluator:
             if reason is None and alert.state == "resolved":
                 reason = alert.reason
         reason = reason or Reason.RECOVERED
-        return reason, wording.describe_resolution(rule, subject, reason, is_check)
+        statement = self.sources.describe_resolution(Incident(name, subject), reason)
+        return reason, statement or wording.describe_resolution(rule, subject, reason, is_check)
 
     def notices(self) -> list[Json]:
         """Return the current problems for the web page, the worst first.
 
         Each is {node, subject, severity, text, since_seconds, rule, metric, state, reason,
         silenced}. `severity` is "bad" or "warn"; a pending alert is always "warn". `metric` is
-        empty if the rule has none. Problems of this agent itself have the rule "agent".
+        empty if the rule has none, and `node` for a subject of the cluster. Problems of this agent
+        itself have the rule "agent".
         """
         now = self._agent.now_ns()
         silences = active_silences(self._agent.node, now)
-        notices = list(self._own_problems())
+        notices = list(agent_notices(self._agent, self.problem_sources))
         for incident, alert in self.alerts.items():
-            is_firing = alert.state == "firing"
-            if incident not in self._holding or not (
-                is_firing or alert.rule.is_shown_while_pending
-            ):
-                continue
-            notice = {
-                "node": alert.node,
-                "subject": subject_json(alert.subject),
-                "severity": NOTICE_SEVERITIES[alert.rule.severity] if is_firing else "warn",
-                "text": self.describe(alert),
-                "since_seconds": (now - alert.since) / SECOND,
-                "rule": alert.rule.name,
-                "metric": alert.rule.metric,
-                "state": alert.state,
-                "reason": alert.reason.value,
-                "silenced": bool(silences) and self.is_silenced(incident, silences),
-            }
-            notices.append(notice)
-        return sorted(notices, key=_notice_order)
-
-    def _own_problems(self) -> Iterator[Json]:
-        """Yield a notice for each problem of this agent, such as a failing channel."""
-        agent = self._agent
-        knows_no_peer = len(agent.replica.latest.identities()) == 1
-        texts = [
-            f"{problem.what.capitalize()} ({problem.peer}): {problem.likely}."
-            for problem in find_problems(agent)
-            if problem.what != NO_ANSWER or knows_no_peer
-        ]
-        for source in self.problem_sources:
-            texts += source()
-        for text in texts:
-            yield {
-                "node": agent.identity.name,
-                "severity": "warn",
-                "since_seconds": 0.0,
-                "rule": "agent",
-                "state": "firing",
-                "text": text,
-            }
+            is_shown = alert.state == "firing" or alert.rule.is_shown_while_pending
+            if is_shown and incident in self._holding:
+                is_silenced = bool(silences) and self.is_silenced(incident, silences)
+                notices.append(alert_notice(alert, self.describe(alert), is_silenced, now))
+        return sorted(notices, key=notice_order)
 
     def describe(self, alert: Alert) -> str:
         """Return an alert's text, with the result of `query_disks` appended if there is one."""
@@ -565,29 +547,6 @@ class AlertEvaluator:
         self._disk_details = dict(zip(names, details, strict=True))
 
 
-def _duplicates_of_filesystem_incidents(
-    findings: Mapping[str, Finding], reported: Collection[str]
-) -> list[str]:
-    """Return the keys of machine-wide findings that duplicate an open file system incident.
-
-    Such duplicates occur when the metric `storage` arrives before the machine's list of file
-    systems.
-    """
-    candidates = [
-        key
-        for key, finding in findings.items()
-        if finding.part is None and finding.rule.is_per_filesystem and key not in reported
-    ]
-    if not candidates:
-        return []
-    covered = {
-        machine_key(rule, subject.node)
-        for rule, subject in map(Incident.parse, reported)
-        if subject.kind != MACHINE
-    }
-    return [key for key in candidates if key in covered]
-
-
 def _is_new_or_worse(alert: Alert, previous: Alert | None) -> bool:
     if previous is None or previous.state != alert.state:
         return True
@@ -596,7 +555,3 @@ def _is_new_or_worse(alert: Alert, previous: Alert | None) -> bool:
 
 def _is_about_unnamed_disk(alert: Alert) -> bool:
     return alert.rule.metric == STORAGE.name and alert.part is None and alert.state != "resolved"
-
-
-def _notice_order(notice: Json) -> tuple[bool, float, str]:
-    return notice["severity"] != "bad", notice["since_seconds"], notice["node"]

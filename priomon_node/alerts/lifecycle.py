@@ -30,17 +30,17 @@ AlertState = Literal["pending", "firing", "resolved"]
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """The state of one rule for one machine or file system. Times are on the agent's clock (ns)."""
+    """The state of one rule for one subject. Times are on the agent's clock (ns)."""
 
     rule: Rule
-    node: str
+    node: str  # empty for a subject of the cluster
     text: str  # the description of the condition when it last held
     since: int  # when the condition began
     last_held: int
     state: AlertState = "pending"
     summary: str = ""  # see `Statement.summary`
     reason: Reason = Reason.CONDITION
-    part: Subject | None = None  # the file system, or None for the whole machine
+    part: Subject | None = None  # the subject, or None for a whole machine
     is_check: bool = False  # whether the metric is a health check
     observed: int | None = None  # None if it equals `since`; see `observed_since`
     ended: int | None = None  # None if it equals `last_held`; see `ended_at`
@@ -48,7 +48,7 @@ class Alert:
 
     @property
     def subject(self) -> Subject:
-        """The machine or file system that the alert is about."""
+        """The machine or other subject that the alert is about."""
         return self.part or Subject(self.node)
 
     @property

@@ -6,13 +6,13 @@ import time
 from collections.abc import Container, Iterable, Mapping, Sequence
 from urllib.parse import urlencode
 
-from priomon_core.cluster.incidents import CUT_OFF, DOWN, AlertDetails, Incident, Subject
+from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINE, AlertDetails, Incident, Subject
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_node.alerts import wording
 from priomon_node.alerts.channel import Message, Part
-from priomon_node.alerts.evaluator import subject_json
 from priomon_node.alerts.lifecycle import Alert
+from priomon_node.alerts.notices import subject_json
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import Rule, severity_rank
 
@@ -33,12 +33,12 @@ def compose_message(parts: Iterable[Part], cluster: str, sender: str, url: str) 
     """Combine one or more alerts (`parts`) into a message, with the most severe first.
 
     `url` is the address of the sender's web page, or empty. If it is given, each alert gets a link
-    to its machine on that page.
+    to its machine or check on that page.
     """
     alerts = sorted(parts, key=_worst_first)
     if url:
-        alerts = [{**part, "url": _machine_url(url, part["node"])} for part in alerts]
-        if len({part["node"] for part in alerts}) == 1:
+        alerts = [{**part, "url": _subject_url(url, part)} for part in alerts]
+        if len({part["url"] for part in alerts}) == 1:
             url = alerts[0]["url"]
     lines = [part["text"] for part in alerts[:MAX_LINES]]
     if len(alerts) > MAX_LINES:
@@ -59,8 +59,11 @@ def _worst_first(part: Part) -> tuple[bool, int, str, str]:
     return part["state"] != "firing", -severity_rank(part["severity"]), part["node"], part["text"]
 
 
-def _machine_url(page_url: str, node: str) -> str:
-    return f"{page_url}/#{urlencode({'machine': node})}"
+def _subject_url(page_url: str, part: Part) -> str:
+    target = {"machine": part["node"]}
+    if not part["node"] and "subject" in part and part["subject"]["kind"] != MACHINE:
+        target = {"check": part["subject"]["name"]}
+    return f"{page_url}/#{urlencode(target)}"
 
 
 def _title(parts: Sequence[Part]) -> str:
@@ -131,7 +134,7 @@ def describe_incident(
         prefix = "Reminder: " if is_reminder else ""
         if alert is None:
             reason = Reason.CONDITION
-            title = f"The alert {rule} is firing on {node}"
+            title = f"The alert {rule} is firing on {node or subject.name}"
             text = f"{title}."
         else:
             reason = alert.reason
@@ -152,8 +155,9 @@ def describe_incident(
             statement = statement.with_detail(
                 f"The alert began at {_format_time(began, unix_now)}."
             )
-        title = statement.title(node or "a machine")
-        text = statement.text(node or "a machine")
+        machine = node if node or subject.is_cluster_wide else "a machine"
+        title = statement.title(machine)
+        text = statement.text(machine)
     return {
         "rule": rule,
         "node": node,

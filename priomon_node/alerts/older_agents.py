@@ -12,10 +12,10 @@ that the alert can still name the disk.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import partial
 
-from priomon_core.cluster.incidents import Incident, Subject
+from priomon_core.cluster.incidents import FILESYSTEM, Incident, Subject
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_quantity
 from priomon_node.agent import Agent
@@ -89,6 +89,29 @@ def use_machine_keys(
             # The last older agent is gone and nothing was sent, so restore the alert's own key.
             alerts[chosen] = alerts.pop(shared_key)
     return findings, alerts
+
+
+def duplicates_of_filesystem_incidents(
+    findings: Mapping[str, Finding], reported: Collection[str]
+) -> list[str]:
+    """Return the keys of machine-wide findings that duplicate an open file system incident.
+
+    Such duplicates occur when the metric `storage` arrives before the machine's list of file
+    systems.
+    """
+    candidates = [
+        key
+        for key, finding in findings.items()
+        if finding.part is None and finding.rule.is_per_filesystem and key not in reported
+    ]
+    if not candidates:
+        return []
+    covered = {
+        machine_key(rule, subject.node)
+        for rule, subject in map(Incident.parse, reported)
+        if subject.kind == FILESYSTEM
+    }
+    return [key for key in candidates if key in covered]
 
 
 async def query_fullest_disk(

@@ -231,6 +231,8 @@ def _labels(alert: Part, cluster: str) -> dict[str, str]:
     subject = alert.get("subject")
     if subject and subject["kind"] != "machine":
         labels["subject"] = subject["name"]
+        if not alert["node"]:  # a subject of the whole cluster
+            del labels["node"]
     return labels
 
 

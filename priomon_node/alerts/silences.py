@@ -26,8 +26,9 @@ RULE_MARK = " rule="
 class Silence(NamedTuple):
     """A silence that expires after `seconds`.
 
-    `nodes` is a pattern of machine names or tags. If set, `subject` (a pattern of mount points) and
-    `rule` (a rule name) restrict the silence to matching alerts.
+    `nodes` is a pattern of machine names or tags, or of the names of checks and heartbeats. If set,
+    `subject` (a pattern for the parts of a machine, such as mount points or containers) and `rule`
+    (a rule name) restrict the silence to matching alerts.
     """
 
     nodes: str
@@ -60,6 +61,8 @@ class Silence(NamedTuple):
         """Return whether this silence mutes an alert whose rule is known by `rule_names`."""
         if self.rule and self.rule not in rule_names:
             return False
+        if subject.is_cluster_wide:
+            return not self.subject and self.covers(subject.name)
         if self.subject and not (subject.name and matches([self.subject], [subject.name])):
             return False
         return self.covers(subject.node, tags)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 
 from priomon_core.cluster.incidents import (
     CUT_OFF,
@@ -15,8 +15,9 @@ from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
 from priomon_node.agent import Agent
 from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator, subject_json
+from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.filesystems import subject_of
+from priomon_node.alerts.notices import subject_json
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.alerts.silences import Silence, active_silences
 from priomon_node.machines import Json, Machine, cluster_metrics, collect_machines
@@ -125,17 +126,25 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
     """
     machines = list(collect_machines(agent).values())
     matching = [machine for machine in machines if matches([silence.nodes], machine.labels)]
-    if not matching and not is_pattern(silence.nodes):
-        return _describe_unknown_machine(silence.nodes, machines)
+    cluster_wide = {
+        subject.name for subject in evaluator.sources.subjects() if subject.is_cluster_wide
+    }
+    if not matching and silence.nodes in cluster_wide:
+        if silence.subject:
+            return f"{silence.nodes} is not a machine; leave out {silence.subject}"
+    elif not matching and not is_pattern(silence.nodes):
+        return _describe_unknown_machine(silence.nodes, machines, cluster_wide)
 
     if silence.subject and matching and not is_pattern(silence.subject):
-        mount_points = _mount_points(evaluator, matching)
-        if silence.subject not in mount_points:
-            if mount_points:
-                hint = f"it has {format_names(mount_points, MAX_SUGGESTED_SUBJECTS)}"
+        parts = _part_names(evaluator, matching)
+        if silence.subject not in parts:
+            if parts:
+                hint = f"it has {format_names(parts, MAX_SUGGESTED_SUBJECTS)}"
             else:
                 hint = "it reports no file systems, so silence the whole machine"
-            return f"{silence.nodes} has no file system at {silence.subject}; {hint}"
+            if silence.subject.startswith("/"):
+                return f"{silence.nodes} has no file system at {silence.subject}; {hint}"
+            return f"{silence.nodes} reports nothing called {silence.subject}; {hint}"
 
     rule_names = sorted({CUT_OFF, *(rule.name for rule in evaluator.rules)})
     for metric in cluster_metrics(agent):
@@ -146,16 +155,16 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
     return ""
 
 
-def _describe_unknown_machine(name: str, machines: Sequence[Machine]) -> str:
+def _describe_unknown_machine(name: str, machines: Sequence[Machine], others: Set[str]) -> str:
     problem = f"no machine has the tag {name}" if "=" in name else f"no machine is called {name}"
-    labels = sorted({label for machine in machines for label in machine.labels})
+    labels = sorted({label for machine in machines for label in machine.labels} | others)
     if suggestion := suggest_name(name, labels):
         return f"{problem}; did you mean {suggestion}?"
     return f"{problem}; for a machine that will join later, use a pattern such as '{name}*'"
 
 
-def _mount_points(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:
-    """Return the machines' mount points, including unmounted ones that still have an alert."""
+def _part_names(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:
+    """Return the machines' mount points and other parts, and former ones that have an alert."""
     names = {machine.name for machine in machines}
     mounted = {
         subject_of(machine, filesystem).name
@@ -167,4 +176,5 @@ def _mount_points(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> lis
         for alert in evaluator.alerts.values()
         if alert.part is not None and alert.node in names
     }
-    return sorted(mounted | with_alerts)
+    others = {subject.name for subject in evaluator.sources.subjects() if subject.node in names}
+    return sorted(mounted | with_alerts | others)

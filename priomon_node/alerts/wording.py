@@ -39,6 +39,9 @@ class Reason(StrEnum):
     REMOVED = "removed"  # the machine is no longer a member
     UNMOUNTED = "unmounted"  # the file system was unmounted or is no longer measured
     NOT_MEASURED = "not_measured"
+    DELETED = "deleted"  # the check, container or other subject no longer exists
+    PAUSED = "paused"  # a user has paused the check or heartbeat
+    ACCEPTED = "accepted"  # a user has accepted the subject's state
 
 
 class Statement(NamedTuple):
@@ -50,7 +53,7 @@ class Statement(NamedTuple):
 
     def title(self, node: str) -> str:
         """Return the first sentence without its period, such as "/srv on db-1 is 96% full"."""
-        name = f"{self.thing} on {node}" if self.thing else node
+        name = " on ".join(filter(None, (self.thing, node)))
         return f"{name} {self.predicate}"
 
     def text(self, node: str) -> str:

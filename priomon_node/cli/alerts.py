@@ -128,7 +128,7 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
 @click.option(
     "--subjects",
     metavar="PATTERNS",
-    help="Only for the file systems at these mount points, such as /boot or '/mnt/*'.",
+    help="Only for these mount points, containers, checks and so on, such as '/mnt/*'.",
 )
 @click.option("--advice", metavar="TEXT", help="A sentence to append to the notification.")
 @click.option("--remove", is_flag=True, help="Remove the rule with this name, nodes and subjects.")
@@ -208,6 +208,7 @@ def test(agent: Client, channel: str | None, as_json: bool) -> None:
         "priomon alerts silence 'db-*' --for 2h --reason upgrade",
         "priomon alerts silence role=web --for 30m",
         "priomon alerts silence media /srv/photos --for 7d",
+        "priomon alerts silence nightly-backup --for 2d",
         "priomon alerts silence 'db-*' --end",
     ),
 )
@@ -235,11 +236,11 @@ def silence(
     end: bool,
     as_json: bool,
 ) -> None:
-    """Mute the notifications of some machines for a while.
+    """Mute the notifications of machines or checks for a while.
 
-    NODES is a name, a pattern such as 'db-*', or a tag such as role=web. SUBJECT is a mount point,
-    to silence only that file system. The silence applies on all agents. The web page still shows
-    the alerts.
+    NODES is the name of a machine, check or heartbeat, a pattern such as 'db-*', or a tag such as
+    role=web. SUBJECT silences only one part of a machine, such as a mount point or a container. The
+    silence applies on all agents. The web page still shows the alerts.
     """
     body: dict[str, Any] = {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason}
     if subject or rule:

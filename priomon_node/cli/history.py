@@ -202,7 +202,7 @@ def _format_events(events: Sequence[Json]) -> Iterator[str]:
         return
     times = [datetime.fromtimestamp(event["unix_seconds"]) for event in events]
     rows = [
-        (f"{time:%H:%M}", format_names(event["nodes"]), event["text"])
+        (f"{time:%H:%M}", format_names(event["nodes"]) if event["nodes"] else "", event["text"])
         for time, event in zip(times, events, strict=True)
     ]
     previous_day = None

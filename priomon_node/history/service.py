@@ -34,11 +34,13 @@ from priomon_node.history.blocks import (
 from priomon_node.history.last_run import LastRun, LastRunFile
 from priomon_node.history.recorder import MAX_CLOCK_SKEW_SECONDS, Recorder
 from priomon_node.history.timeline import (
+    CHECK,
     INTERRUPTED,
     OUTAGE,
     build_timeline,
     remove_duplicates,
     shorten,
+    subject_key,
 )
 from priomon_node.history.transfer import encode_span
 from priomon_node.logs import EVENTS, UP, Log, format_event, style_for
@@ -366,6 +368,10 @@ class History:
             self._recorder.end(fields["name"])
         style = style_for(kind, fields)
         if not style.history_kind:
+            return
+        if not fields["name"]:  # an alert about a subject of the cluster
+            key = subject_key(fields["subject_kind"], fields["subject"])
+            self._record_event(key, CHECK, fields["summary"])
             return
         if not style.singular:
             text = fields.get("summary") or format_event(kind, fields)

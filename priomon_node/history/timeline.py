@@ -15,6 +15,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from priomon_core.identity import MAX_NAME_BYTES, truncate_utf8
 from priomon_node.history.blocks import HistoryEvent
 from priomon_node.history.compat import text_without_node_name
 from priomon_node.logs import EVENTS, UP
@@ -30,6 +31,8 @@ MAX_TEXT_LENGTH = 200
 START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but "started"
 INTERRUPTED = "interrupted"  # the agent ended without shutting down, as in a crash or a power cut
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
+# An event of a check or heartbeat. Its `node` is a `subject_key`, and its text a whole sentence.
+CHECK = "check"
 
 # The text of a restart, by the kind of event that preceded it.
 RESTART_TEXTS = {"left": "restarted", INTERRUPTED: "restarted after a crash or power cut"}
@@ -39,6 +42,11 @@ PLURAL_TEXTS = {
     for style in EVENTS.values()
     if style.plural and style.history_kind
 } | {"started": UP.plural}
+
+
+def subject_key(kind: str, name: str) -> str:
+    """Return the name under which the history files a check or heartbeat, as if it were a node."""
+    return truncate_utf8(f"{kind}:{name}", MAX_NAME_BYTES)
 
 
 def shorten(text: str) -> str:
@@ -57,7 +65,7 @@ def remove_duplicates(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
     for event in sorted(events, key=lambda event: event.at):
         if event.kind in START_KINDS:
             key = "start"
-        elif event.kind == "alert":
+        elif event.kind in ("alert", CHECK):
             key = event.text
         else:
             key = event.kind
@@ -69,7 +77,8 @@ def remove_duplicates(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
 def build_timeline(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
     """Return the entries {unix_seconds, kind, nodes, text}, ordered by time.
 
-    `text` is meant to follow the names in `nodes`, as in "web-1 and web-2 restarted".
+    `text` is meant to follow the names in `nodes`, as in "web-1 and web-2 restarted". The entry
+    for a check or heartbeat has no `nodes`, but a `subject` of the form {kind, name}.
     """
     outages: list[dict[str, Any]] = []
     by_node: dict[str, list[HistoryEvent]] = defaultdict(list)
@@ -143,6 +152,11 @@ def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
     newest_by_text: dict[str, dict[str, Any]] = {}
     listed_at: dict[str, float] = {}  # the time of each machine's newest entry
     for event in sorted(events):
+        if event.kind == CHECK:
+            kind, _, name = event.node.partition(":")
+            subject = {"kind": kind, "name": name}
+            entries.append(_entry(event, event.text) | {"nodes": [], "subject": subject})
+            continue
         text = text_without_node_name(event)
         plural = text if text in RESTART_TEXTS.values() else PLURAL_TEXTS.get(event.kind, text)
         entry = newest_by_text.get(plural)

@@ -84,7 +84,7 @@ class Rule:
     within: float | None = None
     nodes: tuple[str, ...] = ()  # patterns such as db-* or role=db; empty means all machines
     advice: str = ""  # appended to the notification
-    subjects: tuple[str, ...] = ()  # patterns of mount points; empty means all file systems
+    subjects: tuple[str, ...] = ()  # patterns of mount points or other names; empty means all
     # The keys that the user set. All other fields have their defaults.
     explicit_keys: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
 
@@ -103,6 +103,11 @@ class Rule:
         A rule on `storage` with `below` watches only the fullest file system.
         """
         return self.metric == STORAGE.name and self.above is not None and self.below is None
+
+    @property
+    def has_source(self) -> bool:
+        """Whether an alert source evaluates the rule; see alerts/sources.py."""
+        return not self.metric and self.name in SOURCE_RULE_NAMES
 
     def explicit_settings(self) -> dict[str, str | list[str]]:
         """Return the keys that the user set, with values that `read_rule` accepts."""
@@ -157,12 +162,26 @@ AWAY = "away"
 NOT_MEASURED = "not_measured"
 SAME_NAME = "same_name"
 ALARM = "alarm"
+
+# The rules that alert sources evaluate, each with its condition in words. These are about the parts
+# of a machine, such as its containers.
+PART_RULES: dict[Rule, str] = {}
+
+# These are about subjects that belong to no machine, such as checks.
+CLUSTER_RULES: dict[Rule, str] = {
+    Rule("heartbeat_failed", "critical"): "a scheduled job reports a failure",
+    # The wait gives an agent time to fetch a ping that it has missed.
+    Rule("heartbeat_late", "critical", 10.0): "a scheduled job has not reported in time",
+}
+SOURCE_RULE_NAMES = frozenset(rule.name for rule in (*PART_RULES, *CLUSTER_RULES))
+
 CONDITION_TEXTS = {  # for the rules without a metric
     DOWN: "a machine is unreachable",
     AWAY: "a machine was stopped and has not come back",
     NOT_MEASURED: "a machine cannot measure one of its metrics",
     SAME_NAME: "two machines have the same name",
     ALARM: "a check fails, or a metric reaches its alarm threshold",
+    **{rule.name: text for rule, text in (PART_RULES | CLUSTER_RULES).items()},
 }
 
 BUILT_IN_RULES = (
@@ -174,17 +193,22 @@ BUILT_IN_RULES = (
     Rule(ALARM, "warning", MINUTE),
     Rule(NOT_MEASURED, "warning", 5 * MINUTE),
     Rule(SAME_NAME, "warning", MINUTE),
+    *PART_RULES,
+    *CLUSTER_RULES,
 )
 
 
 def group_rules(rules: Iterable[Rule], metrics: Sequence[Metric]) -> dict[str, list[Rule]]:
     """Group rules by name, in order of precedence, and drop those whose metric is not in `metrics`.
 
-    The rule `alarm` is expanded into one rule for each metric that has an alarm threshold.
+    The rule `alarm` is expanded into one rule for each metric that has an alarm threshold. The
+    rules of alert sources are left out.
     """
     names = {metric.name for metric in metrics}
     grouped: dict[str, list[Rule]] = {}
     for rule in rules:
+        if rule.has_source:
+            continue
         if rule.name == ALARM:
             for metric in metrics:
                 if metric.alarm is not None:
@@ -217,7 +241,7 @@ def matches(patterns: Iterable[str], names: Sequence[str]) -> bool:
 
 
 def rule_for(machine: HasLabels, candidates: Iterable[Rule], subject: str = "") -> Rule | None:
-    """Return the first rule that matches a machine, or the mount point `subject` on that machine.
+    """Return the first rule that matches a machine, or its part with the name `subject`.
 
     Return None if no rule matches, or if the matching rule is switched off.
     """
@@ -318,11 +342,13 @@ def read_rule(name: str, entry: RawValue) -> Rule:
     Raises `SettingsError` for invalid keys, and `SettingError` for an invalid combination of keys.
     """
     rule = _build_rule(name, entry)
-    if rule.subjects and not rule.is_per_filesystem:
+    if rule.subjects and not (rule.is_per_filesystem or rule.has_source):
         raise SettingError(
             "subjects: only a rule with `above` on the metric storage can be limited to some file "
             "systems"
         )
+    if rule.nodes and rule.has_source and any(name == each.name for each in CLUSTER_RULES):
+        raise SettingError("nodes: this rule is not about machines; use `subjects` to limit it")
     if rule.metric in PERCENT_METRICS and rule.above is not None and rule.above > 100:
         warnings.warn(
             f"{entry.location}: alerts.{name}.above: {rule.metric} is never above 100%, "
@@ -338,8 +364,9 @@ def _build_rule(name: str, entry: RawValue) -> Rule:
     fields = {FIELD_BY_KEY.get(key, key): value for key, value in keys.items()}
     fields["explicit_keys"] = frozenset(keys)
     built_in = next((rule for rule in BUILT_IN_RULES if rule.name == name), None)
-    is_custom_away = name == AWAY and "metric" in keys  # 0.1.0 had no built-in rule of this name
-    if built_in is not None and not is_custom_away:
+    # Earlier releases had no built-in rules with these names, so users may have their own.
+    is_custom = "metric" in keys and (name == AWAY or name in SOURCE_RULE_NAMES)
+    if built_in is not None and not is_custom:
         threshold_keys = [key for key in keys if key in ("metric", "above", "below", "within")]
         if threshold_keys and not built_in.metric:
             raise SettingError(
