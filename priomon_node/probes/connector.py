@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import socket
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from itertools import chain, zip_longest
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 from priomon_node.concurrency import Worker
 from priomon_node.probes.guard import AddressGuard, parse_address
@@ -18,6 +19,10 @@ from priomon_node.probes.target import Target
 # The head start that each address of a name gets over the next one (RFC 8305, Happy Eyeballs).
 ATTEMPT_DELAY_SECONDS = 0.25
 _NO_SUCH_NAME = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
+_NO_ROUTE = (errno.ENETUNREACH, errno.ENETDOWN, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT)
+_OUT_OF_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
+
+Result = TypeVar("Result")
 
 
 class Endpoint(NamedTuple):
@@ -36,6 +41,8 @@ class Connector:
         self.timeout_cause = Cause.TIMEOUT
         self.timeout_reason = f"{target} did not answer"
         """The failure reason to report if the probe times out now. Each step updates it."""
+        self.addresses: list[str] = []
+        """See `ProbeResult.addresses`."""
 
     async def resolve(self, host: str, port: int) -> list[Endpoint]:
         """Return the addresses of a host, alternating between IPv6 and IPv4.
@@ -62,50 +69,77 @@ class Connector:
         alternating = chain.from_iterable(zip_longest(*by_family.values()))
         return [endpoint for endpoint in alternating if endpoint is not None]
 
-    def vet(self, address: str) -> None:
-        """Raise `ProbeError` if the guard forbids connecting to this IP address."""
-        if self._guard is not None and (objection := self._guard(parse_address(address))):
-            raise ProbeError(Cause.BLOCKED, f"{address} is not allowed: {objection}")
+    def select(self, endpoints: Sequence[Endpoint]) -> list[Endpoint]:
+        """Return the addresses that the guard allows and that this machine has a route to.
+
+        Raises `ProbeError` if there are none.
+        """
+        allowed = []
+        objections = []
+        for endpoint in endpoints:
+            address = endpoint.sockaddr[0]
+            if self._guard is not None and (objection := self._guard(parse_address(address))):
+                objections.append(f"{address} is not allowed: {objection}")
+            else:
+                allowed.append(endpoint)
+        if not allowed:
+            raise ProbeError(Cause.BLOCKED, min(objections))
+        if routable := list(filter(_has_route, allowed)):
+            addresses = [endpoint.sockaddr[0] for endpoint in routable]
+            self.addresses = list(dict.fromkeys(self.addresses + addresses))
+            return routable
+        address = min(endpoint.sockaddr[0] for endpoint in allowed)
+        raise ProbeError(Cause.NO_ROUTE, f"there is no route to {address}")
 
     async def try_addresses(
-        self, target: Target, attempt: Callable[[Endpoint], Awaitable[None]]
-    ) -> None:
+        self, target: Target, attempt: Callable[[Endpoint], Awaitable[Result]]
+    ) -> Result:
         """Run `attempt` on the target's addresses with staggered starts, until one succeeds.
 
         Raises `ProbeError` if all of them fail.
         """
-        errors: list[ProbeError] = []
 
-        async def try_address(endpoint: Endpoint, delay: float) -> bool:
+        async def try_address(endpoint: Endpoint, delay: float) -> Result | ProbeError:
             await asyncio.sleep(delay)
             try:
-                self.vet(endpoint.sockaddr[0])
-                await attempt(endpoint)
+                return await attempt(endpoint)
             except ProbeError as error:
-                errors.append(error)
+                return error
             except OSError as error:
-                errors.append(describe_connection_error(str(target), error))
-            else:
-                return True
-            return False
+                return describe_connection_error(str(target), error)
 
-        endpoints = await self.resolve(target.host, target.port)
+        endpoints = self.select(await self.resolve(target.host, target.port))
         tasks = [
             asyncio.create_task(try_address(endpoint, index * ATTEMPT_DELAY_SECONDS))
             for index, endpoint in enumerate(endpoints)
         ]
+        errors = []
         pending = set(tasks)
         try:
             while pending:
                 done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-                if any(task.result() for task in done):
-                    return
+                for task in done:
+                    outcome = task.result()
+                    if not isinstance(outcome, ProbeError):
+                        return outcome
+                    errors.append(outcome)
         finally:
             for task in tasks:
                 task.cancel()
             await asyncio.wait(tasks)  # until their sockets are closed
-        # Prefer errors such as "connection refused" to a missing route for the other IP version.
+        # An answer such as "connection refused" says more than an unreachable address.
         raise min(errors, key=lambda error: error.cause == Cause.UNREACHABLE)
+
+
+def _has_route(endpoint: Endpoint) -> bool:
+    """Return whether the routing table has a way to an address. This sends no packet."""
+    address, port, *scope = endpoint.sockaddr
+    try:
+        with socket.socket(endpoint.family, socket.SOCK_DGRAM) as sock:
+            sock.connect((address, port or 1, *scope))  # BSD and Windows reject port 0
+    except OSError as error:
+        return error.errno not in _NO_ROUTE
+    return True
 
 
 async def connect_tcp(endpoint: Endpoint) -> None:
@@ -121,4 +155,6 @@ def describe_connection_error(peer: str, error: OSError) -> ProbeError:
         return ProbeError(Cause.REFUSED, f"{peer} refused the connection")
     # asyncio replaces `strerror` with a text of its own.
     detail = os.strerror(error.errno) if error.errno else "all of its addresses failed"
+    if error.errno in _OUT_OF_RESOURCES:
+        return ProbeError(Cause.UNAVAILABLE, f"the agent cannot open a connection: {detail}")
     return ProbeError(Cause.UNREACHABLE, f"{peer} is unreachable: {detail}")

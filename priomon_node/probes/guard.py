@@ -3,11 +3,37 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from ipaddress import IPv4Address, IPv6Address, ip_address
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address, ip_network
+
+from priomon_core.errors import SettingError
 
 IpAddress = IPv4Address | IPv6Address
 AddressGuard = Callable[[IpAddress], str | None]
 """Checks each address before connecting, also after redirects. Returns why it is denied or None."""
+
+ADDRESS_CLASSES = ("public", "private", "loopback", "link-local")
+DEFAULT_CLASSES = ("public", "private")
+
+# Linux delivers 0.0.0.0 and :: to the local machine.
+_LOOPBACK = tuple(map(ip_network, ("127.0.0.0/8", "0.0.0.0/32", "::1/128", "::/128")))
+_LINK_LOCAL = tuple(
+    map(
+        ip_network,
+        (
+            "169.254.0.0/16",
+            "fe80::/10",
+            # Most clouds serve a machine's credentials at a link-local address. These are the
+            # equivalents at Alibaba Cloud, Azure, Oracle Cloud, AWS (IPv6) and Google Cloud (IPv6).
+            "100.100.100.200/32",
+            "168.63.129.16/32",
+            "192.0.0.192/32",
+            "fd00:ec2::254/128",
+            "fd20:ce::254/128",
+        ),
+    )
+)
+_NAT64 = IPv6Network("64:ff9b::/96")  # a gateway forwards these to the embedded IPv4 address
 
 
 def parse_address(text: str) -> IpAddress:
@@ -39,3 +65,56 @@ class PublicRedirectGuard:
             return "a public site may not lead to a loopback or link-local address"
         self._has_seen_public |= address.is_global
         return None
+
+
+def classify_address(address: IpAddress) -> str:
+    """Return which of the `ADDRESS_CLASSES` an address belongs to."""
+    if any(address in network for network in _LOOPBACK):
+        return "loopback"
+    if any(address in network for network in _LINK_LOCAL):
+        return "link-local"
+    return "public" if address.is_global else "private"
+
+
+def parse_network(text: str) -> str:
+    """Parse an item of the setting `check_networks`. Raises `SettingError`."""
+    if text.lower() in ADDRESS_CLASSES:
+        return text.lower()
+    try:
+        return str(ip_network(text, strict=False))
+    except ValueError:
+        expected = f"{', '.join(ADDRESS_CLASSES)}, a network such as 10.0.0.0/8, or none"
+        raise SettingError(f"expected {expected}, found {text!r}") from None
+
+
+@dataclass(frozen=True, slots=True)
+class NetworkPolicy:
+    """An `AddressGuard` that allows the address classes and networks in `check_networks`.
+
+    A network allows loopback or link-local addresses only if it contains no others, so that
+    0.0.0.0/0 does not allow them by accident.
+    """
+
+    allowed: tuple[str, ...] = DEFAULT_CLASSES
+
+    @property
+    def is_enabled(self) -> bool:
+        """Whether this machine runs shared checks at all."""
+        return bool(self.allowed)
+
+    def __call__(self, address: IpAddress) -> str | None:
+        """Return why the address is forbidden, or None."""
+        if address in _NAT64:
+            address = IPv4Address(address.packed[-4:])
+        if address.is_multicast:
+            return "it is a multicast address"
+        address_class = classify_address(address)
+        if address_class in self.allowed:
+            return None
+        for item in self.allowed:
+            if item in ADDRESS_CLASSES or address not in (network := ip_network(item)):
+                continue
+            ends = {classify_address(network[0]), classify_address(network[-1])}
+            if address_class in DEFAULT_CLASSES or ends == {address_class}:
+                return None
+        return f"the setting check_networks does not include this {address_class} address"

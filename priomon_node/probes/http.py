@@ -10,13 +10,10 @@ Importing this module costs about 10 MB, so only `prober` does it, and only when
 
 from __future__ import annotations
 
-import errno
 import socket
-import ssl
 from base64 import b64encode
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
-from functools import cache
 from http import HTTPStatus
 from urllib.parse import quote, unquote_to_bytes, urljoin, urlsplit
 from urllib.request import getproxies, proxy_bypass
@@ -29,11 +26,13 @@ from yarl import URL
 from priomon_node.probes.connector import (
     ATTEMPT_DELAY_SECONDS,
     Connector,
+    Endpoint,
     describe_connection_error,
 )
 from priomon_node.probes.guard import is_own_machine, parse_address
 from priomon_node.probes.result import Cause, Certificate, ProbeError
 from priomon_node.probes.target import DEFAULT_PORTS, HttpOptions, Target, is_ip_address
+from priomon_node.probes.tls import describe_tls_error, read_certificate, tls_context
 
 MAX_REDIRECTS = 10
 MAX_SEARCHED_BYTES = 1_000_000
@@ -43,31 +42,6 @@ REDIRECT_STATUSES = (301, 302, 303, 307, 308)
 HEADERS = {"User-Agent": "priomon", "Accept-Encoding": "identity"}
 
 _URL_PUNCTUATION = "%/:=&?~+!$,;'@()*[]"
-# OpenSSL's X509_V_ERR codes.
-_CERTIFICATE_PROBLEMS = {
-    9: "is not valid yet",
-    10: "has expired",
-    18: "is self-signed",
-    19: "is from an unknown authority",
-    20: "is from an unknown authority, or its chain is incomplete",
-    62: "is for another name",
-    64: "is for another address",
-}
-
-
-@cache
-def tls_context(verify: bool) -> ssl.SSLContext:
-    """Return the shared TLS context. The first call may read the system's certificates."""
-    if verify:
-        context = ssl.create_default_context()
-        # Python 3.13 sets this flag, which rejects many private authorities that 3.12 accepts.
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    else:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-    context.set_alpn_protocols(["http/1.1"])
-    return context
 
 
 class HttpRequest:
@@ -85,7 +59,6 @@ class HttpRequest:
         # The state of the current hop.
         self._peer = str(target)  # the server's name in error messages
         self._proxy: URL | None = None
-        self._blocked: ProbeError | None = None
         self.certificate: Certificate | None = None
         """See `ProbeResult.certificate`."""
         self.redirected_to = ""
@@ -135,7 +108,7 @@ class HttpRequest:
     async def _open(self) -> AsyncIterator[aiohttp.ClientResponse]:
         """Yield the final response if its status is accepted, and convert aiohttp's errors."""
         transport = aiohttp.TCPConnector(
-            resolver=_Resolver(self._connector),
+            resolver=_Resolver(self._resolve),
             socket_factory=self._create_socket,
             happy_eyeballs_delay=ATTEMPT_DELAY_SECONDS,
             use_dns_cache=False,
@@ -185,7 +158,6 @@ class HttpRequest:
         self, session: aiohttp.ClientSession, url: URL, headers: dict[str, str]
     ) -> aiohttp.ClientResponse:
         self._peer = _describe_peer(url)
-        self._blocked = None
         self._proxy = _find_proxy(url) if self._use_proxy else None
         self._connector.timeout_reason = f"{self._peer} did not accept a connection"
         if self._proxy is not None:
@@ -195,7 +167,7 @@ class HttpRequest:
             headers=headers,
             allow_redirects=False,
             proxy=self._proxy,
-            ssl=tls_context(self._options.verify_tls) if url.scheme == "https" else True,
+            ssl=tls_context("http", self._options.verify_tls) if url.scheme == "https" else True,
             # Some servers compress regardless. An unneeded body must not make the check fail.
             auto_decompress=self._needs_body,
             middlewares=(self._send_once,),
@@ -210,15 +182,18 @@ class HttpRequest:
         except aiohttp.ClientError as error:
             raise self._describe_error(error) from None
 
+    async def _resolve(self, host: str, port: int) -> list[Endpoint]:
+        endpoints = await self._connector.resolve(host, port)
+        return endpoints if self._proxy is not None else self._connector.select(endpoints)
+
     def _create_socket(self, address_info: aiohttp.AddrInfoType) -> socket.socket:
-        """Create the socket for one connection attempt, unless the guard forbids its address."""
+        """Create the socket for one connection attempt, unless the guard forbids its address.
+
+        Every connection passes through here, also to addresses that needed no name lookup.
+        """
         family, kind, protocol, _, sockaddr = address_info
         if self._proxy is None:  # a proxy is the user's choice, and hides the server's address
-            try:
-                self._connector.vet(str(sockaddr[0]))
-            except ProbeError as error:
-                self._blocked = error
-                raise PermissionError(errno.EACCES, str(error)) from None  # try the next address
+            self._connector.select([Endpoint(socket.AddressFamily(family), sockaddr)])
         self._sockets.append(socket.socket(family, kind, protocol))
         return self._sockets[-1]
 
@@ -242,7 +217,7 @@ class HttpRequest:
         self._connector.timeout_reason = f"{self._peer} did not answer"
         if url.scheme != "https" or connection.transport is None:
             return
-        found = _read_certificate(url.host or "", connection.transport.get_extra_info("ssl_object"))
+        found = read_certificate(url.host or "", connection.transport.get_extra_info("ssl_object"))
         if found and (self.certificate is None or found.not_after < self.certificate.not_after):
             self.certificate = found
 
@@ -251,11 +226,9 @@ class HttpRequest:
         peer = self._peer
         match error:
             case aiohttp.ClientConnectorCertificateError():
-                return _describe_certificate_error(peer, error.certificate_error)
+                return describe_tls_error(peer, error.certificate_error)
             case aiohttp.ClientSSLError():
-                code = getattr(error.os_error, "reason", None) or "unknown error"
-                detail = code.lower().replace("_", " ")
-                return ProbeError(Cause.TLS, f"the TLS handshake with {peer} failed: {detail}")
+                return describe_tls_error(peer, error.os_error)
             case aiohttp.ClientProxyConnectionError():
                 failure = describe_connection_error(f"the proxy for {peer}", error.os_error)
                 return ProbeError(Cause.PROXY, str(failure))
@@ -265,7 +238,7 @@ class HttpRequest:
             case aiohttp.ClientConnectorError() if not isinstance(
                 error.os_error, ConnectionResetError
             ):
-                return self._blocked or describe_connection_error(peer, error.os_error)
+                return describe_connection_error(peer, error.os_error)
             case aiohttp.ClientConnectionError() | OSError():
                 return ProbeError(Cause.PROTOCOL, f"{peer} closed the connection without an answer")
             case aiohttp.InvalidURL():
@@ -277,10 +250,10 @@ class HttpRequest:
 
 
 class _Resolver(AbstractResolver):
-    """Lets aiohttp look up names through a `Connector`."""
+    """Lets aiohttp look up names with a function of ours."""
 
-    def __init__(self, connector: Connector) -> None:
-        self._connector = connector
+    def __init__(self, look_up: Callable[[str, int], Awaitable[list[Endpoint]]]) -> None:
+        self._look_up = look_up
 
     async def resolve(
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_UNSPEC
@@ -290,7 +263,7 @@ class _Resolver(AbstractResolver):
             ResolveResult(
                 hostname=host, host=sockaddr[0], port=port, family=found_family, proto=0, flags=0
             )
-            for found_family, sockaddr in await self._connector.resolve(host, port)
+            for found_family, sockaddr in await self._look_up(host, port)
         ]
 
     async def close(self) -> None:
@@ -356,30 +329,6 @@ def _find_proxy(url: URL) -> URL | None:
         if parsed.scheme in DEFAULT_PORTS and parsed.host:
             return parsed
     raise ProbeError(Cause.PROXY, f"{url.scheme}_proxy is not the URL of an HTTP proxy")
-
-
-def _read_certificate(host: str, tls: ssl.SSLObject | None) -> Certificate | None:
-    if tls is None:
-        return None
-    if fields := tls.getpeercert():
-        not_before = ssl.cert_time_to_seconds(str(fields["notBefore"]))
-        return Certificate(host, not_before, ssl.cert_time_to_seconds(str(fields["notAfter"])))
-    # `ssl` decodes only certificates that it has verified. This import costs 2 MB.
-    from cryptography import x509
-
-    try:
-        parsed = x509.load_der_x509_certificate(tls.getpeercert(binary_form=True) or b"")
-        start, end = parsed.not_valid_before_utc, parsed.not_valid_after_utc
-        return Certificate(host, start.timestamp(), end.timestamp())
-    except (ValueError, x509.InvalidVersion):  # some devices have malformed certificates
-        return None
-
-
-def _describe_certificate_error(peer: str, error: Exception) -> ProbeError:
-    problem = _CERTIFICATE_PROBLEMS.get(getattr(error, "verify_code", 0))
-    if problem is None:
-        problem = f"is invalid: {getattr(error, 'verify_message', 'unknown error')}"
-    return ProbeError(Cause.CERTIFICATE, f"the certificate of {peer} {problem}")
 
 
 def _describe_peer(url: URL) -> str:

@@ -1,4 +1,4 @@
-"""Runs HTTP, TCP or ping probes against one target, with one overall timeout for each probe."""
+"""Runs HTTP, TCP, ping, TLS or DNS probes against one target, with one timeout for each probe."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ import asyncio
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from priomon_node.concurrency import Worker
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
     from priomon_node.probes.http import HttpRequest
 
 _loader = Worker()
+_loaded_kinds = {"ping", "tcp"}  # these need no library
 
 
 class Prober:
@@ -40,48 +43,54 @@ class Prober:
         self._options = options or HttpOptions()
         self._use_proxy = use_proxy
         self._worker = Worker()  # a DNS lookup that hangs blocks only this prober
-        self._request_class: type[HttpRequest] | None = None
 
     async def probe(self, guard: AddressGuard | None = None) -> ProbeResult:
         """Probe the target, and return the result whether it succeeds or fails."""
-        connector = Connector(self._target, self._worker, guard)
-        request = None
+        target, options = self._target, self._options
+        connector = Connector(target, self._worker, guard)
+        request = certificate = None
         cause, reason = None, ""
         started = time.monotonic()
         try:
-            if self._target.kind == "http":
-                request = await self._create_request(connector)
-                started = time.monotonic()
+            await _load_client(target.kind)
+            started = time.monotonic()
             async with self._deadline(connector):
-                if request is not None:
-                    await request.check()
-                else:
-                    attempt = ping if self._target.kind == "ping" else connect_tcp
-                    await connector.try_addresses(self._target, attempt)
+                match target.kind:
+                    case "http":
+                        request = self._create_request(connector)
+                        await request.check()
+                    case "tls":
+                        from priomon_node.probes.tls import fetch_certificate
+
+                        certificate = await fetch_certificate(target, options.verify_tls, connector)
+                    case "dns":
+                        from priomon_node.probes.dns import check_records
+
+                        await check_records(target, options.contains, connector)
+                    case "ping":
+                        await connector.try_addresses(target, ping)
+                    case "tcp":
+                        await connector.try_addresses(target, connect_tcp)
         except ProbeError as error:
             cause, reason = error.cause, str(error)
         seconds = time.monotonic() - started
-        if request is None:
-            return ProbeResult(cause, reason, seconds)
-        return ProbeResult(cause, reason, seconds, request.certificate, request.redirected_to)
+        redirected_to = ""
+        if request is not None:
+            certificate, redirected_to = request.certificate, request.redirected_to
+        addresses = tuple(connector.addresses)
+        return ProbeResult(cause, reason, seconds, certificate, redirected_to, addresses)
 
     async def fetch(self, max_bytes: int, guard: AddressGuard | None = None) -> bytes:
         """Return the body of the target, which must be a URL. Raises `ProbeError`."""
         connector = Connector(self._target, self._worker, guard)
-        request = await self._create_request(connector)
+        await _load_client("http")
         async with self._deadline(connector):
-            return await request.read(max_bytes)
+            return await self._create_request(connector).read(max_bytes)
 
-    async def _create_request(self, connector: Connector) -> HttpRequest:
-        if self._request_class is None:
-            # Loading takes seconds on a small machine. It must neither stall the event loop nor
-            # count against the deadline.
-            try:
-                self._request_class = await asyncio.wrap_future(_loader.submit(_load_http_client))
-            except (ImportError, OSError) as error:
-                reason = f"the HTTP client cannot be loaded: {error}"
-                raise ProbeError(Cause.UNAVAILABLE, reason) from None
-        return self._request_class(self._target, self._options, connector, self._use_proxy)
+    def _create_request(self, connector: Connector) -> HttpRequest:
+        from priomon_node.probes.http import HttpRequest
+
+        return HttpRequest(self._target, self._options, connector, self._use_proxy)
 
     @asynccontextmanager
     async def _deadline(self, connector: Connector) -> AsyncIterator[None]:
@@ -93,8 +102,25 @@ class Prober:
             raise ProbeError(connector.timeout_cause, reason) from None
 
 
-def _load_http_client() -> type[HttpRequest]:
-    from priomon_node.probes import http
+async def _load_client(kind: str) -> None:
+    """Import the libraries for a kind of target in a thread. Raises `ProbeError`.
 
-    http.tls_context(verify=True)
-    return http.HttpRequest
+    That takes seconds on a small machine, and must neither stall the event loop nor count against
+    the deadline.
+    """
+    if kind in _loaded_kinds:
+        return
+    try:
+        await asyncio.wrap_future(_loader.submit(partial(_import_client, kind)))
+    except (ImportError, OSError) as error:
+        reason = f"the {kind.upper()} client cannot be loaded: {error}"
+        raise ProbeError(Cause.UNAVAILABLE, reason) from None
+    _loaded_kinds.add(kind)
+
+
+def _import_client(kind: str) -> None:
+    import_module(f"priomon_node.probes.{kind}")
+    if kind in ("http", "tls"):
+        from priomon_node.probes.tls import tls_context
+
+        tls_context(kind, True)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -17,6 +18,7 @@ class Cause(StrEnum):
     RESOLVER = "resolver"  # the resolver failed, which says nothing about the target
     REFUSED = "refused"
     UNREACHABLE = "unreachable"
+    NO_ROUTE = "no_route"  # this machine has no network, or lacks the IP version of the target
     TIMEOUT = "timeout"
     BLOCKED = "blocked"  # the address guard rejected the address
     CERTIFICATE = "certificate"
@@ -28,6 +30,11 @@ class Cause(StrEnum):
     CONTENT = "content"
     COMMAND = "command"
     UNAVAILABLE = "unavailable"  # this machine cannot run the probe, so the target may be fine
+
+    @property
+    def is_inconclusive(self) -> bool:
+        """Whether the failure is due to the probing machine, and says nothing about the target."""
+        return self in (Cause.RESOLVER, Cause.NO_ROUTE, Cause.BLOCKED, Cause.UNAVAILABLE)
 
 
 class ProbeError(PriomonError):
@@ -54,6 +61,12 @@ class Certificate(NamedTuple):
         lifetime = self.not_after - self.not_before
         return self.not_after - now < min(lifetime / 6, MAX_EXPIRY_WARNING_SECONDS)
 
+    def describe_expiry(self, now: float) -> str:
+        """Return a text such as "the certificate of a.example expires on 2031-05-04 12:00 UTC"."""
+        verb = "expires" if now < self.not_after else "expired"
+        date = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(max(0, self.not_after)))
+        return f"the certificate of {self.host} {verb} on {date}"
+
 
 class ProbeResult(NamedTuple):
     """The findings of one probe."""
@@ -71,3 +84,5 @@ class ProbeResult(NamedTuple):
     """The accepted certificate that expires first, across all redirects."""
     redirected_to: str = ""
     """The host at which the redirects ended, if it is not the target's."""
+    addresses: tuple[str, ...] = ()
+    """The IP addresses that the probe tried or was about to try, across all redirects."""

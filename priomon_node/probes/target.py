@@ -1,42 +1,112 @@
-"""Parses the target of a probe: a URL, HOST:PORT, an IP address or ping:HOST."""
+"""Parses the target of a probe: a URL, HOST:PORT, an IP address, ping:HOST, tls:HOST or dns:NAME.
+
+DNS targets follow RFC 4501: dns:NAME?type=MX asks the system's resolver, and dns://SERVER/NAME asks
+the given server.
+"""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import Literal
 from urllib.parse import urlsplit
 
 from priomon_core.errors import SettingError
-from priomon_node.redaction import redact
+from priomon_node.redaction import HIDDEN, redact
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
 MAX_PORT = 65_535
+DNS_PORT = 53
 PING_PREFIX = "ping:"
+TLS_PREFIX = "tls:"
+DNS_PREFIX = "dns:"
+RECORD_TYPES = ("A", "AAAA", "CAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT")
 
 _HOST_NAME = re.compile(r"[\w.-]+")
 _HOST_AND_PORT = re.compile(r"(?P<host>[\w.-]+|\[[^\]]+\]):(?P<port>[0-9]{1,9})")
+_DNS_TARGET = re.compile(r"(?://(?P<server>[^/]+)/)?(?P<name>[^/?]+)(?:\?type=(?P<type>\w+))?")
+# The targets that accept each field of `HttpOptions`, and how to name them in an error.
+_OPTION_USES = {
+    "status": (("http",), "a URL"),
+    "follow_redirects": (("http",), "a URL"),
+    "contains": (("http", "dns"), "a URL or dns:NAME"),
+    "verify_tls": (("http", "tls"), "a URL or tls:HOST"),
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Target:
     """The target of a probe. Its `str` omits credentials, path and query, so it is safe to show."""
 
-    kind: Literal["http", "tcp", "ping"]
+    kind: Literal["http", "tcp", "ping", "tls", "dns"]
     host: str
+    """The host to contact, or for DNS the name to look up."""
     port: int = 0
     url: str = field(default="", repr=False)
+    record_type: str = ""
+    server: Target | None = None
+    """The DNS server to ask instead of the system's resolver."""
 
     def __str__(self) -> str:
         if not self.port:
             return self.host
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
+    @property
+    def text(self) -> str:
+        """The target in the form that `parse_target` accepts, including any password."""
+        match self.kind:
+            case "http":
+                return self.url
+            case "tcp":
+                return str(self)
+            case "dns":
+                server = f"//{self.server}/".replace(f":{DNS_PORT}/", "/") if self.server else ""
+                query = "" if self.record_type == "A" else f"?type={self.record_type}"
+                return f"{DNS_PREFIX}{server}{self.host}{query}"
+            case _:
+                return f"{self.kind}:{self}"
+
+    @property
+    def without_password(self) -> str:
+        """`text` with *** for the password, or for a user name that has none and may be a token."""
+        login, has_login, _ = urlsplit(self.url).netloc.rpartition("@")
+        if not has_login:
+            return self.text
+        user, _, password = login.partition(":")
+        return self.url.replace(f"{login}@", f"{user}:{HIDDEN}@" if password else f"{HIDDEN}@", 1)
+
+    @property
+    def has_hidden_password(self) -> bool:
+        """Whether the URL has the placeholder of `without_password` instead of a password."""
+        parts = urlsplit(self.url)
+        return HIDDEN in (parts.username, parts.password)
+
+    @property
+    def public_text(self) -> str:
+        """`text` without the login and the query of a URL, for everyone who may see the check."""
+        if self.kind != "http":
+            return self.text
+        parts = urlsplit(self.url)
+        query = f"?{HIDDEN}" if parts.query else ""
+        return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{parts.path}{query}"
+
+    def reject_unused_options(self, names: Iterable[str]) -> None:
+        """Raise `SettingError` if one of these fields of `HttpOptions` would have no effect."""
+        for name in names:
+            kinds, description = _OPTION_USES[name]
+            if self.kind not in kinds:
+                raise SettingError(f"{name}: can be used only with {description}")
+
 
 @dataclass(frozen=True, slots=True)
 class HttpOptions:
-    """The options of an HTTP request, and the conditions that its response must meet."""
+    """The options of an HTTP request, and the conditions that its response must meet.
+
+    `contains` also applies to the records of a DNS answer, and `verify_tls` to TLS targets.
+    """
 
     status: tuple[int, ...] = ()
     """The accepted status codes. If there are none, 200 to 299 are accepted."""
@@ -55,17 +125,19 @@ def parse_target(text: str) -> Target | None:
     A host name alone is not a target, because it could also be a program. Raises `SettingError`
     for a target that is malformed.
     """
-    if "://" in text:
-        return parse_url(text)
     if is_ip_address(text):
         return Target("ping", text)
-    if match := _HOST_AND_PORT.fullmatch(text):
-        port = int(match["port"])
-        if not 0 < port <= MAX_PORT:
-            raise SettingError(f"expected a port from 1 to {MAX_PORT}, found {port}")
-        return Target("tcp", _parse_host(match["host"]), port)
+    if _HOST_AND_PORT.fullmatch(text):  # first, because a host may be named "dns"
+        return Target("tcp", *_parse_host_and_port(text))
     if text.startswith(PING_PREFIX):
-        return Target("ping", _parse_host(text.removeprefix(PING_PREFIX)))
+        return Target("ping", _parse_host(text.removeprefix(PING_PREFIX).removeprefix("//")))
+    if text.startswith(TLS_PREFIX):
+        address = text.removeprefix(TLS_PREFIX).removeprefix("//")
+        return Target("tls", *_parse_host_and_port(address, DEFAULT_PORTS["https"]))
+    if text.startswith(DNS_PREFIX):
+        return _parse_dns_target(text)
+    if "://" in text:
+        return parse_url(text)
     return None
 
 
@@ -96,5 +168,32 @@ def _parse_host(text: str) -> str:
     if is_ip_address(address):
         return address
     if not _HOST_NAME.fullmatch(text):
-        raise SettingError(f"expected a host name or an IP address, found {text!r}")
+        raise SettingError(f"expected a host name or an IP address, found {redact(text)!r}")
     return text
+
+
+def _parse_host_and_port(text: str, default_port: int = 0) -> tuple[str, int]:
+    match = _HOST_AND_PORT.fullmatch(text)
+    if match is None:
+        return _parse_host(text), default_port
+    port = int(match["port"])
+    if not 0 < port <= MAX_PORT:
+        raise SettingError(f"expected a port from 1 to {MAX_PORT}, found {port}")
+    return _parse_host(match["host"]), port
+
+
+def _parse_dns_target(text: str) -> Target:
+    match = _DNS_TARGET.fullmatch(text.removeprefix(DNS_PREFIX))
+    if match is None:
+        raise SettingError(
+            f"expected dns:NAME, dns:NAME?type=MX or dns://SERVER/NAME, found {redact(text)!r}"
+        )
+    name = _parse_host(match["name"])
+    record_type = (match["type"] or ("PTR" if is_ip_address(name) else "A")).upper()
+    if record_type not in RECORD_TYPES:
+        expected = ", ".join(RECORD_TYPES)
+        raise SettingError(f"expected one of the record types {expected}, found {record_type}")
+    server = None
+    if match["server"]:
+        server = Target("tcp", *_parse_host_and_port(match["server"], DNS_PORT))
+    return Target("dns", name, record_type=record_type, server=server)

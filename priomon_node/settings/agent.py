@@ -22,6 +22,7 @@ from priomon_core.description import format_description, standard_metric
 from priomon_core.errors import SettingError
 from priomon_core.identity import Address, is_plain_name, shorten_name
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_node.probes.guard import parse_network
 from priomon_node.settings import deprecated, values
 from priomon_node.settings.channels import Channel, read_channels
 from priomon_node.settings.metrics import CustomMetric, MetricLookup, metric_of, read_metrics
@@ -260,6 +261,13 @@ class AgentSettings:
         "command:PROGRAM. To keep passwords private, use file:PATH with one channel per line. All "
         "nodes should have the same channels; `priomon alerts notify` sets them for all machines.",
         default=(),
+    )
+    check_networks: tuple[str, ...] = _setting(
+        "public, private",
+        "networks",
+        values.list_of(parse_network),
+        "Addresses that shared checks may reach from this machine: public, private, loopback, "
+        "link-local, or networks such as 192.168.1.0/24. With none, it runs no shared checks.",
     )
     scope: str = _setting(
         "auto",

@@ -33,7 +33,15 @@ from priomon_core.metrics import (
     Priority,
     Scale,
 )
-from priomon_node.probes.target import HttpOptions, Target, parse_target, parse_url
+from priomon_node.probes.target import (
+    DNS_PREFIX,
+    PING_PREFIX,
+    TLS_PREFIX,
+    HttpOptions,
+    Target,
+    parse_target,
+    parse_url,
+)
 from priomon_node.redaction import redact
 from priomon_node.settings.series import family_names
 from priomon_node.settings.values import (
@@ -125,7 +133,7 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
     if isinstance(raw.value, list):
         return _parse_command(raw)
     text = parse_text(raw)
-    if "://" in text.split()[0]:
+    if "://" in text.split()[0] and not text.startswith((DNS_PREFIX, TLS_PREFIX, PING_PREFIX)):
         return _parse_url(raw)
     arguments = _parse_command(raw)  # also rejects unbalanced quotes
     if SHELL_OPERATORS.isdisjoint(_RAW_WORD.findall(text)):
@@ -273,7 +281,9 @@ def _build_custom(name: str, keys: dict[str, Any]) -> CustomMetric:
     http = HttpOptions(**http_keys)
     custom = CustomMetric(metric, SOURCE_KINDS[source], keys[source], http=http, **options)
     target = custom.probe_target  # raises if it is malformed
-    if http_keys and (target is None or target.kind != "http"):
+    if target is not None:
+        target.reject_unused_options(http_keys)
+    elif http_keys:
         raise SettingError(f"{', '.join(http_keys)}: can be used only with a URL")
     if "contains" in keys and source != "check":
         raise SettingError("contains: can be used only with check")

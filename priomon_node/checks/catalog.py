@@ -1,0 +1,120 @@
+"""Stores the cluster's shared checks. Any agent accepts a change, and all agents see it."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from priomon_core.errors import SettingError
+from priomon_node.agent import Agent
+from priomon_node.checks.definitions import MAX_CHECKS, READERS, CheckDefinition, parse_definition
+from priomon_node.encrypted_table import EncryptedTable
+from priomon_node.network.keys import Keyring
+from priomon_node.settings.values import suggest_name
+
+REVISION_BYTES = 3
+
+
+class UnknownCheckError(SettingError):
+    """There is no shared check with the given name."""
+
+
+class Changes(NamedTuple):
+    """The names of the checks that `CheckCatalog.apply` has changed or left alone."""
+
+    added: list[str]
+    changed: list[str]
+    unchanged: list[str]
+    removed: list[str]
+
+
+class CheckCatalog:
+    """The definitions of all shared checks. `keyring` returns the cluster's keys, or None."""
+
+    def __init__(self, agent: Agent, keyring: Callable[[], Keyring | None]) -> None:
+        self._table = EncryptedTable(agent, keyring, "check", _parse_stored, MAX_CHECKS)
+
+    @property
+    def definitions(self) -> Mapping[str, CheckDefinition]:
+        """The current checks, sorted by name. It is the same object until a check changes."""
+        return self._table.read()
+
+    def poll(self, sees_majority: bool) -> None:
+        """Keep the stored checks readable across key changes. Call this about once a second."""
+        self._table.poll(sees_majority)
+
+    def get(self, name: str) -> CheckDefinition:
+        """Return the check with this name. Raises `UnknownCheckError`."""
+        if name in self.definitions:
+            return self.definitions[name]
+        advice = "`priomon check list` shows all checks"
+        if suggestion := suggest_name(name, self.definitions):
+            advice = f"did you mean {suggestion}?"
+        raise UnknownCheckError(f"there is no shared check named {name!r}; {advice}")
+
+    def put(self, definition: CheckDefinition) -> CheckDefinition:
+        """Add or replace a check, and return it as stored. Raises `SettingError`."""
+        self.apply([definition])
+        return self.get(definition.name)
+
+    def remove(self, name: str) -> None:
+        """Remove a check. Raises `UnknownCheckError`."""
+        self._table.remove(self.get(name).name)
+
+    def set_paused(self, name: str, paused: bool) -> CheckDefinition:
+        """Pause or resume a check, and return it as stored. Raises `SettingError`."""
+        return self.put(replace(self.get(name), paused=paused))
+
+    def apply(
+        self, definitions: Sequence[CheckDefinition], prune: bool = False, dry_run: bool = False
+    ) -> Changes:
+        """Add or replace checks. With `prune`, also remove all other checks.
+
+        All checks are validated before the first is written. Raises `SettingError`.
+        """
+        current = self.definitions
+        wanted = {check.name: self._restore_password(check) for check in definitions}
+        changes = Changes(
+            added=[name for name in wanted if name not in current],
+            changed=[name for name, check in wanted.items() if current.get(name, check) != check],
+            unchanged=[name for name, check in wanted.items() if current.get(name) == check],
+            removed=[name for name in current if prune and name not in wanted],
+        )
+        for name in changes.added + changes.changed:
+            # Leave room for pausing the check later.
+            self._table.validate(name, _stored_fields(replace(wanted[name], paused=True)))
+        self._table.require_room(len(current) + len(changes.added) - len(changes.removed))
+        if not dry_run:
+            for name in changes.removed:
+                self._table.remove(name)
+            for name in changes.added + changes.changed:
+                self._table.put(name, _stored_fields(wanted[name]))
+        return changes
+
+    def _restore_password(self, definition: CheckDefinition) -> CheckDefinition:
+        """Replace the placeholder in an exported URL with the stored password.
+
+        The rest of the URL must be unchanged. Otherwise an admin could read the password by
+        pointing the check at another server.
+        """
+        if not definition.target.has_hidden_password:
+            return definition
+        stored = self.definitions.get(definition.name)
+        if stored is None or stored.target.without_password != definition.target.text:
+            raise SettingError(
+                f"{definition.name}: *** stands for a stored password, but the cluster has none "
+                "for this name and URL; write the password in its place"
+            )
+        return replace(definition, target=stored.target)
+
+
+def _stored_fields(definition: CheckDefinition) -> dict[str, Any]:
+    return {**definition.to_fields(), "revision": secrets.token_hex(REVISION_BYTES)}
+
+
+def _parse_stored(name: str, fields: dict[str, Any]) -> CheckDefinition:
+    # A later release may store keys that this one lacks.
+    known = {key: value for key, value in fields.items() if key in READERS}
+    return replace(parse_definition(known, name), revision=str(fields["revision"]))

@@ -1,0 +1,247 @@
+"""The definition of a shared check, and its conversion from and to plain fields.
+
+The same fields are used in the HTTP API, in the configuration store and in exported files:
+
+    checks:
+      shop:
+        target: https://shop.example/
+        every: 30s
+        contains: Basket
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from priomon_core.errors import SettingError
+from priomon_node.probes.target import HttpOptions, Target, parse_target
+from priomon_node.redaction import redact
+from priomon_node.settings.metrics import HTTP_READERS
+from priomon_node.settings.rules import KEY_READERS
+from priomon_node.settings.values import (
+    RawValue,
+    SettingsError,
+    parse_bool,
+    parse_text,
+    suggest_name,
+)
+
+MAX_CHECKS = 100
+MAX_NAME_BYTES = 63
+MIN_INTERVAL_SECONDS = 10
+MAX_INTERVAL_SECONDS = 24 * 3600
+MAX_TIMEOUT_SECONDS = 60
+MAX_PROBES = 5
+
+_NAME = re.compile(r"\w[\w.-]*")
+_UNIT_SECONDS = {"d": 86_400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
+_DEFAULT_OPTIONS = HttpOptions()
+
+
+@dataclass(frozen=True, slots=True)
+class CheckDefinition:
+    """A shared check, as an admin defined it."""
+
+    name: str
+    target: Target
+    every_seconds: float = 60.0
+    timeout_seconds: float = 10.0
+    slow_seconds: float | None = None
+    """The response time above which a successful probe is a warning."""
+    options: HttpOptions = _DEFAULT_OPTIONS
+    nodes: tuple[str, ...] = ()
+    """Patterns for the names or tags of the machines that may probe. Empty means all."""
+    probes: int = 3
+    """The number of machines that probe the target, if the cluster has that many."""
+    paused: bool = False
+    revision: str = field(default="", compare=False)
+    """Changes whenever the stored definition does, and is the same on all machines."""
+
+    @property
+    def kind(self) -> str:
+        """One of http, tcp, ping, dns and tls."""
+        return self.target.kind
+
+    def to_fields(self) -> dict[str, Any]:
+        """Return the fields that differ from their defaults. The target includes its password."""
+        defaults = CheckDefinition(self.name, self.target)._all_fields()
+        changed = {
+            key: value for key, value in self._all_fields().items() if value != defaults[key]
+        }
+        return {"target": self.target.text, **changed}
+
+    def _all_fields(self) -> dict[str, Any]:
+        return {
+            "every": _format_time(self.every_seconds),
+            "timeout": _format_time(self.timeout_seconds),
+            "slow": self.slow_seconds and _format_time(self.slow_seconds),
+            "status": list(self.options.status),
+            "contains": self.options.contains,
+            "follow_redirects": self.options.follow_redirects,
+            "verify_tls": self.options.verify_tls,
+            "nodes": list(self.nodes),
+            "probes": self.probes,
+            "paused": self.paused,
+        }
+
+
+def parse_definition(fields: Mapping[str, Any], name: str | None = None) -> CheckDefinition:
+    """Return the definition that JSON fields describe. Raises `SettingsError`.
+
+    Without a `name`, the check is named after its target. A field that is None is left out.
+    """
+    keys = {key: _to_raw_value(value) for key, value in fields.items() if value is not None}
+    return read_definition(name, RawValue(keys, ""))
+
+
+def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
+    """Parse a check from its keys, or from a target alone. Raises `SettingsError`."""
+    keys = entry.value if isinstance(entry.value, dict) else {"target": entry}
+    problems = []
+
+    def report(raw: RawValue, problem: str) -> None:
+        problems.append(f"{raw.location}: {name}: {problem}" if raw.location else problem)
+
+    values = {}
+    for key, raw in keys.items():
+        try:
+            values[key] = _find_reader(key)(raw)
+        except SettingError as error:
+            report(raw, f"{key}: {error}")
+    if not problems:
+        try:
+            return _build_definition(name, values)
+        except SettingError as error:
+            report(entry, str(error))
+    raise SettingsError(problems)
+
+
+def validate_name(name: str) -> str:
+    """Return the name of a check or heartbeat, or raise `SettingError` if it is invalid."""
+    if not _NAME.fullmatch(name) or len(name.encode()) > MAX_NAME_BYTES:
+        raise SettingError(
+            f"name: expected up to {MAX_NAME_BYTES} bytes of letters, digits, dots, hyphens and "
+            f"underscores, such as shop or db-1, found {name!r}"
+        )
+    return name
+
+
+def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefinition:
+    if "target" not in values:
+        raise SettingError("expected a target, such as https://example.org/")
+    target: Target = values["target"]
+    options = {key: values[key] for key in HTTP_READERS if key in values}
+    target.reject_unused_options(options)
+    definition = CheckDefinition(
+        validate_name(_default_name(target) if name is None else name),
+        target,
+        options=HttpOptions(**options),
+        **{_ATTRIBUTES[key]: value for key, value in values.items() if key in _ATTRIBUTES},
+    )
+    timeout = _format_time(definition.timeout_seconds)
+    if definition.timeout_seconds > definition.every_seconds:
+        interval = _format_time(definition.every_seconds)
+        raise SettingError(f"timeout: expected at most the interval of {interval}, found {timeout}")
+    if (definition.slow_seconds or 0) >= definition.timeout_seconds:
+        raise SettingError(f"slow: expected less than the timeout of {timeout}")
+    return definition
+
+
+def _default_name(target: Target) -> str:
+    """Return a name such as shop.example, db-5432 or dns-shop.example."""
+    name = target.host
+    if target.kind in ("dns", "tls"):
+        name = f"{target.kind}-{name}"
+    if target.record_type not in ("", "A"):
+        name += f"-{target.record_type.lower()}"
+    if target.kind == "tcp" or target.port not in (0, 53, 80, 443):
+        name += f"-{target.port}"
+    name = re.sub(r"[^\w.-]+", "-", name).strip(".-")
+    return name.encode()[:MAX_NAME_BYTES].decode(errors="ignore")
+
+
+def _find_reader(key: str) -> Callable[[RawValue], Any]:
+    if key in READERS:
+        return READERS[key]
+    if suggestion := suggest_name(key, READERS):
+        raise SettingError(f"there is no such key; did you mean {suggestion}?")
+    raise SettingError(f"there is no such key; expected one of {', '.join(READERS)}")
+
+
+def _to_raw_value(value: object) -> RawValue:
+    if isinstance(value, list | tuple):
+        return RawValue([_to_raw_value(item) for item in value], "")
+    return RawValue({} if isinstance(value, dict) else str(value), "")
+
+
+def _parse_shared_target(raw: RawValue) -> Target:
+    text = parse_text(raw)
+    if not text.isprintable():
+        raise SettingError("expected one line of printable text")
+    if (target := parse_target(text)) is not None:
+        return target
+    if _NAME.fullmatch(text):
+        raise SettingError(
+            f"say how to check {text}: https://{text}, {text}:PORT, ping:{text}, dns:{text} "
+            f"or tls:{text}"
+        )
+    raise SettingError(
+        "expected a URL that starts with https:// or http://, HOST:PORT, ping:HOST, dns:NAME or "
+        f"tls:HOST, found {redact(text)!r}; shared checks never run commands"
+    )
+
+
+def _time_between(lowest: float, highest: float) -> Callable[[RawValue], float]:
+    """Return a parser for a time such as 500ms, 30s or 5m in an inclusive range of seconds."""
+
+    def parse(raw: RawValue) -> float:
+        text = parse_text(raw)
+        match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*(ms|[smhd])?", text.lower())
+        if match is None:
+            raise SettingError(f"expected a time such as 500ms, 30s, 5m or 1h, found {text!r}")
+        seconds = round(float(match[1]) * _UNIT_SECONDS[match[2] or "s"], 3)
+        if not lowest <= seconds <= highest:
+            limits = f"{_format_time(lowest)} to {_format_time(highest)}"
+            raise SettingError(f"expected {limits}, found {text}")
+        return seconds
+
+    return parse
+
+
+def _format_time(seconds: float) -> str:
+    """Format a time in the largest unit that gives a whole number."""
+    for unit in ("d", "h", "m", "s"):
+        if seconds % _UNIT_SECONDS[unit] == 0:
+            return f"{seconds / _UNIT_SECONDS[unit]:.0f}{unit}"
+    return f"{seconds * 1000:.0f}ms"
+
+
+def _parse_probes(raw: RawValue) -> int:
+    text = parse_text(raw)
+    if text not in map(str, range(1, MAX_PROBES + 1)):
+        raise SettingError(f"expected 1 to {MAX_PROBES} machines, found {text!r}")
+    return int(text)
+
+
+READERS: dict[str, Callable[[RawValue], Any]] = {
+    "target": _parse_shared_target,
+    "every": _time_between(MIN_INTERVAL_SECONDS, MAX_INTERVAL_SECONDS),
+    "timeout": _time_between(0.1, MAX_TIMEOUT_SECONDS),
+    "slow": _time_between(0.001, MAX_TIMEOUT_SECONDS),
+    **HTTP_READERS,
+    "nodes": KEY_READERS["nodes"],
+    "probes": _parse_probes,
+    "paused": parse_bool,
+}
+# The attribute of `CheckDefinition` for each key that sets one directly.
+_ATTRIBUTES = {
+    "every": "every_seconds",
+    "timeout": "timeout_seconds",
+    "slow": "slow_seconds",
+    "nodes": "nodes",
+    "probes": "probes",
+    "paused": "paused",
+}

@@ -1,0 +1,42 @@
+"""Runs one probe of a shared check from this machine."""
+
+from __future__ import annotations
+
+import time
+
+from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.probes.guard import NetworkPolicy
+from priomon_node.probes.result import Cause, ProbeResult
+
+
+async def run_probe(definition: CheckDefinition, policy: NetworkPolicy) -> ProbeResult:
+    """Probe a check's target once, without a proxy, and only at addresses that `policy` allows.
+
+    Every failure is returned as a result. Several probes may run at once.
+    """
+    if not policy.is_enabled:
+        return ProbeResult(Cause.BLOCKED, "shared checks are turned off by check_networks: none")
+    from priomon_node.probes.prober import Prober  # an agent without checks does not need it
+
+    prober = Prober(definition.target, definition.timeout_seconds, definition.options)
+    try:
+        return await prober.probe(policy)
+    except Exception as error:  # its text may quote the URL or the response
+        return ProbeResult(Cause.UNAVAILABLE, f"the check could not run ({type(error).__name__})")
+
+
+def describe_warning(
+    definition: CheckDefinition, result: ProbeResult, unix_seconds: float | None = None
+) -> str:
+    """Return why a successful probe deserves a warning, or "" if it does not.
+
+    The text stays the same while its cause lasts.
+    """
+    if result.cause is not None:
+        return ""
+    now = time.time() if unix_seconds is None else unix_seconds
+    if result.certificate is not None and result.certificate.expires_soon(now):
+        return result.certificate.describe_expiry(now)
+    if definition.slow_seconds is not None and result.seconds > definition.slow_seconds:
+        return f"the response takes more than {definition.slow_seconds:g} s"
+    return ""
