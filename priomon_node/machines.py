@@ -32,6 +32,7 @@ from priomon_core.reads import Outcome
 from priomon_core.shared.checks import read_check_failures
 from priomon_core.shared.filesystems import FileSystem, read_filesystems
 from priomon_node.health import find_problems
+from priomon_node.machine_status import describe_status
 from priomon_node.measure.system import MemoryUsage
 
 if TYPE_CHECKING:
@@ -209,6 +210,7 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
     - `metrics`: the result of `describe_reading` for each metric that the machine has measured.
     - `filesystems`: a list of {path, size_bytes, used_bytes, percent, inodes_percent, metric}.
     - `status_dropped`: how many status entries, such as file systems, exceed the machine's quota.
+    - `facts`, `health` and `busiest`: see machine_status.py.
     """
     now = agent.now_ns()
     nodes = []
@@ -221,6 +223,7 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
         }
         node["filesystems"] = [_describe_filesystem(each) for each in machine.filesystems]
         node["status_dropped"] = agent.node.stores.status.dropped(machine.name)
+        node |= describe_status(agent.node.stores, machine.name, machine.is_live, now)
         nodes.append(node)
     return sorted(nodes, key=lambda node: (node["name"], node["generation"]))
 

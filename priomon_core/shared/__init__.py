@@ -4,6 +4,10 @@ stores.py       the stores of one node, each with its own limits; start here
 store.py        a replicated key-value store in which the last write wins
 status.py       the store in which each machine describes itself
 filesystems.py  file systems, a topic of the status store
+checks.py       a topic: why health checks fail
+facts.py        a topic: operating system, processor, memory and boot time
+health.py       a topic: the health of containers, services, arrays and disks
+busiest.py      a topic: the processes that use the most CPU time and memory
 replication.py  pushes changes to peers, and compares stores to repair what was lost
 peers.py        chooses the peers to talk to
 ranges.py       hashes of ranges of a store

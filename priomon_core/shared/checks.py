@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from priomon_core.identity import truncate_utf8
-from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.shared.status import StatusItem, StatusStore, clean_text
 
 TOPIC = "check_failures"
 MAX_REASON_BYTES = 300
@@ -22,10 +21,7 @@ def read_check_failures(status: StatusStore, machine: str) -> tuple[tuple[str, s
 
 def publish_check_failures(status: StatusStore, reasons: Mapping[str, str], now: int) -> None:
     """Publish why the checks of the local machine fail, by name, if that has changed."""
-    texts = {}
-    for name, reason in reasons.items():
-        printable = "".join(character if character.isprintable() else "?" for character in reason)
-        texts[name] = truncate_utf8(printable, MAX_REASON_BYTES)
+    texts = {name: clean_text(reason, MAX_REASON_BYTES) for name, reason in reasons.items()}
     if texts != status.get(status.own_name(), TOPIC):
         items = {name: StatusItem(text, IMPORTANCE) for name, text in texts.items()}
         status.publish(TOPIC, items, now)

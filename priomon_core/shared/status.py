@@ -10,10 +10,15 @@ has died. Every node drops them when the machine stops being a member.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Set
-from typing import NamedTuple
+import json
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping, Set
+from types import MappingProxyType
+from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.config import SECOND
+from priomon_core.formatting import escape_terminal
+from priomon_core.identity import truncate_utf8
 from priomon_core.shared.entry import FOREVER, Entry, validation_error
 from priomon_core.shared.store import Change, Store, Writer
 
@@ -24,6 +29,12 @@ MAX_ENTRIES_PER_MACHINE = 256  # with tombstones
 # round.
 REASSERT_INTERVAL_NS = 10 * SECOND
 _OWN_TOPIC, _DROPPED = "status", "dropped"
+_NO_TEXTS: Mapping[str, str] = MappingProxyType({})
+
+DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
+"""The exceptions that decoding a malformed JSON text from another machine can raise."""
+
+Parsed = TypeVar("Parsed")
 
 
 class StatusItem(NamedTuple):
@@ -44,6 +55,42 @@ def machine_of(key: str) -> str:
     return key.partition("\t")[0]
 
 
+def encode_json(value: object) -> str:
+    """Return a value as compact JSON. Its strings must have passed through `clean_text`."""
+    return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
+
+
+def clean_text(text: str, max_bytes: int) -> str:
+    """Return untrusted text as one printable line of at most `max_bytes`."""
+    return truncate_utf8(escape_terminal(text), max_bytes)
+
+
+def decode_text(value: object) -> str:
+    """Return a string from decoded JSON as printable text. Raises `TypeError`."""
+    if not isinstance(value, str):
+        raise TypeError("expected a string")
+    return escape_terminal(value)
+
+
+def decode_amount(value: Any) -> float | None:
+    """Return a non-negative number from decoded JSON, or None for null.
+
+    Raises `TypeError` or `ValueError`.
+    """
+    if value is None:
+        return None
+    if not 0 <= value < 1 << 80:  # also rejects NaN
+        raise ValueError("the number is out of range")
+    amount: float = value
+    return amount
+
+
+def _split_key(key: str) -> tuple[str, str]:
+    """Return the machine and the topic of a key."""
+    machine, _, rest = key.partition("\t")
+    return machine, rest.partition("\t")[0]
+
+
 class StatusTable(Store):
     """The entries of all machines.
 
@@ -60,6 +107,10 @@ class StatusTable(Store):
         super().__init__(writer)
         self.members: Set[str] | None = None
         """The machines whose entries are accepted. None accepts all."""
+        self.publishers: dict[str, Counter[str]] = {}
+        """For each topic, the number of entries of each machine that has any."""
+        self.parsed: dict[tuple[str, str], dict[object, Any]] = {}
+        """A cache for readers, by machine and topic. A change clears only its own topic."""
 
     def can_evict(self, entry: Entry) -> bool:
         """Only tombstones are evicted."""
@@ -90,6 +141,27 @@ class StatusTable(Store):
         for key in [key for key in self._records if machine_of(key) not in members]:
             self._drop(key)
 
+    def _insert(self, entry: Entry, now: int) -> None:
+        super()._insert(entry, now)
+        self._count(entry, 1)
+
+    def _drop(self, key: str) -> None:
+        self._count(self._records[key].entry, -1)
+        super()._drop(key)
+
+    def _count(self, entry: Entry, change: int) -> None:
+        """Update `publishers` and `parsed` for an entry that is added (1) or dropped (-1)."""
+        if not entry.text:
+            return
+        machine, topic = _split_key(entry.key)
+        self.parsed.pop((machine, topic), None)
+        counts = self.publishers.setdefault(topic, Counter())
+        counts[machine] += change
+        if not counts[machine]:
+            del counts[machine]
+        if not counts:
+            del self.publishers[topic]
+
     def _is_full_for(self, entry: Entry) -> bool:
         return len(self._keys_with(machine_of(entry.key) + "\t")) >= MAX_ENTRIES_PER_MACHINE
 
@@ -115,9 +187,6 @@ class StatusStore:
         self._topics: dict[str, dict[str, StatusItem]] = {}
         self._reconciled = ("", 0)  # the machine's name, and the table's `changes`
         self._reassert_at = 0
-        # The page and the alerts read every machine every second.
-        self._cache: dict[tuple[str, str], dict[str, str]] = {}
-        self._cached_changes = 0
 
     @property
     def changes(self) -> int:
@@ -126,16 +195,30 @@ class StatusStore:
 
     def get(self, machine: str, topic: str) -> Mapping[str, str]:
         """Return the texts that a machine has published under a topic, sorted by key."""
-        if self._cached_changes != self.changes:
-            self._cache, self._cached_changes = {}, self.changes
-        if (machine, topic) not in self._cache:
+        return self.get_parsed(machine, topic, MappingProxyType) or _NO_TEXTS
+
+    def get_parsed(
+        self, machine: str, topic: str, parse: Callable[[Mapping[str, str]], Parsed]
+    ) -> Parsed | None:
+        """Return `parse` applied to the texts of a machine's topic, or None if it has no texts.
+
+        The page and the alerts read every machine every second, so the result is cached until one
+        of these texts changes. Callers must not modify it.
+        """
+        if machine not in self.machines_with(topic):
+            return None
+        cache = self.table.parsed.setdefault((machine, topic), {})
+        if parse not in cache:
             prefix = f"{machine}\t{topic}\t"
             # The time does not matter, because only tombstones expire.
             entries = self.table.find(prefix, now=0)
-            self._cache[machine, topic] = {
-                entry.key.removeprefix(prefix): entry.text for entry in entries
-            }
-        return self._cache[machine, topic]
+            cache[parse] = parse({entry.key.removeprefix(prefix): entry.text for entry in entries})
+        result: Parsed = cache[parse]
+        return result
+
+    def machines_with(self, topic: str) -> Collection[str]:
+        """Return the machines that have published something under a topic."""
+        return self.table.publishers.get(topic, ())
 
     def machines(self) -> set[str]:
         """Return the machines that have published anything."""

@@ -30,6 +30,9 @@ def test_nodes_are_listed_by_name_with_their_ages(still_agent: New) -> None:
     assert a == {
         "filesystems": [],
         "status_dropped": 0,
+        "facts": None,
+        "health": None,
+        "busiest": None,
         "name": "a",
         "generation": 2,
         "address": "10.0.0.1:7946",

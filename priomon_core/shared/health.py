@@ -1,0 +1,183 @@
+"""The health of each machine's containers, services, arrays and disks, in the status store.
+
+A machine publishes one entry with the number of items of each kind in each state, and one entry for
+each item that is not ok. Healthy items therefore cost nothing. An item that has just recovered
+keeps its entry for a while, so that other machines can tell a recovery from a removal.
+
+An item can lack an entry for other reasons too: the entry exceeded the quota, it has not arrived
+yet, or the item's source cannot be read. The counts reveal all three; see `Health.lists_all`.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection, Iterable, Mapping
+from enum import StrEnum
+from typing import NamedTuple
+
+from priomon_core.shared.status import (
+    DECODE_ERRORS,
+    StatusItem,
+    StatusStore,
+    clean_text,
+    decode_amount,
+    decode_text,
+    encode_json,
+)
+
+COUNTS_TOPIC = "health"
+ITEMS_TOPIC = "item"
+COUNTS_IMPORTANCE = 100
+MAX_PREDICATE_BYTES = 200
+_COUNTS_KEY = "counts"
+
+
+class State(StrEnum):
+    """The health of an item, from worst to best. An item that cannot be read is never `OK`."""
+
+    FAILING = "failing"
+    WARNING = "warning"
+    UNKNOWN = "unknown"
+    OK = "ok"
+
+    @property
+    def rank(self) -> int:
+        """A number that is higher for a worse state."""
+        return _IMPORTANCE[self]
+
+
+# A file system's importance is its usage in percent, so one that is nearly full comes first.
+_IMPORTANCE = {State.FAILING: 90, State.WARNING: 80, State.UNKNOWN: 30, State.OK: 5}
+
+
+class HealthItem(NamedTuple):
+    """The published health of one container, unit, array, pool, file system or disk."""
+
+    kind: str
+    name: str
+    state: State
+    predicate: str
+    """The reason without its subject, such as "is degraded: 1 of 2 disks"."""
+    magnitude: int = 0
+    """Grows when the item gets worse without changing its state, as when a second disk fails."""
+    preexisting: bool = False
+    """Whether the item has been in this state since PrioMon first checked it."""
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """The kind and the name, which identify the item on its machine."""
+        return self.kind, self.name
+
+    @property
+    def reason(self) -> str:
+        """The reason as a sentence."""
+        return f"{self.name} {self.predicate}."
+
+
+class Counts(NamedTuple):
+    """The number of items of one kind in each state.
+
+    A source that cannot be read at all, such as a container engine, is one `unknown` item that
+    stands for any number of others. `sources` says how many of the unknown items are such sources.
+    """
+
+    failing: int = 0
+    warning: int = 0
+    unknown: int = 0
+    ok: int = 0
+    sources: int = 0
+
+    @property
+    def not_ok(self) -> int:
+        """The number of items that need an entry of their own."""
+        return self.failing + self.warning + self.unknown
+
+
+class Health(NamedTuple):
+    """The counts of a machine by kind, and the items that have entries by `HealthItem.key`."""
+
+    counts: Mapping[str, Counts]
+    items: Mapping[tuple[str, str], HealthItem]
+
+    @property
+    def problems(self) -> list[HealthItem]:
+        """The listed items that are not ok."""
+        return [item for item in self.items.values() if item.state is not State.OK]
+
+    @property
+    def omitted(self) -> int:
+        """The number of items that are not ok, but are not listed."""
+        return max(0, sum(counts.not_ok for counts in self.counts.values()) - len(self.problems))
+
+    def lists_all(self, kind: str) -> bool:
+        """Return whether an item of this kind that is not listed is certainly ok or gone."""
+        counts = self.counts.get(kind, Counts())
+        listed = sum(item.kind == kind for item in self.problems)
+        return not counts.sources and listed == counts.not_ok
+
+
+def read_health(status: StatusStore, machine: str) -> Health | None:
+    """Return the health of a machine, or None if it is unknown, as for agents before 0.3.0."""
+    counts = status.get_parsed(machine, COUNTS_TOPIC, _decode_counts)
+    if counts is None:
+        return None
+    return Health(counts, read_items(status, machine))
+
+
+def read_items(status: StatusStore, machine: str) -> Mapping[tuple[str, str], HealthItem]:
+    """Return the listed items of a machine, by `HealthItem.key`."""
+    return status.get_parsed(machine, ITEMS_TOPIC, _decode_items) or {}
+
+
+def machines_with_items(status: StatusStore) -> Collection[str]:
+    """Return the machines that list any items. In a healthy cluster there are none."""
+    return status.machines_with(ITEMS_TOPIC)
+
+
+def publish_health(
+    status: StatusStore, counts: Mapping[str, Counts], items: Iterable[HealthItem], now: int
+) -> None:
+    """Publish the health of the local machine. The names of items must be short and printable."""
+    entries = {}
+    for item in items:
+        predicate = clean_text(item.predicate, MAX_PREDICATE_BYTES)
+        text = encode_json([item.state, predicate, item.magnitude, int(item.preexisting)])
+        entries[f"{item.kind} {item.name}"] = StatusItem(text, item.state.rank)
+    summary = StatusItem(encode_json(dict(sorted(counts.items()))), COUNTS_IMPORTANCE)
+    status.publish(COUNTS_TOPIC, {_COUNTS_KEY: summary}, now)
+    status.publish(ITEMS_TOPIC, entries, now)
+
+
+def _decode_counts(texts: Mapping[str, str]) -> dict[str, Counts] | None:
+    """Parse the published counts, or return None if they are invalid. Releases may append more."""
+    try:
+        return {
+            decode_text(kind): Counts(*map(_decode_count, numbers[: len(Counts._fields)]))
+            for kind, numbers in json.loads(texts[_COUNTS_KEY]).items()
+        }
+    except DECODE_ERRORS:
+        return None
+
+
+def _decode_items(texts: Mapping[str, str]) -> dict[tuple[str, str], HealthItem]:
+    """Parse the published items, and skip invalid ones. Later releases may append fields."""
+    items = {}
+    for key, text in texts.items():
+        kind, _, name = decode_text(key).partition(" ")
+        try:
+            state, predicate, magnitude, preexisting, *_ = json.loads(text)
+            items[kind, name] = HealthItem(
+                kind,
+                name,
+                State(state),
+                decode_text(predicate),
+                _decode_count(magnitude),
+                bool(preexisting),
+            )
+        except DECODE_ERRORS:
+            continue
+    return items
+
+
+def _decode_count(value: object) -> int:
+    return int(decode_amount(value) or 0)

@@ -1,0 +1,156 @@
+"""Describes a machine's facts, health and busiest processes as JSON, with text for people.
+
+Everything here comes from the status store, so it is available for machines behind NAT and for
+machines that have died. docs/health.md documents the keys.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from priomon_core.cluster.acceptances import is_accepted
+from priomon_core.formatting import format_duration, format_quantity
+from priomon_core.shared.busiest import FIELD_BY_METRIC, Busiest, read_busiest
+from priomon_core.shared.facts import Facts, read_facts
+from priomon_core.shared.health import Counts, Health, HealthItem, State, read_health
+from priomon_core.shared.stores import Stores
+
+Json = dict[str, Any]
+
+# The word for one item of each kind, in the order in which kinds are listed.
+NOUNS = {
+    "container": "container",
+    "unit": "systemd unit",
+    "md": "RAID array",
+    "zfs": "ZFS pool",
+    "btrfs": "btrfs file system",
+    "disk": "disk",
+}
+CONTAINER_NAMES = {"docker": "Docker", "podman": "Podman", "lxc": "LXC", "kubernetes": "Kubernetes"}
+
+ACCEPTED_NOTE = "Accepted. It raises an alert again if it gets worse."
+PREEXISTING_NOTE = "It has been like this since PrioMon first checked it, so it raises no alert."
+ALERT_NOTE = "Recorded during this machine's CPU or memory alert."
+
+
+def describe_status(stores: Stores, machine: str, is_live: bool, now: int) -> Json:
+    """Return the keys `facts`, `health` and `busiest` of a machine. Each may be None."""
+    facts = read_facts(stores.status, machine)
+    health = read_health(stores.status, machine)
+    busiest = read_busiest(stores.status, machine)
+
+    def accepted(item: HealthItem) -> bool:
+        return is_accepted(stores.config, machine, item, now)
+
+    return {
+        "facts": None if facts is None else describe_facts(facts, is_live, time.time()),
+        "health": None if health is None else describe_health(health, accepted),
+        "busiest": describe_busiest(busiest, ALERT_NOTE) if busiest else None,
+    }
+
+
+def describe_facts(facts: Facts, is_live: bool, unix_now: float) -> Json:
+    """Return the fields of `facts`, the uptime, and `rows` of {label, text} for the known facts."""
+    uptime = None
+    booted = facts.boot_unix_seconds
+    # A boot time in the future means that one of the two clocks is wrong.
+    if is_live and booted is not None and booted <= unix_now:
+        uptime = round(unix_now - booted)
+    container = None
+    if facts.container:
+        container = f"in a container ({CONTAINER_NAMES.get(facts.container, facts.container)})"
+    cores = None
+    if facts.cores:
+        cores = "1 core" if facts.cores == 1 else f"{facts.cores:g} cores"
+    texts = {
+        "System": _join(facts.os, container),
+        "Kernel": _join(facts.kernel, facts.architecture),
+        "Processor": _join(facts.processor, cores),
+        "Memory": format_quantity(facts.memory_bytes, "B") if facts.memory_bytes else "",
+        "Uptime": "" if uptime is None else format_duration(uptime),
+        "Reboot": "pending" if facts.reboot_pending else "",
+    }
+    rows = [{"label": label, "text": text} for label, text in texts.items() if text]
+    return facts._asdict() | {"uptime_seconds": uptime, "rows": rows}
+
+
+def _join(*texts: str | None) -> str:
+    return ", ".join(text for text in texts if text)
+
+
+def describe_health(health: Health, accepted: Callable[[HealthItem], bool]) -> Json:
+    """Return a machine's counts, and its items that are not ok: worst first, accepted ones last."""
+    problems = sorted(health.problems, key=lambda item: (accepted(item), -item.state.rank))
+    states = [item.state for item in problems if not accepted(item)]
+    if health.omitted:
+        states.append(State.UNKNOWN)
+    return {
+        "state": max(states, key=lambda state: state.rank, default=State.OK).value,
+        "summary": _summarize(health),
+        "counts": {
+            kind: {state.value: getattr(counts, state) for state in reversed(State)}
+            for kind, counts in _in_display_order(health.counts)
+        },
+        "items": [_describe_item(item, accepted(item)) for item in problems],
+        "omitted": health.omitted,
+    }
+
+
+def _describe_item(item: HealthItem, accepted: bool) -> Json:
+    note = ""
+    if accepted:
+        note = ACCEPTED_NOTE
+    elif item.preexisting and item.state is not State.UNKNOWN:
+        note = PREEXISTING_NOTE
+    return {
+        "kind": item.kind,
+        "name": item.name,
+        "state": item.state.value,
+        "reason": item.reason,
+        "accepted": accepted,
+        "preexisting": item.preexisting,
+        "note": note,
+    }
+
+
+def _in_display_order(counts: Mapping[str, Counts]) -> list[tuple[str, Counts]]:
+    return [(kind, counts[kind]) for kind in {**NOUNS, **counts} if kind in counts]
+
+
+def _summarize(health: Health) -> str:
+    """Return a text such as "30 containers (1 failing), 41 systemd units, 2 disks"."""
+    parts = [
+        _summarize_kind(NOUNS.get(kind, kind), counts)
+        for kind, counts in _in_display_order(health.counts)
+    ]
+    summary = ", ".join(parts)
+    if health.omitted:
+        summary += f"; {health.omitted:,} that are not ok are not listed"
+    return summary
+
+
+def _summarize_kind(noun: str, counts: Counts) -> str:
+    total = counts.ok + counts.not_ok - counts.sources
+    if total <= 0:
+        return f"{noun}s not checked"
+    labels = {
+        "failing": counts.failing,
+        "with a warning": counts.warning,
+        "unknown": counts.unknown - counts.sources,
+    }
+    details = [f"{count:,} {label}" for label, count in labels.items() if count > 0]
+    if counts.sources:
+        details.append("others not checked")
+    text = f"1 {noun}" if total == 1 else f"{total:,} {noun}s"
+    return f"{text} ({', '.join(details)})" if details else text
+
+
+def describe_busiest(busiest: Busiest, note: str = "") -> Json:
+    """Return {cpu, memory, note}. Both lists have the fields of `Consumer`."""
+    lists = {
+        metric: [consumer._asdict() for consumer in busiest.get(metric, ())]
+        for metric in FIELD_BY_METRIC
+    }
+    return lists | {"note": note}
