@@ -1,6 +1,6 @@
 """Clocks, worker threads and subprocesses that keep an agent's event loop from blocking.
 
-`now_ns` never runs backwards, and on Linux it includes time spent in suspend. `time.monotonic` does
+`now_ns` never runs backwards, and it includes time spent in suspend. `time.monotonic` usually does
 not, so values would look younger than they are after a suspend. asyncio's timers use
 `time.monotonic` and therefore fire late after a suspend; `now_ns` shows by how much.
 
@@ -14,18 +14,19 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
-import time
 
 # Use `_thread`, because `Thread.start` blocks forever if there is no memory for the new thread.
 from _thread import start_new_thread
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from errno import EAGAIN, EBUSY
 from queue import SimpleQueue
 from threading import Lock
 from typing import Any, TypeVar
+
+from priomon_node.platform.event_loop import run_on, select_clock, subprocess_loop
+from priomon_node.platform.processes import kill_group, reap_orphans, start_group
 
 Result = TypeVar("Result")
 
@@ -34,15 +35,7 @@ _STILL_HANGING = "an earlier call still hangs"
 
 # Clocks
 
-if hasattr(time, "CLOCK_BOOTTIME"):
-
-    def now_ns() -> int:
-        """Return the nanoseconds since the machine booted, including time spent in suspend."""
-        return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
-
-else:
-    now_ns = time.monotonic_ns
-
+now_ns = select_clock()
 
 _tick_offset = 0.0  # the fraction of a second, in event loop time, at which ticks fall
 
@@ -204,8 +197,6 @@ EXIT_POLL_SECONDS = 0.2
 KILL_TIMEOUT_SECONDS = 0.5  # for a killed command to close its pipes
 SECRET_VARIABLE_PREFIXES = ("PRIOMON_KEY", "PRIOMON_NOTIFY")  # hidden from commands
 
-_unreaped_groups: set[int] = set()  # process groups of finished commands that may have children
-
 
 class CommandError(ValueError):
     """A command exited with a code other than 0. `stderr` is the end of its error output."""
@@ -228,17 +219,35 @@ async def run_command(
     `ValueError` if the command fails or prints too much. With `exit_code_only`, it may print any
     amount and leave children behind, and the result is empty.
     """
-    _reap_orphans()
+    caller = asyncio.get_running_loop()
+
+    async def wait_for_end_of_input() -> None:
+        while keep_stdin_open():
+            await asyncio.sleep(STDIN_POLL_SECONDS)
+
+    # The command may run in another thread, but `keep_stdin_open` must be called in this one.
+    work = _run_command(
+        arguments, stdin, lambda: run_on(caller, wait_for_end_of_input()), exit_code_only
+    )
+    return await run_on(subprocess_loop(), work)
+
+
+async def _run_command(
+    arguments: Sequence[str],
+    stdin: bytes,
+    end_of_input: Callable[[], Awaitable[None]],
+    exit_code_only: bool,
+) -> bytes:
+    reap_orphans()
     starting = asyncio.ensure_future(_start_process(arguments, bool(stdin), not exit_code_only))
 
     def kill() -> None:
-        with suppress(ProcessLookupError):
-            os.killpg(starting.result().pid, signal.SIGKILL)
+        kill_group(starting.result().pid)
 
     try:
         process = await asyncio.shield(starting)
         assert process.stderr
-        writing = asyncio.ensure_future(_write_stdin(process.stdin, stdin, keep_stdin_open))
+        writing = asyncio.ensure_future(_write_stdin(process.stdin, stdin, end_of_input))
         try:
             if process.stdout is None:
                 stdout, stderr = b"", await _read_until_exit(process, process.stderr)
@@ -247,7 +256,7 @@ async def run_command(
                     _read_limited(process.stdout, kill), _read_limited(process.stderr, kill)
                 )
             exit_code = await process.wait()
-            _reap_orphans(process.pid)
+            reap_orphans(process.pid)
         finally:
             writing.cancel()
     except BaseException as error:
@@ -262,7 +271,7 @@ async def run_command(
         # A child that has left the process group may hold the pipes open forever.
         process._transport.close()  # type: ignore[attr-defined]
         if process.returncode is not None:
-            _reap_orphans(process.pid)
+            reap_orphans(process.pid)
         raise
     check_output_size(stdout)
     check_output_size(stderr)
@@ -279,37 +288,21 @@ async def _start_process(
         for name, value in os.environ.items()
         if not name.startswith(SECRET_VARIABLE_PREFIXES)
     }
-    return await asyncio.create_subprocess_exec(
-        *arguments,
+    return await start_group(
+        arguments,
         stdin=asyncio.subprocess.PIPE if has_stdin else asyncio.subprocess.DEVNULL,
         stdout=asyncio.subprocess.PIPE if has_stdout else asyncio.subprocess.DEVNULL,
         stderr=asyncio.subprocess.PIPE,
         env=environment,
-        start_new_session=True,
     )
 
 
-def _reap_orphans(*groups: int) -> None:
-    """Reap the orphaned child processes of finished commands.
-
-    An agent that runs as PID 1 in a container inherits these processes, and zombies would pile up.
-    """
-    _unreaped_groups.update(groups)
-    for group in list(_unreaped_groups):
-        try:
-            while os.waitpid(-group, os.WNOHANG)[0]:
-                pass
-        except ChildProcessError:
-            _unreaped_groups.discard(group)
-
-
 async def _write_stdin(
-    stream: asyncio.StreamWriter | None, data: bytes, keep_open: Callable[[], bool]
+    stream: asyncio.StreamWriter | None, data: bytes, end_of_input: Callable[[], Awaitable[None]]
 ) -> None:
     if stream is not None:
         stream.write(data)
-        while keep_open():
-            await asyncio.sleep(STDIN_POLL_SECONDS)
+        await end_of_input()
         stream.close()
 
 

@@ -14,14 +14,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from functools import lru_cache
-from pathlib import Path
-from resource import getpagesize
 from typing import Any, NamedTuple
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.data_budget import budget_for, throttle_factor
 from priomon_node.agent import Agent
-from priomon_node.measure import read_or_empty
+from priomon_node.platform.processes import process_memory
 from priomon_node.settings.values import format_megabytes
 from priomon_node.state import SavedFile, Stored, unchanged
 
@@ -179,15 +177,6 @@ def _month_bounds(month: str) -> tuple[float, float]:
     start = time.mktime((year, number, 1, 0, 0, 0, 0, 0, -1))
     end = time.mktime((year, number + 1, 1, 0, 0, 0, 0, 0, -1))  # month 13 is next January
     return start, end
-
-
-def process_memory() -> tuple[int, int]:
-    """Return the virtual and resident size of this process in bytes.
-
-    This reads /proc directly, because importing psutil would add 1 MB.
-    """
-    virtual, resident = (read_or_empty(Path("/proc/self/statm")) or "0 0").split()[:2]
-    return int(virtual) * getpagesize(), int(resident) * getpagesize()
 
 
 class ResourceUsage:

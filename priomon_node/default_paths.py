@@ -4,17 +4,20 @@
     root and the service  /etc/priomon        /var/lib/priomon
     other users           ~/.config/priomon   ~/.local/state/priomon
 
+On Windows they are the folders `config` and `state` in %LOCALAPPDATA%/priomon.
+
 Every client subcommand imports this module, so it delays imports that only some of them need.
 """
 
 from __future__ import annotations
 
-import os
 import warnings
 from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from priomon_node.platform.files import SYSTEM_FOLDERS, user_folders
+from priomon_node.platform.processes import is_root
 from priomon_node.settings.secrets import KEY_VARIABLES
 
 DEFAULT_URL = "http://127.0.0.1:7947"
@@ -93,13 +96,11 @@ def find_agent_paths(environment: Mapping[str, str]) -> AgentPaths:
     state = environment.get("STATE_DIRECTORY")
     if config and state:
         return AgentPaths(Path(config), Path(state))
-    if os.geteuid() == 0:
-        return AgentPaths(Path("/etc/priomon"), Path("/var/lib/priomon"))
+    if is_root():
+        return AgentPaths(*SYSTEM_FOLDERS)
     return paths_for_user(Path.home(), environment)
 
 
 def paths_for_user(home: Path, environment: Mapping[str, str]) -> AgentPaths:
     """Return the directories of a non-root user with this home directory."""
-    config = Path(environment.get("XDG_CONFIG_HOME") or home / ".config")
-    state = Path(environment.get("XDG_STATE_HOME") or home / ".local/state")
-    return AgentPaths(config / "priomon", state / "priomon")
+    return AgentPaths(*user_folders(home, environment))

@@ -10,8 +10,6 @@ Optional components are imported on first use, because each costs megabytes of m
 from __future__ import annotations
 
 import asyncio
-import os
-import signal
 import time
 from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
 from contextlib import suppress
@@ -47,6 +45,7 @@ from priomon_node.persistence import (
     restore_members,
     restore_stores,
 )
+from priomon_node.platform import signals
 from priomon_node.settings.agent import AgentSettings, to_json_value
 from priomon_node.settings.values import collect_warnings, is_loopback
 from priomon_node.shared_state import SharedState
@@ -641,26 +640,10 @@ def handle_signals(stop: asyncio.Event, reload_requested: asyncio.Event, log: Lo
 
     A SIGHUP from closing the agent's terminal sets `stop`, unless the agent runs under nohup.
     """
-    started_in_terminal = signal.getsignal(signal.SIGHUP) != signal.SIG_IGN and has_terminal()
 
-    def on_sighup() -> None:
-        if started_in_terminal and not has_terminal():
-            advice = "to keep the agent running, start it as a service or with nohup"
-            log.warning("the terminal was closed", advice=advice)
-            stop.set()
-        else:
-            reload_requested.set()
+    def on_terminal_closed() -> None:
+        advice = "to keep the agent running, start it as a service or with nohup"
+        log.warning("the terminal was closed", advice=advice)
+        stop.set()
 
-    loop = asyncio.get_running_loop()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        loop.add_signal_handler(number, stop.set)
-    loop.add_signal_handler(signal.SIGHUP, on_sighup)
-
-
-def has_terminal() -> bool:
-    """Return whether this process has an open controlling terminal."""
-    try:
-        os.close(os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY))
-    except OSError:
-        return False
-    return True
+    signals.install_handlers(stop.set, reload_requested.set, on_terminal_closed)

@@ -37,6 +37,7 @@ from priomon_core.nat_addresses import nat_group_of
 from priomon_core.shared.entry import Entry
 from priomon_node.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.logs import Log
+from priomon_node.platform.files import set_permission_bits, sync_folder
 
 MAX_SAVED_PEERS = 256
 DISK_TIMEOUT_SECONDS = 5.0
@@ -280,7 +281,7 @@ def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600
     try:
         descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
         with open(descriptor, "w", encoding="utf-8") as opened:  # noqa: PTH123
-            os.fchmod(descriptor, mode)  # override the umask: a service may have to read the file
+            set_permission_bits(descriptor, mode)  # a service may have to read the file
             opened.write(text)
             opened.flush()
             if durable:
@@ -291,11 +292,7 @@ def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600
             temporary.unlink()
         raise
     if durable:
-        folder = os.open(file.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        sync_folder(file.parent)
 
 
 # File formats

@@ -18,7 +18,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shlex
 import smtplib
 import socket
 import ssl
@@ -32,7 +31,6 @@ from email.message import EmailMessage
 from email.utils import formatdate, make_msgid, parsedate_to_datetime
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from logging import WARNING
-from select import select
 from typing import IO, TYPE_CHECKING, Any
 from urllib.error import HTTPError, URLError
 from urllib.parse import parse_qs, unquote, urlsplit
@@ -43,6 +41,7 @@ from priomon_core.config import PluginKind
 from priomon_core.formatting import escape_mail_header, format_duration
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.webhooks import body_for, message_level, shorten_text
+from priomon_node.platform.processes import split_command, wait_until_stdin_closes
 from priomon_node.redaction import redact
 
 if TYPE_CHECKING:
@@ -72,7 +71,7 @@ def abort_if_outdated() -> None:
 
     A channel calls this after it has connected, right before it transmits the message.
     """
-    if abort_wait_seconds is not None and select([sys.stdin], [], [], abort_wait_seconds)[0]:
+    if abort_wait_seconds is not None and wait_until_stdin_closes(abort_wait_seconds):
         raise ChannelError("the message is out of date", is_outdated=True)
 
 
@@ -346,7 +345,7 @@ def command(target: str, message: Message) -> str:
     The command gets the message as JSON on standard input, and in the environment variables
     ALERT_TITLE, ALERT_TEXT, ALERT_SEVERITY and ALERT_STATE.
     """
-    arguments = shlex.split(target)
+    arguments = split_command(target)
     variables = {
         f"ALERT_{name.upper()}": str(message[name])
         for name in ("title", "text", "severity", "state")

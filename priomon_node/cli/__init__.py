@@ -11,6 +11,7 @@ import click
 
 from priomon_core import __version__
 from priomon_core.errors import PriomonError
+from priomon_node.platform import IS_WINDOWS
 from priomon_node.settings import deprecated
 
 Section = Mapping[str, str]  # subcommand -> "module:attribute"
@@ -99,6 +100,14 @@ class CommandGroup(click.Group):
             self._import_paths |= section
         self.commands = cast(Any, LazyCommands(self._import_paths))
         click.version_option(__version__, prog_name="priomon")(self)
+
+    def main(self, *arguments: Any, **options: Any) -> Any:
+        """Run the command line, leaving patterns such as web-* unexpanded on Windows."""
+        if IS_WINDOWS:
+            from priomon_node.platform.terminal import prepare_output
+
+            prepare_output()
+        return super().main(*arguments, windows_expand_args=False, **options)
 
     def list_commands(self, context: click.Context) -> list[str]:
         return [*self.commands]

@@ -26,6 +26,8 @@ from priomon_node.cli.doctor_history import history_findings
 from priomon_node.client import Client, Json, UnreachableError
 from priomon_node.cluster import host_of
 from priomon_node.network.tokens import load_local_keys, sign_ticket
+from priomon_node.platform import IS_WINDOWS
+from priomon_node.platform.processes import is_root
 from priomon_node.settings.values import format_megabytes, is_loopback
 
 PEERS_TO_ASK = 3
@@ -228,7 +230,7 @@ def _check_reachability(status: Json, alive: Sequence[Json], agent: Client) -> I
 
 def _advice_without_responders(alive: Sequence[Json]) -> str:
     if not load_local_keys(os.environ):
-        if os.geteuid() != 0:
+        if not is_root() and not IS_WINDOWS:
             return "run this again as root"
         return "set PRIOMON_KEY_FILE to the cluster's key file"
     if any(node["release"] in (None, "0.1.0") for node in alive):

@@ -127,7 +127,7 @@ def history(
         lines = []
         if (at or last) and complete_since > since:
             start = datetime.fromtimestamp(complete_since)
-            lines.append(f"There is no history before {start:%-d %B, %H:%M}.")
+            lines.append(f"There is no history before {start.day} {start:%B, %H:%M}.")
         elif not events:
             lines.append(f"No events in {format_duration(seconds)}.")
         click.echo("\n".join([*lines, *_format_events(events), *_format_retention(oldest, now)]))
@@ -209,7 +209,7 @@ def _format_events(events: Sequence[Json]) -> Iterator[str]:
     for time, line in zip(times, format_columns(rows).splitlines(), strict=True):
         if time.date() != previous_day:
             previous_day = time.date()
-            yield f"{time:%A, %-d %B}"
+            yield f"{time:%A}, {time.day} {time:%B}"
         yield f"  {line}"
 
 

@@ -12,6 +12,7 @@ import click
 from priomon_node.cli import examples, systemd
 from priomon_node.cli.common import agent_options
 from priomon_node.default_paths import local_agent_url
+from priomon_node.platform.processes import is_root
 
 if TYPE_CHECKING:
     from priomon_node.client import Client
@@ -48,7 +49,7 @@ def reload(agent: Client, as_json: bool) -> None:
 
 def _reload_service() -> None:
     """Have systemd give the service a new copy of the key file, which only root can read."""
-    if os.geteuid() != 0:
+    if not is_root():
         retry = systemd.command_line(*sys.argv[1:], root=True)
         raise click.ClickException(f"only root can reload the service: {retry}")
     if not systemd.systemctl("reload", systemd.UNIT_FILE.name):

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import re
-import signal
 import sys
 import traceback
 from collections.abc import Callable, Iterator, Mapping
@@ -24,6 +22,7 @@ from priomon_node.cli import examples
 from priomon_node.cli.saved_options import load_options, options_file
 from priomon_node.default_paths import AgentPaths, find_agent_paths
 from priomon_node.network.keys import VARIABLES
+from priomon_node.platform import event_loop, signals
 from priomon_node.settings import deprecated
 from priomon_node.settings.agent import FILE_ONLY, REPEATABLE, AgentSettings, load
 from priomon_node.settings.values import (
@@ -40,7 +39,7 @@ if TYPE_CHECKING:
 Result = TypeVar("Result")
 SettingFlags = dict[str, object]  # the values of the command-line options that are settings
 
-# After this long, SIGALRM kills an agent that has stopped but not exited. The interpreter can hang
+# After this long, an agent that has stopped but not exited is killed. The interpreter can hang
 # at exit after running out of memory, or while a thread is stuck.
 EXIT_TIMEOUT_SECONDS = 10
 
@@ -241,11 +240,11 @@ def serve(
         try:
             await run_agent(settings, os.environ, log, read, extend, ready)
         finally:
-            signal.alarm(EXIT_TIMEOUT_SECONDS)
+            signals.kill_self_after(EXIT_TIMEOUT_SECONDS)
 
     exit_code = 1
     try:
-        asyncio.run(run_with_exit_timeout())
+        event_loop.run(run_with_exit_timeout())
         exit_code = 0
     except (PriomonError, OSError) as error:
         click.ClickException(str(error)).show()

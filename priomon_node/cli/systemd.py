@@ -22,6 +22,7 @@ import click
 import priomon_core
 import priomon_node
 from priomon_node.default_paths import find_agent_paths
+from priomon_node.platform.processes import is_root
 from priomon_node.state import replace_file
 
 UNIT_FILE = Path("/etc/systemd/system/priomon.service")
@@ -44,7 +45,7 @@ def command_line(*arguments: str, root: bool = False) -> str:
     With `root`, the command starts with sudo unless the user is already root, and uses the
     program's full path if that is not on sudo's PATH.
     """
-    if not root or os.geteuid() == 0:
+    if not root or is_root():
         program = ["priomon"]
     elif str(Path(sys.argv[0]).parent) in SUDO_PATH:
         program = ["sudo", "priomon"]
@@ -76,7 +77,7 @@ def require_service_support() -> None:
             "a service needs systemd, which does not run on this machine; "
             f"have this machine's service manager run `{command_line('up')}`"
         )
-    if os.geteuid() != 0:
+    if not is_root():
         retry = command_line(*sys.argv[1:], root=True)
         raise click.ClickException(f"only root can change services: {retry}")
     if ".cache" in Path(sys.prefix).parts:

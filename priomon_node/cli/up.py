@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import os
-import pwd
 import shutil
 import socket
 import sys
 from collections.abc import Sequence
-from contextlib import suppress
 from errno import EADDRINUSE
 from pathlib import Path
 from typing import cast
@@ -31,6 +29,8 @@ from priomon_node.cli.saved_options import options_file, options_to_save, save_o
 from priomon_node.cli.systemd import command_line
 from priomon_node.default_paths import find_agent_paths, paths_for_user
 from priomon_node.network.keys import Key, write_key
+from priomon_node.platform.files import sudo_user_home
+from priomon_node.platform.processes import is_root
 from priomon_node.settings.agent import AgentSettings
 
 SERVICE_OPTION = click.Option(
@@ -185,8 +185,8 @@ def adopt_sudo_user_cluster() -> None:
     That way, `sudo priomon up --service` stays in the cluster that the user started or joined.
     """
     own = find_agent_paths(os.environ)
-    with suppress(KeyError):  # not called through sudo
-        home = Path(pwd.getpwnam(os.environ["SUDO_USER"]).pw_dir)
+    home = sudo_user_home(os.environ)
+    if home is not None:
         theirs = paths_for_user(home, {})
         if theirs.key_file.is_file() and not own.key_file.exists():
             shutil.copytree(theirs.config, own.config, dirs_exist_ok=True)
@@ -245,7 +245,7 @@ def change_running_agent(file: Path | None, flags: SettingFlags) -> None:
         return
     is_service = systemd.is_service_active()
     if is_service:
-        if os.geteuid() != 0:
+        if not is_root():
             retry = command_line(*sys.argv[1:], root=True)
             raise click.ClickException(f"only root can change the service's options: {retry}")
         unit = systemd.UNIT_FILE.read_text("utf-8")

@@ -15,6 +15,7 @@ from typing import Any
 from priomon_node.concurrency import MAX_OUTPUT_BYTES, Worker, check_output_size, run_command
 from priomon_node.measure import Value
 from priomon_node.measure.checks import HealthCheck
+from priomon_node.platform.files import READ_WITHOUT_BLOCKING
 from priomon_node.probes.guard import PublicRedirectGuard
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import ProbeError
@@ -69,8 +70,7 @@ class MetricSource:
 
 
 def _read_file(path: str) -> bytes:
-    # Without O_NONBLOCK, opening a named pipe would wait for a writer.
-    descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+    descriptor = os.open(path, READ_WITHOUT_BLOCKING)
     try:
         return check_output_size(os.read(descriptor, MAX_OUTPUT_BYTES + 1))
     finally:

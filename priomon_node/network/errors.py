@@ -44,7 +44,7 @@ LIKELY_CAUSES = {
 def error_name(error: Exception) -> str:
     """Return the name of an error's errno, such as EPERM, or else the name of its type."""
     number = getattr(error, "errno", None) or 0
-    return errno.errorcode.get(number, type(error).__name__)
+    return errno.errorcode.get(number, type(error).__name__).removeprefix("WSA")  # on Windows
 
 
 class Problem(NamedTuple):

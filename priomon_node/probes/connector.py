@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import os
 import socket
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
@@ -12,6 +11,7 @@ from itertools import chain, zip_longest
 from typing import Any, NamedTuple, TypeVar
 
 from priomon_node.concurrency import Worker
+from priomon_node.platform.processes import describe_errno
 from priomon_node.probes.guard import AddressGuard, parse_address
 from priomon_node.probes.result import Cause, ProbeError
 from priomon_node.probes.target import Target
@@ -154,7 +154,7 @@ def describe_connection_error(peer: str, error: OSError) -> ProbeError:
     if isinstance(error, ConnectionRefusedError):
         return ProbeError(Cause.REFUSED, f"{peer} refused the connection")
     # asyncio replaces `strerror` with a text of its own.
-    detail = os.strerror(error.errno) if error.errno else "all of its addresses failed"
+    detail = describe_errno(error.errno) if error.errno else "all of its addresses failed"
     if error.errno in _OUT_OF_RESOURCES:
         return ProbeError(Cause.UNAVAILABLE, f"the agent cannot open a connection: {detail}")
     return ProbeError(Cause.UNREACHABLE, f"{peer} is unreachable: {detail}")

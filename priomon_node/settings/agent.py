@@ -22,6 +22,7 @@ from priomon_core.description import format_description, standard_metric
 from priomon_core.errors import SettingError
 from priomon_core.identity import Address, is_plain_name, shorten_name
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_node.platform.files import permission_bits
 from priomon_node.probes.guard import parse_network
 from priomon_node.settings import deprecated, values
 from priomon_node.settings.channels import Channel, read_channels
@@ -468,7 +469,7 @@ def _find_warnings(
 
 def _leaks_password(file: Path, channels: Iterable[Channel]) -> bool:
     """Return whether other users can read `file` and one of its channels contains a password."""
-    is_readable = bool(file.stat().st_mode & 0o044)
+    is_readable = bool(permission_bits(file.stat()) & 0o044)
     return is_readable and any(urlsplit(channel.target).password for channel in channels)
 
 

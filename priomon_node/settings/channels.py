@@ -14,6 +14,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from priomon_core.config import CLASS_PATH, PluginKind
 from priomon_core.errors import SettingError
+from priomon_node.platform.processes import split_command
 from priomon_node.settings.secrets import KeyringError, read_secrets
 from priomon_node.settings.values import RawValue, parse_text
 
@@ -98,11 +99,10 @@ class Channel:
 
 
 def _command_error(command: str) -> str:
-    from shlex import split  # imported late, because few agents run commands
     from shutil import which
 
     try:
-        program = split(command)[0]
+        program = split_command(command)[0]
     except ValueError:
         return "the command has an unclosed quote"
     return "" if which(program) else f"the program {program} was not found"

@@ -16,7 +16,6 @@ too: 0 while a URL, port or host responds or a command succeeds, and otherwise 1
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, Literal, get_args
@@ -33,6 +32,7 @@ from priomon_core.metrics import (
     Priority,
     Scale,
 )
+from priomon_node.platform.processes import SHELL, split_command
 from priomon_node.probes.target import (
     DNS_PREFIX,
     PING_PREFIX,
@@ -112,7 +112,7 @@ def _parse_command(raw: RawValue) -> tuple[str, ...]:
         arguments = [parse_text(item) for item in raw.value]
     else:
         try:
-            arguments = shlex.split(parse_text(raw))
+            arguments = split_command(parse_text(raw))
         except ValueError as error:
             raise SettingError(f"cannot be split into words: {error}") from None
     if not arguments:
@@ -121,7 +121,7 @@ def _parse_command(raw: RawValue) -> tuple[str, ...]:
 
 
 def _parse_shell(raw: RawValue) -> tuple[str, ...]:
-    return ("/bin/sh", "-c", parse_text(raw))
+    return (*SHELL, parse_text(raw))
 
 
 def _parse_url(raw: RawValue) -> tuple[str, ...]:

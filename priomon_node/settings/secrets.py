@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import stat
 from pathlib import Path
 from typing import BinaryIO
 
 from priomon_core.errors import PriomonError
+from priomon_node.platform.files import is_on_read_only_mount, permission_bits
 
 KEY_VARIABLES = ("PRIOMON_KEY", "PRIOMON_KEYS")  # synonyms: each can hold one or several keys
 COMMENT = "#"
@@ -49,13 +49,13 @@ def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
 
     If other users have access, raise `KeyringError`, or return a warning where that is tolerated.
     """
-    mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
+    mode = permission_bits(os.fstat(file.fileno()))
     if not mode & 0o077:
         return None
     access = "change" if mode & 0o022 else "read"
     # Docker and Kubernetes mount secrets read-only, with modes that the agent cannot change: 0444,
     # or 0440 if a pod sets fsGroup.
-    if access == "read" and os.fstatvfs(file.fileno()).f_flag & os.ST_RDONLY:
+    if access == "read" and is_on_read_only_mount(file.fileno()):
         return (
             f"{path} can be read by others (mode {mode:04o}); "
             "accepted because it is on a read-only mount, as container secrets are"

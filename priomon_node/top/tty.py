@@ -8,20 +8,14 @@ from __future__ import annotations
 
 import os
 import re
-import select
-import signal
-import termios
-import tty
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from types import FrameType
-from typing import NoReturn
+
+from priomon_node.platform.terminal import Terminal
 
 ENTER_FULL_SCREEN = "\x1b[?1049h\x1b[?25l\x1b[?7l"  # alternate screen, no cursor, no wrapping
 LEAVE_FULL_SCREEN = "\x1b[?7h\x1b[?25h\x1b[?1049l"
-ESCAPE_TIMEOUT_SECONDS = 0.05  # the wait that tells the Esc key from an escape sequence
 DEFAULT_SIZE = (80, 24)  # for terminals that report no size, such as serial lines
-READ_BYTES = 4096
 
 KEY_PATTERN = re.compile(r"\x1b(?:\[[0-9;?]*[@-~]|O.)|.", re.DOTALL)
 KEY_NAMES = {
@@ -51,45 +45,24 @@ def parse_keys(typed: str) -> list[str]:
 @contextmanager
 def full_screen(input_fd: int, output_fd: int) -> Iterator[Screen]:
     """Switch a terminal to full-screen mode. It is restored even after SIGTERM or SIGHUP."""
-    screen = Screen(input_fd, output_fd)
-    handlers: dict[int, Callable[[int, FrameType | None], object]] = {
-        signal.SIGWINCH: _wake_only,
-        signal.SIGCONT: _wake_only,
-        signal.SIGTERM: _exit_on_signal,
-        signal.SIGHUP: _exit_on_signal,
-    }
-    previous = {number: signal.signal(number, handler) for number, handler in handlers.items()}
-    signal.set_wakeup_fd(screen.wakeup_fd, warn_on_full_buffer=False)
-    try:
-        screen.enter()
-        yield screen
-    finally:
-        screen.restore()
-        signal.set_wakeup_fd(-1)
-        for number, handler in previous.items():
-            signal.signal(number, handler)
-
-
-def _wake_only(*_: object) -> None:
-    """Do nothing. Python writes a signal to the wakeup descriptor only if it has a handler."""
-
-
-def _exit_on_signal(number: int, *_: object) -> NoReturn:
-    raise SystemExit(128 + number)
+    terminal = Terminal(input_fd, output_fd)
+    screen = Screen(terminal, output_fd)
+    with terminal.handling_signals():
+        try:
+            screen.enter()
+            yield screen
+        finally:
+            screen.restore()
 
 
 class Screen:
     """A terminal in full-screen mode. Create one with `full_screen`."""
 
-    def __init__(self, input_fd: int, output_fd: int) -> None:
-        self._input_fd = input_fd
+    def __init__(self, terminal: Terminal, output_fd: int) -> None:
+        self._terminal = terminal
         self._output_fd = output_fd
-        self._original_modes = termios.tcgetattr(input_fd)
         self._drawn: Sequence[str] = ()
         self._size = DEFAULT_SIZE
-        # Writing to `wakeup_fd` makes `wait_for_keys` return.
-        self._wakeup_reader, self.wakeup_fd = os.pipe()
-        os.set_blocking(self.wakeup_fd, False)
 
     @property
     def size(self) -> tuple[int, int]:
@@ -102,64 +75,37 @@ class Screen:
         if size != self._size or len(lines) != len(self._drawn):
             self._size = size
             self._drawn = [""] * len(lines)
-            self._write("\x1b[2J")  # clear the screen
+            self._terminal.write("\x1b[2J")  # clear the screen
         updates = []
         for row, (line, drawn) in enumerate(zip(lines, self._drawn, strict=True), start=1):
             if line != drawn:
                 updates.append(f"\x1b[{row};1H{line}\x1b[K")
-        self._write("".join(updates))
+        self._terminal.write("".join(updates))
         self._drawn = lines
 
     def wake(self) -> None:
         """Make `wait_for_keys` return. This is safe to call from any thread."""
-        with suppress(BlockingIOError):  # a wakeup is already pending
-            os.write(self.wakeup_fd, b"\0")
+        self._terminal.wake()
 
     def wait_for_keys(self) -> list[str]:
         """Block until a key is pressed or a redraw is needed, and return the pressed keys."""
-        ready, _, _ = select.select([self._input_fd, self._wakeup_reader], [], [])
-        if self._wakeup_reader in ready:
-            signals = os.read(self._wakeup_reader, READ_BYTES)
-            if signal.SIGCONT in signals:
-                self.enter()
-        if self._input_fd not in ready:
-            return []
-        keys = parse_keys(self._read())
+        keys = parse_keys(self._terminal.read(on_resume=self.enter))
         if "ctrl-z" in keys:
             self.restore()
-            os.kill(0, signal.SIGTSTP)  # suspend the whole process group, as the terminal would
+            self._terminal.suspend()
             self.enter()
         if "ctrl-l" in keys:
             self.enter()
         return keys
 
-    def _read(self) -> str:
-        try:
-            typed = os.read(self._input_fd, READ_BYTES)
-            if typed.endswith(b"\x1b"):  # this may be the start of an escape sequence
-                ready, _, _ = select.select([self._input_fd], [], [], ESCAPE_TIMEOUT_SECONDS)
-                if ready:
-                    typed += os.read(self._input_fd, READ_BYTES)
-        except OSError:
-            typed = b""
-        if not typed:
-            _exit_on_signal(signal.SIGHUP)  # the terminal was closed
-        return typed.decode(errors="ignore")
-
     def enter(self) -> None:
         """Enter full-screen mode. The next `draw` redraws everything."""
-        tty.setraw(self._input_fd, termios.TCSADRAIN)
+        self._terminal.enter_raw_mode()
         self._drawn = ()
-        self._write(ENTER_FULL_SCREEN)
+        self._terminal.write(ENTER_FULL_SCREEN)
 
     def restore(self) -> None:
         """Restore the terminal's original screen and modes."""
-        with suppress(OSError, termios.error):  # the terminal may have been closed
-            self._write(LEAVE_FULL_SCREEN)
-            termios.tcsetattr(self._input_fd, termios.TCSADRAIN, self._original_modes)
-
-    def _write(self, text: str) -> None:
-        data = text.encode(errors="replace")
-        while data:
-            written = os.write(self._output_fd, data)
-            data = data[written:]
+        with suppress(OSError):  # the terminal may have been closed
+            self._terminal.write(LEAVE_FULL_SCREEN)
+        self._terminal.leave_raw_mode()

@@ -63,7 +63,7 @@ def static_files(*extra_folders: Path) -> Mount:
     files = {}
     for folder in (PAGE_FOLDER / "static", *extra_folders):
         for path in folder.rglob("*.*"):
-            files[str(path.relative_to(folder))] = path
+            files[path.relative_to(folder).as_posix()] = path
 
     async def serve_file(request: Request) -> Response:
         path = files.get(request.path_params["name"])

@@ -20,7 +20,6 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-import resource
 import socket
 import ssl
 import sys
@@ -49,6 +48,7 @@ from priomon_core.identity import Address
 from priomon_node.http_headers import ERROR_CODE_HEADER, NO_SUCH_ROUTE
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.network.udp import DUAL_STACK_HOST, FREEBIND_OPTIONS, IPV4_MAPPED_PREFIX
+from priomon_node.platform.processes import open_file_limit
 from priomon_node.settings import deprecated
 from priomon_node.web.access import MAX_CONCURRENT_REQUESTS, AccessMiddleware
 
@@ -295,12 +295,7 @@ class Connection:
 
 def connection_limit() -> int:
     """Return the connection limit, which leaves file descriptors for the rest of the agent."""
-    files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return (
-        MAX_CONNECTIONS
-        if files == resource.RLIM_INFINITY
-        else max(4, min(MAX_CONNECTIONS, files - RESERVED_FILES))
-    )
+    return max(4, min(MAX_CONNECTIONS, open_file_limit() - RESERVED_FILES))
 
 
 class Certificate:

@@ -202,7 +202,7 @@ def test_changed_key_file_is_reported(run_doctor: Any, tmp_path: Path) -> None:
 def test_doctor_gives_advice_when_the_cluster_key_is_missing(
     run_doctor: Any, monkeypatch: pytest.MonkeyPatch, user: int, advice: str
 ) -> None:
-    monkeypatch.setattr(doctor.os, "geteuid", lambda: user)
+    monkeypatch.setattr("os.geteuid", lambda: user)
     assert run_doctor(None, {"/v1/reach/me": ClientError("401")})[-1][1].endswith(advice)
 
 

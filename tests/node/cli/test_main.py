@@ -36,7 +36,7 @@ def test_agent_on_wildcard_or_loopback_does_not_import_psutil() -> None:
         from priomon_core.identity import Address
         from priomon_node.cli.run import _has_public_address
         from priomon_node.network.address import OwnAddress
-        from priomon_node.data_usage import process_memory
+        from priomon_node.platform.processes import process_memory
         assert 5e6 < process_memory()[1] < process_memory()[0]
         _has_public_address()
         for host in ("0.0.0.0", "127.0.0.1"):

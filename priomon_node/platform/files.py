@@ -1,0 +1,75 @@
+"""Default folders, file permissions and durability.
+
+Windows has access control lists instead of mode bits. The agent neither sets nor checks them. Its
+default folders there are in the user's profile, which other users cannot read.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+
+from priomon_node.platform import IS_WINDOWS
+
+SYSTEM_FOLDERS = Path("/etc/priomon"), Path("/var/lib/priomon")  # root's configuration and state
+# Flags for `os.open`. Without O_NONBLOCK, opening a named pipe would wait for a writer.
+READ_WITHOUT_BLOCKING = os.O_RDONLY | getattr(os, "O_NONBLOCK", 0) | getattr(os, "O_BINARY", 0)
+
+
+def user_folders(home: Path, environment: Mapping[str, str]) -> tuple[Path, Path]:
+    """Return the configuration and state folders of the user with this home directory."""
+    if IS_WINDOWS:
+        # Not APPDATA, which may be copied to every machine that the user logs in to.
+        folder = Path(environment.get("LOCALAPPDATA") or home / "AppData/Local") / "priomon"
+        return folder / "config", folder / "state"
+    config = Path(environment.get("XDG_CONFIG_HOME") or home / ".config")
+    state = Path(environment.get("XDG_STATE_HOME") or home / ".local/state")
+    return config / "priomon", state / "priomon"
+
+
+def sudo_user_home(environment: Mapping[str, str]) -> Path | None:
+    """Return the home directory of the user who called sudo, or None without sudo."""
+    if sys.platform == "win32":
+        return None
+    import pwd
+
+    try:
+        return Path(pwd.getpwnam(environment["SUDO_USER"]).pw_dir)
+    except KeyError:
+        return None
+
+
+def permission_bits(status: os.stat_result) -> int:
+    """Return a file's mode, such as 0o644. On Windows, every file counts as private."""
+    mode = stat.S_IMODE(status.st_mode)
+    return mode & 0o700 if IS_WINDOWS else mode
+
+
+def set_permission_bits(descriptor: int, mode: int) -> None:
+    """Set the mode of an open file, regardless of the umask. This does nothing on Windows."""
+    if sys.platform != "win32":
+        os.fchmod(descriptor, mode)
+
+
+def is_on_read_only_mount(descriptor: int) -> bool:
+    """Return whether an open file is known to be on a read-only file system."""
+    if sys.platform == "win32":
+        return False
+    return bool(os.fstatvfs(descriptor).f_flag & os.ST_RDONLY)
+
+
+def sync_folder(folder: Path) -> None:
+    """Write a folder's entries to disk, so that a rename survives a power cut.
+
+    This does nothing on Windows, which cannot open a folder as a file.
+    """
+    if IS_WINDOWS:
+        return
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
