@@ -18,88 +18,33 @@ warning and keeps running without saving.
 
 from __future__ import annotations
 
-import json
-import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from ipaddress import ip_address
 from pathlib import Path
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.cluster.members import Member
 from priomon_core.compat.notes import Note
 from priomon_core.description import STORAGE_PREFIX
-from priomon_core.errors import PriomonError
 from priomon_core.identity import MAX_GENERATION, Address
 from priomon_core.nat_addresses import nat_group_of
 from priomon_core.shared.entry import Entry
 from priomon_node.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.logs import Log
-from priomon_node.platform.files import set_permission_bits, sync_folder
+from priomon_node.state_file import Content as Content
+from priomon_node.state_file import NewerVersionError as NewerVersionError
+from priomon_node.state_file import Stored as Stored
+from priomon_node.state_file import StoredError as StoredError
+from priomon_node.state_file import replace_file as replace_file
+from priomon_node.state_file import unchanged as unchanged
 
 MAX_SAVED_PEERS = 256
 DISK_TIMEOUT_SECONDS = 5.0
 SAVE_INTERVAL_SECONDS = 5.0
 
 Result = TypeVar("Result")
-Content = TypeVar("Content", covariant=True)
-
-_PARSE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
-
-
-class StoredError(PriomonError):
-    """A state file cannot be parsed. The message says why."""
-
-
-class NewerVersionError(StoredError):
-    """A state file was written by a newer release."""
-
-
-@dataclass(frozen=True)
-class Stored(Generic[Content]):
-    """The name and versioned JSON format of a state file.
-
-    `parse` converts the file's JSON to the agent's types, and raises `ValueError`, `TypeError` or
-    `LookupError` if it cannot. `migrations[n]` converts version n to version n + 1; only append
-    to this tuple. Version 0 has no version number in the file. Later versions are JSON objects with
-    the key "version".
-    """
-
-    name: str
-    parse: Callable[[Any], Content]
-    migrations: tuple[Callable[[Any], Any], ...] = ()
-    durable: bool = False
-    """Whether writes are synced to disk, so that they survive a power cut."""
-
-    def read(self, text: bytes) -> Content:
-        """Parse a file's bytes, migrating older versions. Raises `StoredError`."""
-        newest = len(self.migrations)
-        try:
-            content = json.loads(text)
-            version = content.pop("version", 0) if isinstance(content, dict) else 0
-            if version > newest:
-                raise NewerVersionError(
-                    f"a later release of PrioMon wrote it in version {version}, "
-                    f"and this release reads up to version {newest}"
-                )
-            for migrate in self.migrations[version:]:
-                content = migrate(content)
-            return self.parse(content)
-        except _PARSE_ERRORS as error:
-            raise StoredError(str(error) or type(error).__name__) from None
-
-    def write(self, content: Any) -> str:
-        """Return the text of a file with this content, in the newest version."""
-        if self.migrations:
-            content = {"version": len(self.migrations)} | content
-        return json.dumps(content) + "\n"
-
-
-def unchanged(content: Any) -> Any:
-    """Return the content as it is. Use this as the migration for a version with the same layout."""
-    return content
 
 
 class SavedFile(NamedTuple):
@@ -272,27 +217,6 @@ def make_private(file: Path) -> None:
     for related in file.parent.glob(f"{file.name}*"):
         with suppress(OSError):  # some file systems do not support modes
             related.chmod(0o600)
-
-
-def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600) -> None:
-    """Replace a file atomically. If `durable`, sync it so that it also survives a power cut."""
-    file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    temporary = file.with_name(f".{file.name}.draft")
-    try:
-        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
-        with open(descriptor, "w", encoding="utf-8") as opened:  # noqa: PTH123
-            set_permission_bits(descriptor, mode)  # a service may have to read the file
-            opened.write(text)
-            opened.flush()
-            if durable:
-                os.fsync(descriptor)
-        temporary.replace(file)
-    except OSError:
-        with suppress(OSError):
-            temporary.unlink()
-        raise
-    if durable:
-        sync_folder(file.parent)
 
 
 # File formats

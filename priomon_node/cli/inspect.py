@@ -15,7 +15,7 @@ from priomon_node.default_paths import find_agent_paths
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.items import Item, Reading, State, format_count
 from priomon_node.inspection.runner import READINGS, SOURCES, inspect_host
-from priomon_node.state import NewerVersionError, StoredError, replace_file
+from priomon_node.state_file import NewerVersionError, StoredError, replace_file
 
 _COLOURS = {State.FAILING: "red", State.WARNING: "yellow", State.UNKNOWN: "yellow"}
 
@@ -36,12 +36,14 @@ def inspect(show_all: bool, state_file: Path | None, as_json: bool) -> None:
     """
     state_file = state_file or default_state_file()
     previous = _load_readings(state_file)
-    items, readings = inspect_host(Host(os.environ), previous or {})
+    items, readings, _ = inspect_host(Host(os.environ), previous or {})
     if previous is not None and any([*readings.values(), *previous.values()]):
         _save_readings(state_file, readings)
 
     if as_json:
-        click.echo(json.dumps({"items": [item._asdict() for item in items]}))
+        fields = ("kind", "name", "state", "reason")
+        listed = [{field: getattr(item, field) for field in fields} for item in items]
+        click.echo(json.dumps({"items": listed}))
     else:
         click.echo(format_items(items, show_all))
 

@@ -10,7 +10,6 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from priomon_core.formatting import format_duration
 from priomon_node.inspection.host import Host, list_directory, read_optional
 from priomon_node.inspection.items import Reading, Report, State, Verdict, format_count, make_item
 
@@ -58,16 +57,17 @@ def judge_filesystem(devices: Mapping[str, Device], history: ErrorHistory, now: 
     total = format_count(len(devices), "device")
     missing = sum(bool(device.is_missing) for device in devices.values())
     if missing:
-        return State.WARNING, f"is degraded: {len(devices) - missing} of {total}"
+        return Verdict(State.WARNING, f"is degraded: {len(devices) - missing} of {total}", missing)
     errors = sum(history.counts.values())
     if history.grew_at is not None and now - history.grew_at < ERROR_WARNING_SECONDS:
-        age = format_duration(now - history.grew_at)
-        return State.WARNING, f"has new device errors: {errors:,} in total, last noticed {age} ago"
+        return Verdict(State.WARNING, f"has new device errors: {errors:,} in total", errors)
     if not devices or any(None in device for device in devices.values()):
-        return State.UNKNOWN, "does not report its error counters, which requires Linux 5.14"
+        return Verdict(
+            State.UNKNOWN, "does not report its error counters, which requires Linux 5.14"
+        )
     if errors:
-        return State.OK, f"has {total} and {format_count(errors, 'earlier error')}"
-    return State.OK, f"has {total} and no errors"
+        return Verdict(State.OK, f"has {total} and {format_count(errors, 'earlier error')}")
+    return Verdict(State.OK, f"has {total} and no errors")
 
 
 def collect(host: Host, previous: Reading) -> Report:

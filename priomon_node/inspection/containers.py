@@ -15,11 +15,21 @@ from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from priomon_node.inspection.host import Host, NotFoundError, ReadError
-from priomon_node.inspection.items import Reading, Report, State, Verdict, make_item, unreadable
+from priomon_node.inspection.items import (
+    Item,
+    Reading,
+    Report,
+    State,
+    Verdict,
+    make_item,
+    unreadable,
+)
 from priomon_node.inspection.restarts import Restarts, judge_restarts, track_restarts
 
 KIND = "container"
 ENGINE_TIMEOUT_SECONDS = 30.0
+# An engine whose socket has disappeared is reported as unknown for this long.
+ENGINE_MEMORY_SECONDS = 24 * 3600.0
 
 # `docker stop` sends SIGTERM (143), and SIGKILL (137) if the container ignores that.
 CLEAN_EXIT_CODES = (0, 137, 143)
@@ -37,7 +47,7 @@ class Engine(NamedTuple):
 
 
 class Container(NamedTuple):
-    """The status of a container. `add_details` fills in `is_oom_killed` and `restarts`."""
+    """The status of a container. `add_details` fills in the fields that have defaults."""
 
     id: str
     name: str
@@ -46,6 +56,7 @@ class Container(NamedTuple):
     is_unhealthy: bool
     is_oom_killed: bool = False
     restarts: Restarts | None = None
+    pid: int = 0  # of its main process, or 0 if it is not running
 
 
 def parse_container(entry: Mapping[str, Any], unhealthy_ids: Collection[str] = ()) -> Container:
@@ -67,13 +78,16 @@ def add_details(
 ) -> Container:
     """Complete a container with the response to `GET /containers/ID/json`."""
     status = details["State"]
-    started = datetime.fromisoformat(status["StartedAt"]).timestamp()
+    # Docker counts a restart when the container exits, up to a minute before it starts it again.
+    last_restart = status["FinishedAt" if status["Status"] == "restarting" else "StartedAt"]
+    started = datetime.fromisoformat(last_restart).timestamp()
     created = datetime.fromisoformat(details["Created"]).timestamp()
     return container._replace(
         state=status["Status"],
         exit_code=status["ExitCode"],
         is_oom_killed=status["OOMKilled"],
         restarts=track_restarts(previous, details["RestartCount"], started, created),
+        pid=status.get("Pid", 0),
     )
 
 
@@ -82,33 +96,35 @@ def judge_container(container: Container, now: float) -> Verdict:
     # Check the state first, because a stopped container keeps its last health status.
     if container.state in ("exited", "stopped", "created", "configured", "initialized"):
         if container.is_oom_killed:
-            return State.FAILING, "was killed for lack of memory"
+            return Verdict(State.FAILING, "was killed for lack of memory")
         if container.exit_code not in CLEAN_EXIT_CODES:
-            return State.FAILING, f"exited with status {container.exit_code}"
-        return State.OK, "is stopped"
+            return Verdict(State.FAILING, f"exited with status {container.exit_code}")
+        return Verdict(State.OK, "is stopped")
     if container.state in ("paused", "stopping", "removing"):
-        return State.OK, f"is {container.state}"
+        return Verdict(State.OK, f"is {container.state}")
     if container.state == "dead":
-        return State.FAILING, "is dead: the engine could not stop or remove it"
+        return Verdict(State.FAILING, "is dead: the engine could not stop or remove it")
     if container.state not in ("running", "restarting"):
-        return State.UNKNOWN, f"is in the unrecognized state {container.state}"
+        return Verdict(State.UNKNOWN, f"is in the unrecognized state {container.state}")
 
     loop = judge_restarts(container.restarts, now) if container.restarts else None
-    if loop and loop[0] is State.FAILING:
+    if loop and loop.state is State.FAILING:
         return loop
     if container.state == "restarting":
         if container.is_oom_killed:
-            return State.FAILING, "was killed for lack of memory and is restarting"
-        return State.WARNING, f"exited with status {container.exit_code} and is restarting"
+            return Verdict(State.FAILING, "was killed for lack of memory and is restarting")
+        return Verdict(State.WARNING, f"exited with status {container.exit_code} and is restarting")
     if container.is_unhealthy:
-        return State.FAILING, "is unhealthy: its health check fails"
+        return Verdict(State.FAILING, "is unhealthy: its health check fails")
     if container.is_oom_killed:
-        return State.WARNING, "is running, but one of its processes was killed for lack of memory"
-    return loop or (State.OK, "is running")
+        return Verdict(
+            State.WARNING, "is running, but one of its processes was killed for lack of memory"
+        )
+    return loop or Verdict(State.OK, "is running")
 
 
-def find_engines(host: Host) -> list[Engine]:
-    """Return the system's engines, and the current user's rootless engines."""
+def find_engines(host: Host, expected: Collection[str] = ()) -> list[Engine]:
+    """Return the system's engines, this user's rootless engines, and those named `expected`."""
     docker_socket = host.root / "run/docker.sock"
     docker_host = host.environment.get("DOCKER_HOST", "")
     is_configured = docker_host.startswith("unix://")
@@ -131,7 +147,7 @@ def find_engines(host: Host) -> list[Engine]:
     ]
     engines: dict[str, Engine] = {}
     for engine, is_expected in candidates:
-        if is_expected or not _is_missing(engine.socket):
+        if is_expected or engine.name in expected or not _is_missing(engine.socket):
             engines.setdefault(os.path.realpath(engine.socket), engine)
     return list(engines.values())
 
@@ -146,26 +162,72 @@ def _is_missing(path: Path) -> bool:
 
 
 def collect(host: Host, previous: Reading) -> Report:
-    """Check the containers of all engines."""
-    report = Report([], {})
-    for engine in find_engines(host):
-        engine_previous = previous.get(engine.name, {})
+    """Check the containers of all engines.
+
+    For each engine, the reading has the time of its last response, its containers' restart counters
+    and the IDs and main processes of its running containers.
+    """
+    items: list[Item] = []
+    reading: Reading = {}
+    is_complete = True
+    now = host.unix_time()
+    recent = {
+        name: saved
+        for name, saved in previous.items()
+        if now - saved["seen_at"] < ENGINE_MEMORY_SECONDS
+    }
+    for engine in find_engines(host, recent):
+        saved_restarts = previous.get(engine.name, {}).get("restarts", {})
         try:
-            verdicts, reading = _check_engine(host, engine, engine_previous)
+            results = _check_engine(host, engine, saved_restarts)
         except ReadError as error:
-            verdicts, reading = {engine.name: unreadable(error)}, engine_previous
-        report.reading[engine.name] = reading
-        taken = {item.name for item in report.items}
-        for name, verdict in verdicts.items():
-            unique_name = f"{name} ({engine.name})" if name in taken else name
-            report.items.append(make_item(KIND, unique_name, verdict))
-    return report
+            items.append(make_item(KIND, engine.name, unreadable(error)))
+            is_complete = False
+            if engine.name in recent:
+                reading[engine.name] = recent[engine.name] | {"running": {}}
+            continue
+
+        taken = {item.name for item in items}
+        running = {}
+        for container, verdict in results:
+            name = container.name
+            if name in taken:
+                name = f"{name} ({engine.name})"
+            items.append(make_item(KIND, name, verdict))
+            if container.pid:
+                running[name] = (container.id, container.pid)
+        restarts = {container.name: container.restarts for container, _ in results}
+        reading[engine.name] = {"seen_at": now, "restarts": restarts, "running": running}
+    return Report(items, reading, is_complete)
+
+
+def running_containers(reading: Reading) -> dict[str, tuple[str, int]]:
+    """Return the ID and the main process of each running container in a reading, by name."""
+    return {
+        name: (container_id, pid)
+        for engine in reading.values()
+        for name, (container_id, pid) in engine["running"].items()
+    }
+
+
+def _is_docker_stopped(host: Host, engine: Engine) -> bool:
+    """Return whether Docker is stopped, so that a request would make systemd start it again."""
+    units = host.root / "run/systemd/units"
+    return (
+        engine.socket == host.root / "run/docker.sock"
+        and host.find_program("dockerd") is not None
+        and units.is_dir()
+        and not (units / "invocation:docker.service").is_symlink()
+        and _is_missing(host.root / "run/docker.pid")
+    )
 
 
 def _list_containers(host: Host, engine: Engine) -> list[Container]:
     if _is_missing(engine.socket):
         advice = "run `systemctl enable --now podman.socket`" if engine.is_podman else "start it"
         raise ReadError(f"{engine.socket} does not exist; {advice}")
+    if _is_docker_stopped(host, engine):
+        raise ReadError("docker.service is not running")
     unhealthy_ids = set()
     if engine.is_podman:  # Podman's list omits health, but filtering by health works
         unhealthy_ids = {entry["Id"] for entry in host.get_json(engine.socket, LIST_UNHEALTHY)}
@@ -174,30 +236,27 @@ def _list_containers(host: Host, engine: Engine) -> list[Container]:
 
 
 def _check_engine(
-    host: Host, engine: Engine, previous: Reading
-) -> tuple[dict[str, Verdict], Reading]:
-    """Return the health and the restart counters of an engine's containers, keyed by name."""
+    host: Host, engine: Engine, saved_restarts: Reading
+) -> list[tuple[Container, Verdict]]:
+    """Return an engine's containers and their health."""
     deadline = host.monotonic_time() + ENGINE_TIMEOUT_SECONDS
-    verdicts = {}
-    reading = {}
-    for container in _list_containers(host, engine):
-        saved = previous.get(container.name)
+    results = []
+    for listed in _list_containers(host, engine):
+        saved = saved_restarts.get(listed.name)
         restarts = Restarts(*saved) if saved else None
         try:
             if host.monotonic_time() > deadline:
                 raise ReadError(f"{engine.name} took more than {ENGINE_TIMEOUT_SECONDS:g} s")
-            details = host.get_json(engine.socket, f"/containers/{quote(container.id)}/json")
+            details = host.get_json(engine.socket, f"/containers/{quote(listed.id)}/json")
         except NotFoundError:
             continue  # the container has just been removed
         except ReadError as error:
             # The list can show that a container has failed, but not that it is healthy.
-            verdict = judge_container(container, host.unix_time())
-            if verdict[0] is State.OK:
+            verdict = judge_container(listed, host.unix_time())
+            if verdict.state is State.OK:
                 verdict = unreadable(error)
+            results.append((listed._replace(restarts=restarts), verdict))
         else:
-            container = add_details(container, details, restarts)
-            restarts = container.restarts
-            verdict = judge_container(container, host.unix_time())
-        verdicts[container.name] = verdict
-        reading[container.name] = restarts
-    return verdicts, reading
+            container = add_details(listed, details, restarts)
+            results.append((container, judge_container(container, host.unix_time())))
+    return results

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import subprocess
 import time
 from collections.abc import Mapping
-from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -66,6 +66,7 @@ class Host:
         self.environment = environment
         self.root = root
         self._timeout_seconds = timeout_seconds
+        self._abandoned: dict[tuple[str, ...], subprocess.Popen[str]] = {}  # by command
 
     def unix_time(self) -> float:
         """Return the current Unix time in seconds."""
@@ -87,6 +88,11 @@ class Host:
                 return path
         return None
 
+    def require_access(self, device: Path) -> None:
+        """Raise `ReadError` if a device exists and this process may not open it."""
+        if os.access(device, os.F_OK) and not os.access(device, os.R_OK):
+            raise ReadError(f"permission denied for {device}")
+
     def is_running(self, name: str, *arguments: str) -> bool:
         """Return whether this user runs a program whose first arguments are `arguments`."""
         for process in self.root.glob("proc/[0-9]*"):
@@ -103,6 +109,9 @@ class Host:
         program = self.find_program(name)
         if program is None:
             raise ReadError(f"{name} is not installed")
+        earlier = self._abandoned.get((name, *arguments))
+        if earlier is not None and earlier.poll() is None:
+            raise ReadError(f"an earlier {name} hangs and cannot be killed")
         try:
             process = subprocess.Popen(
                 [program, *arguments],
@@ -119,37 +128,55 @@ class Host:
             stdout, stderr = process.communicate(timeout=self._timeout_seconds)
         except subprocess.TimeoutExpired:
             _abandon(process)
+            self._abandoned[name, *arguments] = process
             raise ReadError(f"{name} timed out after {self._timeout_seconds:g} s") from None
         return Output(process.returncode, stdout, stderr)
 
     def get_json(self, socket_path: Path, target: str) -> Any:
         """Send a GET request to a Unix socket and parse the response. Raises `ReadError`."""
         try:
-            with closing(HTTPConnection("localhost")) as connection:
-                connection.sock = socket.socket(socket.AF_UNIX)
-                connection.sock.settimeout(self._timeout_seconds)
-                connection.sock.connect(str(socket_path))
-                connection.request("GET", target)
-                with connection.getresponse() as response:
-                    body = response.read(MAX_RESPONSE_BYTES + 1)
+            response = self._request(socket_path, target)
         except PermissionError:
-            raise ReadError(f"permission denied for {socket_path}; run as root") from None
+            raise ReadError(f"permission denied for {socket_path}") from None
         except TimeoutError:
             raise ReadError(f"{socket_path} timed out after {self._timeout_seconds:g} s") from None
         except OSError as error:
             raise ReadError(f"{socket_path}: {error.strerror or error}") from None
-        except HTTPException:
-            raise ReadError(f"{socket_path} sent an invalid HTTP response") from None
 
-        if response.status != 200:
-            error_type = NotFoundError if response.status == 404 else ReadError
-            raise error_type(f"{socket_path} responded with HTTP {response.status}")
-        if len(body) > MAX_RESPONSE_BYTES:
-            raise ReadError(f"{socket_path} sent more than {MAX_RESPONSE_BYTES:,} bytes")
+        head, _, body = response.partition(b"\r\n\r\n")
+        status_line = re.match(rb"HTTP/1\.[01] (\d{3})", head)
+        if status_line is None:
+            raise ReadError(f"{socket_path} sent an invalid HTTP response")
+        status = int(status_line[1])
+        if status != 200:
+            error_type = NotFoundError if status == 404 else ReadError
+            raise error_type(f"{socket_path} responded with HTTP {status}")
         try:
             return json.loads(body)
         except ValueError:
             raise ReadError(f"{socket_path} sent invalid JSON") from None
+
+    def _request(self, socket_path: Path, target: str) -> bytes:
+        """Return the whole response to a GET request, with one deadline for all of it.
+
+        An HTTP/1.0 response is never chunked and ends with the connection, so this needs no HTTP
+        library. Importing `http.client` would take longer than querying 30 containers.
+        """
+        deadline = time.monotonic() + self._timeout_seconds
+        response = bytearray()
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.settimeout(self._timeout_seconds)
+            connection.connect(str(socket_path))
+            connection.sendall(f"GET {target} HTTP/1.0\r\nHost: localhost\r\n\r\n".encode())
+            while (remaining := deadline - time.monotonic()) > 0:
+                connection.settimeout(remaining)
+                received = connection.recv(65536)
+                if not received:
+                    return bytes(response)
+                response += received
+                if len(response) > MAX_RESPONSE_BYTES:
+                    raise ReadError(f"{socket_path} sent more than {MAX_RESPONSE_BYTES:,} bytes")
+        raise TimeoutError
 
 
 def _abandon(process: subprocess.Popen[str]) -> None:
@@ -162,12 +189,14 @@ def _abandon(process: subprocess.Popen[str]) -> None:
         process.wait(KILL_TIMEOUT_SECONDS)
 
 
-def read_text(file: Path) -> str:
+def read_text(file: Path | str) -> str:
     """Return the text of a file without surrounding white space. Raises `OSError`."""
-    return file.read_text("utf-8", errors="replace").strip()
+    # For the small files in /proc and /sys, this is several times as fast as `Path.read_text`.
+    with open(file, "rb", buffering=0) as opened:  # noqa: PTH123
+        return opened.readall().decode(errors="replace").strip()
 
 
-def read_optional(file: Path) -> str:
+def read_optional(file: Path | str) -> str:
     """Return the text of a sysfs attribute, or an empty string if it is not available."""
     try:
         return read_text(file)

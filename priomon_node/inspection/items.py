@@ -18,38 +18,48 @@ class State(StrEnum):
     OK = "ok"
 
 
-Verdict = tuple[State, str]
-"""A state, and its reason as a sentence without the subject, such as "is degraded"."""
+class Verdict(NamedTuple):
+    """A state, and its reason as a sentence without the subject, such as "is degraded"."""
+
+    state: State
+    predicate: str
+    damage: int = 0
 
 
 class Item(NamedTuple):
     """The health of one container, unit, array, pool, file system or disk.
 
-    `name` and `reason` contain untrusted text, which must be escaped for display.
+    `name` and `reason` contain untrusted text, which must be escaped for display. `damage` counts
+    lost disks, bad sectors or errors, so that it grows when a problem gets worse within one state.
     """
 
     kind: str
     name: str
     state: State
     reason: str
+    damage: int = 0
 
 
 class Report(NamedTuple):
-    """A collector's results, and the counters to pass to its next run."""
+    """A collector's results, and the counters to pass to its next run.
+
+    If `is_complete` is false, an item that is not listed may still exist.
+    """
 
     items: list[Item]
     reading: Reading
+    is_complete: bool = True
 
 
 def make_item(kind: str, name: str, verdict: Verdict) -> Item:
     """Return an item whose reason is a complete sentence that starts with its name."""
-    state, predicate = verdict
-    return Item(kind, name, state, f"{name} {predicate.rstrip('.')}.")
+    state, predicate, damage = verdict
+    return Item(kind, name, state, f"{name} {predicate.rstrip('.')}.", damage)
 
 
 def unreadable(cause: object) -> Verdict:
     """Return the `UNKNOWN` state and its reason for an item or source that cannot be read."""
-    return State.UNKNOWN, f"cannot be read: {cause}"
+    return Verdict(State.UNKNOWN, f"cannot be read: {cause}")
 
 
 def format_count(count: int, noun: str) -> str:

@@ -60,31 +60,33 @@ def parse_mdstat(text: str) -> list[Array]:
 def judge_array(array: Array) -> Verdict:
     """Return the health of an array."""
     if array.is_container:  # always inactive; the arrays inside it are listed separately
-        return State.OK, "is a metadata container for other arrays"
+        return Verdict(State.OK, "is a metadata container for other arrays")
     if array.state in ("inactive", "broken"):
-        return State.FAILING, f"is {array.state}"
+        return Verdict(State.FAILING, f"is {array.state}")
     if array.state != "active":
-        return State.UNKNOWN, f"is in the unrecognized state {array.state}"
+        return Verdict(State.UNKNOWN, f"is in the unrecognized state {array.state}")
     if array.slots is None or array.working is None:
         if array.level not in ("raid0", "linear"):
-            return State.UNKNOWN, "does not report how many of its disks work"
+            return Verdict(State.UNKNOWN, "does not report how many of its disks work")
         if array.faulty:
-            return State.FAILING, f"has no redundancy and has lost {format_names(array.faulty)}"
-        return State.OK, "is active, without redundancy"
+            return Verdict(
+                State.FAILING, f"has no redundancy and has lost {format_names(array.faulty)}"
+            )
+        return Verdict(State.OK, "is active, without redundancy")
 
     disks = f"{array.working} of {format_count(array.slots, 'disk')}"
     progress = f", {array.operation} at {array.percent_done}%" if array.operation else ""
     lost = array.slots - array.working
     if lost > _TOLERATED_LOSSES.get(array.level, array.slots - 1):
-        return State.FAILING, f"has failed: {disks}"
+        return Verdict(State.FAILING, f"has failed: {disks}", lost)
     if lost > 0:
-        return State.WARNING, f"is degraded: {disks}{progress}"
+        return Verdict(State.WARNING, f"is degraded: {disks}{progress}", lost)
     if array.faulty:
-        return State.WARNING, f"has {disks}, but {format_names(array.faulty)} failed"
+        return Verdict(State.WARNING, f"has {disks}, but {format_names(array.faulty)} failed")
     if array.operation in ("resync", "recovery", "reshape"):
-        return State.WARNING, f"is synchronizing: {disks}{progress}"
+        return Verdict(State.WARNING, f"is synchronizing: {disks}{progress}")
     # This includes a scheduled check, and "resync=DELAYED", which is how a queued check appears.
-    return State.OK, f"is active: {disks}{progress}"
+    return Verdict(State.OK, f"is active: {disks}{progress}")
 
 
 def collect(host: Host, previous: Reading) -> Report:

@@ -56,8 +56,10 @@ def judge_restarts(restarts: Restarts, now: float) -> Verdict | None:
     stable_after = max(STABLE_INTERVALS * interval, MIN_STABLE_SECONDS)
     if interval <= MAX_LOOP_INTERVAL_SECONDS and uptime < stable_after:
         rate = f"about every {format_duration(max(interval, 1))}"
-        return State.FAILING, f"is in a crash loop: {total:,} restarts, {rate}"
+        return Verdict(State.FAILING, f"is in a crash loop: {total:,} restarts, {rate}")
     if uptime < MIN_STABLE_SECONDS:
         # The mean interval hides a crash loop that began recently. The next restart will reveal it.
-        return State.WARNING, f"restarted {format_duration(uptime)} ago, {total:,} times in total"
+        return Verdict(
+            State.WARNING, f"restarted {format_duration(uptime)} ago, {total:,} times in total"
+        )
     return None

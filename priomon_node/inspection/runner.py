@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from priomon_node.inspection import btrfs, containers, md, smart, systemd, zfs
 from priomon_node.inspection.host import Host, ReadError
 from priomon_node.inspection.items import Item, Reading, Report, State, make_item, unreadable
-from priomon_node.state import Stored, unchanged
+from priomon_node.state_file import Stored, unchanged
 
 
 class Source(NamedTuple):
@@ -37,18 +38,40 @@ def _parse_readings(content: Any) -> dict[str, Reading]:
 READINGS = Stored("readings.json", _parse_readings, (unchanged,))
 
 
+class Inspection(NamedTuple):
+    """The results of all collectors.
+
+    `items` are sorted worst first. `readings` is the argument `previous` of the next run.
+    `unread_kinds` are the kinds of which some items may be missing.
+    """
+
+    items: list[Item]
+    readings: dict[str, Reading]
+    unread_kinds: frozenset[str]
+
+
 def inspect_host(
     host: Host, previous: Mapping[str, Reading], sources: Sequence[Source] = SOURCES
-) -> tuple[list[Item], dict[str, Reading]]:
-    """Return all items, worst first, and the readings to pass as `previous` to the next run."""
-    items = []
-    readings = {}
-    for source in sources:
-        report = _run_collector(source, host, previous.get(source.kind, {}))
-        items += sorted(report.items)
-        readings[source.kind] = report.reading
-    items.sort(key=lambda item: list(State).index(item.state))
-    return items, readings
+) -> Inspection:
+    """Run the collectors. All sources are for Linux, so other systems have no items."""
+    if sys.platform != "linux":
+        sources = ()
+    reports = {
+        source.kind: _run_collector(source, host, previous.get(source.kind, {}))
+        for source in sources
+    }
+    items = [item for report in reports.values() for item in sorted(report.items)]
+    return Inspection(
+        items=sort_worst_first(items),
+        readings={kind: report.reading for kind, report in reports.items()},
+        unread_kinds=frozenset(kind for kind, report in reports.items() if not report.is_complete),
+    )
+
+
+def sort_worst_first(items: Sequence[Item]) -> list[Item]:
+    """Sort items by state, keeping the order of those with the same state."""
+    states = list(State)
+    return sorted(items, key=lambda item: states.index(item.state))
 
 
 def _run_collector(source: Source, host: Host, previous: Reading) -> Report:
@@ -61,4 +84,5 @@ def _run_collector(source: Source, host: Host, previous: Reading) -> Report:
     except Exception as error:
         cause = f"unexpected data ({type(error).__name__}: {error})"
         previous = {}  # corrupt saved counters must not break every later run
-    return Report([make_item(source.kind, source.name, unreadable(cause))], previous)
+    item = make_item(source.kind, source.name, unreadable(cause))
+    return Report([item], previous, is_complete=False)

@@ -25,7 +25,10 @@ from priomon_node.inspection.smart_data import (
 
 KIND = "disk"
 RECENT_IO_SECONDS = 300.0
+QUERY_INTERVAL_SECONDS = 600.0
 IDLE_QUERY_INTERVAL_SECONDS = 24 * 3600.0
+MISSING_WARNING_SECONDS = 24 * 3600.0
+MIN_SHOWN_AGE_SECONDS = 2 * 3600.0
 
 # smartctl's exit statuses. 3 and 5 are values that we pass to the option -n, not bit masks.
 _USAGE_ERROR = 1
@@ -45,6 +48,7 @@ class Disk(NamedTuple):
     device_type: str  # for smartctl's option -d
     is_spinning: bool = False
     is_suspended: bool = False  # by the kernel's runtime power management
+    is_usb: bool = False
 
 
 def find_disks(host: Host) -> list[Disk]:
@@ -88,6 +92,7 @@ def _read_scsi_disk(directory: Path) -> Disk | None:
         device_type=device_type,
         is_spinning=read_optional(directory / "queue/rotational") != "0",
         is_suspended=read_optional(directory / "device/power/runtime_status") == "suspended",
+        is_usb=is_usb,
     )
 
 
@@ -119,14 +124,27 @@ def collect(host: Host, previous: Reading) -> Report:
     """Check all physical disks."""
     report = Report([], {})
     now = host.unix_time()
-    sectors_by_name = parse_diskstats(read_optional(host.root / "proc/diskstats"))
-    for disk in find_disks(host):
+    disks = find_disks(host)
+    sectors_by_name = parse_diskstats(read_optional(host.root / "proc/diskstats")) if disks else {}
+    for disk in disks:
         saved = previous.get(disk.identity, {})
         sectors = sectors_by_name.get(disk.name, 0)
         is_awake = not disk.is_spinning or has_recent_io(saved, sectors, now)
         verdict, saved = _check_disk(host, disk, is_awake, saved, now)
         report.items.append(make_item(KIND, disk.name, verdict))
-        report.reading[disk.identity] = saved | {"sectors": sectors, "seen_at": now}
+        seen = {"name": disk.name, "is_usb": disk.is_usb, "sectors": sectors, "seen_at": now}
+        report.reading[disk.identity] = saved | seen
+
+    # A dying disk often drops off the bus, which must not look like a recovery.
+    since = now - min(host.monotonic_time(), MISSING_WARNING_SECONDS)
+    for identity, saved in previous.items():
+        is_missing = identity not in report.reading and saved["seen_at"] > since
+        is_replaced = any(item.name == saved["name"] for item in report.items)
+        if is_missing and not is_replaced and "verdict" in saved and not saved["is_usb"]:
+            state = State.FAILING if saved["verdict"][0] == State.FAILING else State.WARNING
+            verdict = Verdict(state, "is no longer detected")
+            report.items.append(make_item(KIND, saved["name"], verdict))
+            report.reading[identity] = saved
     return report
 
 
@@ -134,25 +152,49 @@ def _check_disk(
     host: Host, disk: Disk, is_awake: bool, saved: Reading, now: float
 ) -> tuple[Verdict, Reading]:
     """Return a disk's health, and the updated state to save for the next run."""
-    if host.find_program("smartctl") is None:
-        return unreadable("smartctl is not installed; install smartmontools"), saved
-    age = now - saved["judged_at"] if "judged_at" in saved else None
     try:
-        data = _query(host, disk, is_awake) if may_query(disk, is_awake, age) else None
+        host.require_access(host.root / "dev" / disk.name)
     except ReadError as error:
         return unreadable(error), saved
+    if host.find_program("smartctl") is None:
+        return unreadable("smartctl is not installed; install smartmontools"), saved
+
+    age = now - saved["judged_at"] if "judged_at" in saved else None
+    was_just_queried = 0 <= now - saved.get("queried_at", 0) < QUERY_INTERVAL_SECONDS
+    has_woken = is_awake and saved.get("was_asleep", False)
+    if (has_woken or not was_just_queried) and may_query(disk, is_awake, age):
+        saved = saved | _update_health(host, disk, is_awake, saved, now)
+    return _last_verdict(saved, now), saved
+
+
+def _update_health(host: Host, disk: Disk, is_awake: bool, saved: Reading, now: float) -> Reading:
+    """Query a disk, and return the changes to its saved state."""
+    attempt = {"queried_at": now, "was_asleep": False, "error": None}
+    try:
+        data = _query(host, disk, is_awake)
+    except ReadError as error:
+        return attempt | {"error": unreadable(error).predicate}
     if data is None:
-        if age is None:
-            return (State.UNKNOWN, "may be asleep, and will be checked when it is in use"), saved
-        state, reason = saved["verdict"]
-        return (State(state), f"{reason} (checked {format_duration(age)} ago; now idle)"), saved
+        return attempt | {"was_asleep": not is_awake}
 
     baselines = {name: Baseline(*values) for name, values in saved.get("baselines", {}).items()}
     baselines = track_counters(baselines, parse_counters(data), now)
     verdict = judge_disk(data, baselines, now)
-    if verdict[0] is State.UNKNOWN:
-        return verdict, saved
-    return verdict, {"verdict": verdict, "judged_at": now, "baselines": baselines}
+    if verdict.state is State.UNKNOWN:
+        return attempt | {"error": verdict.predicate}
+    return attempt | {"verdict": verdict, "judged_at": now, "baselines": baselines}
+
+
+def _last_verdict(saved: Reading, now: float) -> Verdict:
+    if saved.get("error"):
+        return Verdict(State.UNKNOWN, saved["error"])
+    if "verdict" not in saved:
+        return Verdict(State.UNKNOWN, "may be asleep, and will be checked when it is in use")
+    state, predicate, damage = saved["verdict"]
+    age = now - saved["judged_at"]
+    if age >= MIN_SHOWN_AGE_SECONDS:
+        predicate += f" (checked {format_duration(age)} ago; now idle)"
+    return Verdict(State(state), predicate, damage)
 
 
 def _query(host: Host, disk: Disk, is_awake: bool) -> SmartData | None:

@@ -94,22 +94,32 @@ def judge_disk(data: SmartData, baselines: Mapping[str, Baseline], now: float) -
         return unreadable(_describe_error(data))
     passed = data.get("smart_status", {}).get("passed")
     critical_warning = _nvme_log(data).get("critical_warning", 0)
+    damage = _count_damage(data)
     if passed is False or critical_warning or status & (_DISK_FAILING | _ATTRIBUTE_FAILING):
         causes = [text for bit, text in enumerate(_NVME_WARNINGS) if critical_warning >> bit & 1]
         for attribute in _ata_attributes(data):
             if attribute.get("when_failed") == "now":
                 causes.append(f"{attribute['name']} has reached its threshold")
         details = f": {format_names(causes)}" if causes else ""
-        return State.FAILING, f"reports that it is failing{details}"
+        return Verdict(State.FAILING, f"reports that it is failing{details}", damage)
 
     defects = list(_find_defects(data, baselines, now))
     if defects:
-        return State.WARNING, f"has {format_names(defects)}"
+        return Verdict(State.WARNING, f"has {format_names(defects)}", damage)
     if passed is None:
-        return State.UNKNOWN, "reports no SMART health status"
+        return Verdict(State.UNKNOWN, "reports no SMART health status")
     minor = [format_count(count, name) for name, count in parse_counters(data).items() if count]
     details = f", with {format_names(minor)}" if minor else ""
-    return State.OK, f"passes its SMART health check{details}"
+    return Verdict(State.OK, f"passes its SMART health check{details}")
+
+
+def _count_damage(data: SmartData) -> int:
+    """Return a number that grows with every new defect that is worth a warning."""
+    log = _nvme_log(data)
+    excess_wear: int = max(log.get("percentage_used", 0) - WEAR_WARNING_PERCENT + 1, 0)
+    media_errors: int = log.get("media_errors", 0)
+    has_failed_test = bool(data["smartctl"]["exit_status"] & _SELF_TEST_FAILED)
+    return sum(parse_counters(data).values()) + media_errors + excess_wear + has_failed_test
 
 
 def _find_defects(data: SmartData, baselines: Mapping[str, Baseline], now: float) -> Iterator[str]:
@@ -134,7 +144,7 @@ def _describe_error(data: SmartData) -> str:
         if message["severity"] == "error":
             text: str = message["string"].strip().partition("\n")[0]
             if "Permission denied" in text or "not permitted" in text:
-                return "permission denied; run as root"
+                return "permission denied"
             return text
     return f"smartctl exited with status {data['smartctl']['exit_status']}"
 

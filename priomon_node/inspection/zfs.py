@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from priomon_core.formatting import format_names
@@ -17,6 +18,7 @@ from priomon_node.inspection.items import Reading, Report, State, Verdict, make_
 
 KIND = "zfs"
 RECHECK_SECONDS = 1.0
+LIST_ARGUMENTS = ("list", "-H", "-p", "-d", "0", "-o", "name,used,available")
 
 _FAILED_STATES = ("FAULTED", "UNAVAIL", "SUSPENDED", "REMOVED", "OFFLINE")
 _HEALTHY_DEVICE_STATES = ("ONLINE", "AVAIL", "INUSE")  # the last two are for spares
@@ -100,9 +102,11 @@ def _walk_devices(parent: Mapping[str, Any]) -> Iterator[Device]:
 def judge_pool(pool: Pool, unread_cause: str = "zpool status does not report them") -> Verdict:
     """Return the health of a pool. `unread_cause` says why its errors may not be known."""
     if pool.state in _FAILED_STATES:
-        return State.FAILING, f"is not usable: its state is {pool.state}"
+        return Verdict(State.FAILING, f"is not usable: its state is {pool.state}")
     if pool.has_data_errors:
-        return State.FAILING, "has permanent data errors; `zpool status -v` lists the files"
+        return Verdict(
+            State.FAILING, "has permanent data errors; `zpool status -v` lists the files"
+        )
 
     problems = [
         f"{device.name} is {device.state}"
@@ -115,29 +119,42 @@ def judge_pool(pool: Pool, unread_cause: str = "zpool status does not report the
     if with_errors:
         problems.append(f"there were I/O or checksum errors on {format_names(with_errors)}")
 
+    damage = sum(
+        device.has_errors or device.state not in _HEALTHY_DEVICE_STATES for device in pool.devices
+    )
     if pool.state == "DEGRADED":
         details = f": {format_names(problems)}" if problems else ""
-        return State.WARNING, f"is degraded{details}"
+        return Verdict(State.WARNING, f"is degraded{details}", damage)
     if pool.state != "ONLINE":
-        return State.UNKNOWN, f"is in the state {pool.state}"
+        return Verdict(State.UNKNOWN, f"is in the state {pool.state}")
     if problems:
-        return State.WARNING, f"is online, but {format_names(problems)}"
+        return Verdict(State.WARNING, f"is online, but {format_names(problems)}", damage)
     if pool.has_data_errors is None:
-        return State.UNKNOWN, f"is online, but its errors cannot be read: {unread_cause}"
-    return State.OK, "is online, without errors"
+        return Verdict(State.UNKNOWN, f"is online, but its errors cannot be read: {unread_cause}")
+    return Verdict(State.OK, "is online, without errors")
+
+
+def parse_pool_space(text: str) -> dict[str, tuple[int, int]]:
+    """Return the used and free bytes of each pool, from the output of `zfs list`."""
+    rows = re.findall(r"^([^\t\n]+)\t(\d+)\t(\d+)$", text, re.MULTILINE)
+    return {name: (int(used), int(free)) for name, used, free in rows}
 
 
 def collect(host: Host, previous: Reading) -> Report:
-    """Check all imported pools."""
+    """Check all imported pools. The reading has each pool's used and free bytes, by name."""
     states = _read_confirmed_states(host)
     if not states:
         return Report([], {})
+    space = {}
     try:
         pools = {pool.name: pool for pool in _read_status(host, states)}
         verdicts = {name: judge_pool(pools.get(name, Pool(name, states[name]))) for name in states}
     except ReadError as error:
         verdicts = {name: judge_pool(Pool(name, states[name]), str(error)) for name in states}
-    return Report([make_item(KIND, name, verdict) for name, verdict in verdicts.items()], {})
+    else:
+        with suppress(ReadError):  # the agent then estimates the space from the mounted datasets
+            space = parse_pool_space(host.run("zfs", *LIST_ARGUMENTS).checked())
+    return Report([make_item(KIND, name, verdict) for name, verdict in verdicts.items()], space)
 
 
 def _read_states(host: Host) -> dict[str, str]:
@@ -158,6 +175,7 @@ def _read_confirmed_states(host: Host) -> dict[str, str]:
 
 
 def _read_status(host: Host, states: Mapping[str, str]) -> list[Pool]:
+    host.require_access(host.root / "dev/zfs")
     if "SUSPENDED" in states.values():
         raise ReadError("zpool status can hang while another pool is suspended")
     if host.is_running("zpool", "status"):

@@ -21,6 +21,7 @@ class FakeHost(Host):
         self.programs = {}
         self.responses = {}
         self.commands = []
+        self.unread_kinds = frozenset()
         self._readings = {}
 
     def write(self, path, text=""):
@@ -32,7 +33,7 @@ class FakeHost(Host):
         """Advance the clock, run all collectors, and return states and reasons by item name."""
         self.now += after
         self.commands.clear()
-        items, readings = inspect_host(self, self._readings)
+        items, readings, self.unread_kinds = inspect_host(self, self._readings)
         self._readings = READINGS.read(READINGS.write({"readings": readings}).encode())
         return {item.name: (item.state, item.reason) for item in items}
 

@@ -14,7 +14,7 @@ DAY = 86400
 
 
 def serve(host, state="running", *, socket=DOCKER, status="Up", code=0, oom=False, **history):
-    """Serve one container, web. `history` can set its `restarts`, `uptime` and `age`."""
+    """Serve one container, web. `history` can set its `restarts`, `uptime`, `downtime`, `age`."""
 
     def timestamp(key):
         return datetime.fromtimestamp(host.now - history.get(key, DAY), UTC).isoformat()
@@ -32,6 +32,7 @@ def serve(host, state="running", *, socket=DOCKER, status="Up", code=0, oom=Fals
             "ExitCode": code,
             "OOMKilled": oom,
             "StartedAt": timestamp("uptime"),
+            "FinishedAt": timestamp("downtime"),
         },
     }
 

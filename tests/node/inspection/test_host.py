@@ -50,14 +50,14 @@ def request(listener, response):
         connection, _ = listener.accept()
         with connection:
             connection.settimeout(60)
-            assert connection.recv(4096).startswith(b"GET /x HTTP/1.1")
+            assert connection.recv(4096).startswith(b"GET /x HTTP/1.0")
             connection.sendall(response)
         return result.result()
 
 
-def test_chunked_response_is_parsed(listener):
-    head = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-    assert request(listener, head + b"3\r\n[1]\r\n0\r\n\r\n") == [1]
+def test_response_is_read_until_the_connection_closes(listener):
+    numbers = list(range(20_000))
+    assert request(listener, f"HTTP/1.0 200 OK\r\nA: b\r\n\r\n{numbers}".encode()) == numbers
 
 
 @pytest.mark.parametrize(

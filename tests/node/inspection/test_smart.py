@@ -51,7 +51,7 @@ def nvme(**log):
     ],
 )
 def test_smart_data_maps_to_the_expected_disk_verdict(data, expected, reason):
-    state, text = judge_disk(data, {}, 0)
+    state, text, _ = judge_disk(data, {}, 0)
     assert state == expected
     assert reason in text
 
@@ -87,7 +87,7 @@ def test_increase_in_pending_sectors_is_a_warning_only_after_it_has_lasted_a_day
     for pending, delay, expected in steps:
         respond(host, ata(197, "Current_Pending_Sector", pending))
         assert host.inspect(after=delay)["sda"][0] == expected
-    assert host.inspect(after=1)["sda"] == ("warning", "sda has 4 pending sectors (up from 2).")
+    assert host.inspect(after=600)["sda"] == ("warning", "sda has 4 pending sectors (up from 2).")
 
 
 def test_idle_sata_disk_keeps_its_last_verdict_and_is_queried_once_a_day(host):

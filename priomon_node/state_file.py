@@ -1,0 +1,95 @@
+"""The versioned format of a state file, and its atomic replacement.
+
+This is separate from `state.py` so that the root service can use it without importing asyncio.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Generic, TypeVar
+
+from priomon_core.errors import PriomonError
+from priomon_node.platform.files import set_permission_bits, sync_folder
+
+Content = TypeVar("Content", covariant=True)
+
+_PARSE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
+
+
+class StoredError(PriomonError):
+    """A state file cannot be parsed. The message says why."""
+
+
+class NewerVersionError(StoredError):
+    """A state file was written by a newer release."""
+
+
+@dataclass(frozen=True)
+class Stored(Generic[Content]):
+    """The name and versioned JSON format of a state file.
+
+    `parse` converts the file's JSON to the agent's types, and raises `ValueError`, `TypeError` or
+    `LookupError` if it cannot. `migrations[n]` converts version n to version n + 1; only append
+    to this tuple. Version 0 has no version number in the file. Later versions are JSON objects with
+    the key "version".
+    """
+
+    name: str
+    parse: Callable[[Any], Content]
+    migrations: tuple[Callable[[Any], Any], ...] = ()
+    durable: bool = False
+    """Whether writes are synced to disk, so that they survive a power cut."""
+
+    def read(self, text: bytes) -> Content:
+        """Parse a file's bytes, migrating older versions. Raises `StoredError`."""
+        newest = len(self.migrations)
+        try:
+            content = json.loads(text)
+            version = content.pop("version", 0) if isinstance(content, dict) else 0
+            if version > newest:
+                raise NewerVersionError(
+                    f"a later release of PrioMon wrote it in version {version}, "
+                    f"and this release reads up to version {newest}"
+                )
+            for migrate in self.migrations[version:]:
+                content = migrate(content)
+            return self.parse(content)
+        except _PARSE_ERRORS as error:
+            raise StoredError(str(error) or type(error).__name__) from None
+
+    def write(self, content: Any) -> str:
+        """Return the text of a file with this content, in the newest version."""
+        if self.migrations:
+            content = {"version": len(self.migrations)} | content
+        return json.dumps(content) + "\n"
+
+
+def unchanged(content: Any) -> Any:
+    """Return the content as it is. Use this as the migration for a version with the same layout."""
+    return content
+
+
+def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600) -> None:
+    """Replace a file atomically. If `durable`, sync it so that it also survives a power cut."""
+    file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    temporary = file.with_name(f".{file.name}.draft")
+    try:
+        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
+        with open(descriptor, "w", encoding="utf-8") as opened:  # noqa: PTH123
+            set_permission_bits(descriptor, mode)  # a service may have to read the file
+            opened.write(text)
+            opened.flush()
+            if durable:
+                os.fsync(descriptor)
+        temporary.replace(file)
+    except OSError:
+        with suppress(OSError):
+            temporary.unlink()
+        raise
+    if durable:
+        sync_folder(file.parent)
