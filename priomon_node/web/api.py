@@ -7,14 +7,13 @@ pages.py has the routes for browsers.
 from __future__ import annotations
 
 import asyncio
-import json
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from inspect import isawaitable
 from math import ceil
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from starlette.convertors import PathConvertor, register_url_convertor
 from starlette.exceptions import HTTPException
@@ -47,8 +46,9 @@ from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
+from priomon_node.web.endpoints import ROUTES, endpoint, read_json_body
 from priomon_node.web.pages import Pages, error_response
-from priomon_node.web.server import App, build_app, read_body
+from priomon_node.web.server import App, build_app
 from priomon_node.web.streams import EventSource, Stream, event_stream, live_updates
 
 if TYPE_CHECKING:
@@ -64,7 +64,6 @@ if TYPE_CHECKING:
     from priomon_node.supervisor import Supervisor
 
 DAY_SECONDS = 86_400.0
-MAX_BODY_BYTES = 4 << 10
 MAX_QUERY_SECONDS = 60.0
 MAX_HISTORY_SECONDS = 100 * 365 * DAY_SECONDS
 MAX_POINTS = 2000
@@ -80,9 +79,6 @@ ERROR_STATUSES: dict[type[Exception], int] = {
 }
 # Changes under these paths are confirmed only once they are on disk.
 DURABLE_PATHS = ("/v1/alerts/channels", "/v1/alerts/rules", "/v1/silences", "/v1/nodes/")
-
-Handler = TypeVar("Handler", bound=Callable[..., Any])
-ROUTES: list[tuple[str, str, str]] = []  # HTTP method, path, and the name of a method of `Api`
 
 
 class Components(Protocol):
@@ -107,17 +103,6 @@ class Components(Protocol):
 
     def reload(self) -> list[str]:
         """Reload the settings, and return the errors that prevented it."""
-
-
-def endpoint(route: str) -> Callable[[Handler], Handler]:
-    """Register a method of `Api` as the handler of a route such as "GET /v1/nodes"."""
-    method, path = route.split()
-
-    def register(handler: Handler) -> Handler:
-        ROUTES.append((method, path, handler.__name__))
-        return handler
-
-    return register
 
 
 class MachineNameConvertor(PathConvertor):
@@ -387,7 +372,7 @@ class Api:
     @endpoint("POST /v1/invitations")
     async def create_invitation(self, request: Request) -> Json:
         """Create an invitation: {"seconds": 3600, "uses": 10}."""
-        body = await _json_body(request)
+        body = await read_json_body(request)
         try:
             seconds = float(body["seconds"])
             uses = int(body["uses"])
@@ -438,7 +423,7 @@ class Api:
     @endpoint("POST /v1/alerts/test")
     async def test_channels(self, request: Request) -> Json:
         """Send a test notification: {"channel": NAME}, or {} for all channels."""
-        name = (await _json_body(request)).get("channel")
+        name = (await read_json_body(request)).get("channel")
         dispatcher = self._program.messenger
         if not dispatcher.channels:
             advice = "add one with `priomon alerts notify`"
@@ -457,7 +442,7 @@ class Api:
     @endpoint("POST /v1/alerts/channels")
     async def change_channels(self, request: Request) -> Json:
         """Change the cluster's channels: {"add": "ntfy:TOPIC"} or {"remove": "ntfy:TOPIC"}."""
-        match await _json_body(request):
+        match await read_json_body(request):
             case {"add": str(channel)}:
                 self._program.shared.add_channel(channel)
             case {"remove": str(channel)}:
@@ -472,7 +457,7 @@ class Api:
 
         Both forms accept "nodes" and "subjects".
         """
-        body = await _json_body(request)
+        body = await read_json_body(request)
         shared = self._program.shared
         match body:
             case {"remove": str(name)}:
@@ -500,7 +485,7 @@ class Api:
 
         "subject" and "rule" narrow it down. 0 seconds ends the silence.
         """
-        body = await _json_body(request)
+        body = await read_json_body(request)
         nodes = body.get("nodes")
         seconds = body.get("seconds")
         reason = body.get("reason", "")
@@ -536,17 +521,6 @@ class Api:
         return views.list_rules(self._agent, self._program.alerts, self._program.shared)
 
 
-async def _json_body(request: Request) -> Json:
-    """Return the JSON object in a request's body. An empty body counts as {}."""
-    try:
-        document = json.loads(await read_body(request, MAX_BODY_BYTES) or b"{}")
-    except (ValueError, RecursionError):
-        document = None
-    if not isinstance(document, dict):
-        raise HTTPException(400, "expected a JSON object")
-    return document
-
-
 def _number_parameter(request: Request, name: str, default: float, maximum: float) -> float:
     """Return a numeric query parameter. Raises a 400 unless it is above 0 and at most `maximum`."""
     text = request.query_params.get(name, str(default))
@@ -569,7 +543,7 @@ def _overview(program: Components) -> Json:
 def _wrap_handler(
     handler: Callable[[Request], Any], program: Components, is_durable: bool
 ) -> Callable[[Request], Awaitable[Response]]:
-    """Adapt a method of `Api` to Starlette. With `is_durable`, wait until changes are on disk."""
+    """Adapt a handler to Starlette. With `is_durable`, wait until changes are on disk."""
 
     async def respond(request: Request) -> Response:
         result = handler(request)
@@ -593,11 +567,16 @@ def create_app(
     extra_routes: Sequence[BaseRoute] = (),
 ) -> App:
     """Create an agent's ASGI application. `leave` starts its shutdown and returns immediately."""
-    api = Api(program, tokens, events, leave)
+    features = [
+        Api(program, tokens, events, leave),
+    ]
+    by_class = {type(feature).__name__: feature for feature in features}
     routes: list[BaseRoute] = []
     deprecated_routes = []
     for method, path, name in ROUTES:
-        handler = _wrap_handler(getattr(api, name), program, path.startswith(DURABLE_PATHS))
+        class_name, _, method_name = name.partition(".")
+        respond = getattr(by_class[class_name], method_name)
+        handler = _wrap_handler(respond, program, path.startswith(DURABLE_PATHS))
         routes.append(Route(path, handler, methods=[method]))
         for old_path, new_path in deprecated.PATHS.items():
             if new_path == path:
