@@ -54,6 +54,10 @@ SECTIONS: dict[str, Section] = {
 
 # These are separate programs, which may not be installed. `priomon` offers them as subcommands.
 SIMULATION_COMMANDS = {"sim": "priomon_sim.cli.main:main", "lab": "priomon_lab.cli.main:main"}
+SIMULATION_LIBRARIES = (
+    *("Cython", "jinja2", "matplotlib", "networkx", "numpy"),
+    *("pydantic", "rich", "setuptools", "simpy", "sqlite_utils"),
+)
 
 # `--help` shows a summary for these subcommands, and lists the others by name only.
 COMMON_COMMANDS = (
@@ -128,7 +132,9 @@ class CommandGroup(click.Group):
         try:
             return super().invoke(context)
         except ModuleNotFoundError as error:
-            advice = "simulations need it; in a clone of PrioMon: pip install '.[sim]'"
+            advice = "the agent needs it; in a clone of PrioMon: pip install ."
+            if error.name in SIMULATION_LIBRARIES:
+                advice = "simulations need it; in a clone of PrioMon: pip install '.[sim]'"
             raise click.ClickException(f"{error.name} is not installed; {advice}") from error
         except PriomonError as error:
             advice = getattr(error, "advice", "")

@@ -23,6 +23,7 @@ from priomon_node.cli import examples
 from priomon_node.cli.checks import check_findings
 from priomon_node.cli.common import agent_options
 from priomon_node.cli.doctor_history import history_findings
+from priomon_node.cli.services import local_service
 from priomon_node.client import Client, Json, UnreachableError
 from priomon_node.cluster import host_of
 from priomon_node.network.tokens import load_local_keys, sign_ticket
@@ -103,7 +104,9 @@ def _check_version(status: Json, url: str) -> Iterator[Finding]:
     yield Finding(True, f"{status['name']} has been running PrioMon {version} for {uptime}")
     if version != __version__ and is_loopback(urlsplit(url).hostname or ""):
         text = f"PrioMon {__version__} is installed here, but the agent still runs {version}"
-        advice = "restart the agent: `systemctl restart priomon`, or Ctrl-C and `priomon up`"
+        advice = "restart the agent: Ctrl-C and `priomon up`"
+        if local_service().is_service_installed():
+            advice = f"restart the agent: `{local_service().RESTART_COMMAND}`"
         yield Finding(False, text, advice)
 
 

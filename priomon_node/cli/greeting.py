@@ -24,6 +24,7 @@ from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, derive_token, find_local_token, find_token
+from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.values import is_loopback, parse_address
 
@@ -157,7 +158,7 @@ def print_greeting(program: Program) -> None:
             invitation = program.invitations.invite(INVITATION_SECONDS, INVITATION_USES)["line"]
 
     rows = [*admin_password_rows(settings, program.keyring, sys.stderr), *saved_option_rows()]
-    if systemd.has_systemd():
+    if systemd.has_systemd() or IS_MACOS or IS_WINDOWS:
         command = systemd.command_line("up", "--service", root=True)
         rows.append(("Keep running", command, "after Ctrl-C here"))
     greeting = format_greeting(

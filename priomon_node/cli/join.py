@@ -28,6 +28,7 @@ from priomon_node.cli.run import (
     setting_options,
     settings_loader,
 )
+from priomon_node.cli.services import local_service, require_service_support
 from priomon_node.cli.up import COMMON_SETTINGS, SERVICE_OPTION, refuse_second_agent, start_agent
 from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.errors import LIKELY_CAUSES, error_name
@@ -91,7 +92,7 @@ def join(
         raise click.UsageError(str(error)) from None
     hide_from_process_list(code)
     if service or systemd.is_service_active():
-        systemd.require_service_support()
+        require_service_support(flags["notify"])
 
     settings = load_or_exit(settings_loader(file, flags))
     key_file = settings.key_file
@@ -113,9 +114,9 @@ def join(
     if keeps_running:
         join_while_running(settings, lambda: _save_cluster(settings, key_file, inviter, response))
         return
-    if service and systemd.is_service_active():
+    if service and local_service().is_service_active():
         # Stop the service first, because it saves the old cluster's state as it stops.
-        systemd.systemctl("stop", systemd.UNIT_FILE.name)
+        local_service().stop_service()
     _save_cluster(settings, key_file, inviter, response)
     start_agent(file, flags, service)
 

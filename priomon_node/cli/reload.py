@@ -11,6 +11,7 @@ import click
 
 from priomon_node.cli import examples, systemd
 from priomon_node.cli.common import agent_options
+from priomon_node.cli.services import local_service
 from priomon_node.default_paths import local_agent_url
 from priomon_node.platform.processes import is_root
 
@@ -27,8 +28,8 @@ def reload(agent: Client, as_json: bool) -> None:
     command prints it and exits with 1, and the agent keeps the previous values. Changes that need a
     restart are listed.
     """
-    is_service = agent.url == local_agent_url(os.environ) and systemd.is_service_active()
-    if is_service:
+    is_local = agent.url == local_agent_url(os.environ)
+    if is_local and systemd.is_service_active():
         _reload_service()
     response = agent.request("POST", "/v1/reload", "reloaded")
     if as_json:
@@ -39,11 +40,10 @@ def reload(agent: Client, as_json: bool) -> None:
     for warning in response.get("warnings", ()):
         click.echo(f"Warning: {warning}", err=True)
     if names := response.get("restart_needed"):
-        how = (
-            "`sudo systemctl restart priomon`"
-            if is_service
-            else "stop the agent and start it again"
-        )
+        service = local_service()
+        how = "stop the agent and start it again"
+        if is_local and service.is_service_active():
+            how = f"`{service.RESTART_COMMAND}`"
         click.echo(f"These changes need a restart ({how}): {', '.join(names)}")
 
 

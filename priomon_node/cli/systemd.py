@@ -22,6 +22,7 @@ import click
 import priomon_core
 import priomon_node
 from priomon_node.default_paths import find_agent_paths
+from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
 from priomon_node.state import replace_file
 
@@ -38,14 +39,20 @@ OTHERS_MAY_READ = 0o005
 SUDO_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 SHOW_LOG_COMMAND = ["journalctl", "--unit", UNIT_FILE.name, "--lines", "5", "--output", "cat"]
 
+START_SECONDS = 0.0  # systemd waits until the agent is ready
+LOG_COMMAND = f"journalctl -fu {UNIT_FILE.stem}"
+STOP_COMMAND = f"sudo systemctl stop {UNIT_FILE.stem}"
+RESTART_COMMAND = f"sudo systemctl restart {UNIT_FILE.stem}"
+
 
 def command_line(*arguments: str, root: bool = False) -> str:
     """Return a `priomon` command line for the user to type.
 
     With `root`, the command starts with sudo unless the user is already root, and uses the
-    program's full path if that is not on sudo's PATH.
+    program's full path if that is not on sudo's PATH. On macOS and Windows, the service belongs to
+    the user, so `root` is ignored.
     """
-    if not root or is_root():
+    if not root or is_root() or IS_MACOS or IS_WINDOWS:
         program = ["priomon"]
     elif str(Path(sys.argv[0]).parent) in SUDO_PATH:
         program = ["sudo", "priomon"]
@@ -66,8 +73,12 @@ def has_systemd() -> bool:
     return Path("/run/systemd/system").is_dir()
 
 
+def is_service_installed() -> bool:
+    return UNIT_FILE.exists()
+
+
 def is_service_active() -> bool:
-    return UNIT_FILE.exists() and systemctl("--quiet", "is-active", UNIT_FILE.name)
+    return is_service_installed() and systemctl("--quiet", "is-active", UNIT_FILE.name)
 
 
 def require_service_support() -> None:
@@ -80,11 +91,25 @@ def require_service_support() -> None:
     if not is_root():
         retry = command_line(*sys.argv[1:], root=True)
         raise click.ClickException(f"only root can change services: {retry}")
-    if ".cache" in Path(sys.prefix).parts:
+    require_permanent_installation()
+
+
+def require_permanent_installation() -> None:
+    """Exit with an error if this program runs from a cache, which may be deleted."""
+    if {".cache", "Caches"} & set(Path(sys.prefix).parts):
         raise click.ClickException(
             "uvx and `pipx run` install programs only temporarily; "
             "in a clone of PrioMon: uv tool install ."
         )
+
+
+def require_key_file(key_file: Path | None) -> Path:
+    """Return the key file, or exit with an error if the keys are in an environment variable."""
+    if key_file is None:
+        raise click.ClickException(
+            "the service reads its key from a file; unset PRIOMON_KEY and PRIOMON_KEYS"
+        )
+    return key_file
 
 
 def install_service(
@@ -95,10 +120,7 @@ def install_service(
     `arguments` are passed to `up`. Notification `channels` may contain passwords, so they go into
     an environment file that only root can read.
     """
-    if key_file is None:
-        raise click.ClickException(
-            "the service reads its key from a file; unset PRIOMON_KEY and PRIOMON_KEYS"
-        )
+    key_file = require_key_file(key_file)
     folder = find_agent_paths(os.environ).config
     folder.mkdir(parents=True, exist_ok=True)
     folder.chmod(0o755)  # the service's user reads everything here except the key
@@ -113,6 +135,10 @@ def install_service(
     ):
         log = subprocess.run(SHOW_LOG_COMMAND, capture_output=True, text=True, check=False).stdout
         raise click.ClickException(f"the service failed to start. Its log ends with:\n{log}")
+
+
+def stop_service() -> None:
+    systemctl("stop", UNIT_FILE.name)
 
 
 def remove_service() -> None:
@@ -168,20 +194,20 @@ def render_unit(key_file: Path, arguments: list[str]) -> str:
     directives = "".join(f"{line}\n" for line in _access_directives())
 
     unit = UNIT_TEMPLATE.read_text("utf-8")
-    unit = unit.replace(TEMPLATE_COMMAND, " ".join(map(_quote_argument, words)))
-    unit = unit.replace(TEMPLATE_KEY_FILE, _quote_argument(str(key_file)))
+    unit = unit.replace(TEMPLATE_COMMAND, " ".join(map(quote_argument, words)))
+    unit = unit.replace(TEMPLATE_KEY_FILE, quote_argument(str(key_file)))
     return unit.replace(TEMPLATE_HOME_LINE, TEMPLATE_HOME_LINE + directives)
 
 
-def _quote(word: str) -> str:
+def quote(word: str) -> str:
     """Quote a word for a unit file. See "Quoting" in systemd.syntax(7)."""
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
     return f'"{escaped}"' if escaped != word or " " in word else word
 
 
-def _quote_argument(word: str) -> str:
+def quote_argument(word: str) -> str:
     """Quote a word for a command line in a unit file, where `$` is special too."""
-    return _quote(word).replace("$", "$$")
+    return quote(word).replace("$", "$$")
 
 
 def _access_directives() -> list[str]:
@@ -189,7 +215,7 @@ def _access_directives() -> list[str]:
     directives = []
     folders = [Path(sys.prefix), Path(sys.base_prefix)]
     if not IMPORT_ROOT.is_relative_to(sys.prefix):
-        directives.append("Environment=" + _quote(f"PYTHONPATH={IMPORT_ROOT}"))
+        directives.append("Environment=" + quote(f"PYTHONPATH={IMPORT_ROOT}"))
         folders.append(IMPORT_ROOT)
     for folder in folders:
         if folder.stat().st_mode & OTHERS_MAY_READ != OTHERS_MAY_READ:
@@ -198,7 +224,7 @@ def _access_directives() -> list[str]:
             )
         for parent in reversed(folder.parents):
             if not parent.stat().st_mode & OTHERS_MAY_ENTER:
-                directives.append("TemporaryFileSystem=" + _quote(f"{parent}:ro"))
-                directives.append("BindReadOnlyPaths=" + _quote(str(folder)))
+                directives.append("TemporaryFileSystem=" + quote(f"{parent}:ro"))
+                directives.append("BindReadOnlyPaths=" + quote(str(folder)))
                 break
     return list(dict.fromkeys(directives))

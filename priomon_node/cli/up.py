@@ -6,6 +6,7 @@ import os
 import shutil
 import socket
 import sys
+import time
 from collections.abc import Sequence
 from errno import EADDRINUSE
 from pathlib import Path
@@ -26,16 +27,23 @@ from priomon_node.cli.run import (
     warn,
 )
 from priomon_node.cli.saved_options import options_file, options_to_save, save_options
+from priomon_node.cli.services import (
+    describe_scheduled_task,
+    local_service,
+    require_service_support,
+)
 from priomon_node.cli.systemd import command_line
 from priomon_node.default_paths import find_agent_paths, paths_for_user
 from priomon_node.network.keys import Key, write_key
+from priomon_node.platform import IS_WINDOWS
 from priomon_node.platform.files import sudo_user_home
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.agent import AgentSettings
 
 SERVICE_OPTION = click.Option(
-    ["--service"], is_flag=True, help="Install and start a systemd service."
+    ["--service"], is_flag=True, help="Install and start a systemd or launchd service."
 )
+POLL_SECONDS = 0.2
 COMMON_SETTINGS = ("file", "name", "tags", "data")  # the help lists only these options
 
 
@@ -56,7 +64,7 @@ def up(file: Path | None, service: bool, **flags: object) -> None:
     ~/.config/priomon and ~/.local/state/priomon for users other than root.
     """
     if service:
-        systemd.require_service_support()  # before any file is created
+        require_service_support(flags["notify"])  # before any file is created
     start_agent(file, flags, service)
 
 
@@ -71,11 +79,11 @@ def down() -> None:
     from priomon_node.cli.membership import leave
     from priomon_node.client import UnreachableError
 
-    has_service = systemd.UNIT_FILE.exists()
+    has_service = local_service().is_service_installed()
     if has_service:
-        systemd.require_service_support()
+        require_service_support()
     try:
-        # Leave first: an agent that systemd stops would remain a member of the cluster.
+        # Leave first: an agent whose service is stopped would remain a member of the cluster.
         leave.main([], standalone_mode=False)
     except PriomonError as error:
         if not has_service and not isinstance(error, UnreachableError):
@@ -85,7 +93,7 @@ def down() -> None:
             "run `priomon forget NAME` on one of them"
         )
     if has_service:
-        systemd.remove_service()
+        local_service().remove_service()
         paths = find_agent_paths(os.environ)
         click.echo(
             f"the service is removed. The cluster's key is still in {paths.config}, "
@@ -118,14 +126,25 @@ def start_agent(file: Path | None, flags: SettingFlags, service: bool) -> None:
 
 def _start_service(settings: AgentSettings, file: Path | None, flags: SettingFlags) -> None:
     arguments = [*systemd.service_arguments(file, flags)]
-    systemd.install_service(settings.key_file, arguments, cast(Sequence[str], flags["notify"]))
+    if IS_WINDOWS:
+        if flags["key_file"]:
+            arguments.append(f"--key-file={Path(str(flags['key_file'])).absolute()}")
+        click.echo(describe_scheduled_task(arguments, settings.bind.port))
+        return
+    service = local_service()
+    service.install_service(settings.key_file, arguments, cast(Sequence[str], flags["notify"]))
     rows = [
         *saved_option_rows(),
-        ("Its log", f"journalctl -fu {systemd.UNIT_FILE.stem}", ""),
+        ("Its log", service.LOG_COMMAND, ""),
         ("Remove it", "priomon down", "and leave the cluster"),
     ]
-    greeting = local_greeting(settings, "is up, and starts at boot", rows)
-    click.echo(greeting or f"{systemd.UNIT_FILE.name} is running", err=True)
+    deadline = time.monotonic() + service.START_SECONDS
+    while (greeting := local_greeting(settings, "is up, and starts at boot", rows)) is None:
+        if settings.http is None or time.monotonic() >= deadline:
+            greeting = f"the service is installed; see its log with `{service.LOG_COMMAND}`"
+            break
+        time.sleep(POLL_SECONDS)
+    click.echo(greeting, err=True)
 
 
 def running_agent_greeting(settings: AgentSettings) -> str | None:
@@ -143,8 +162,8 @@ def running_agent_greeting(settings: AgentSettings) -> str | None:
         if error.errno != EADDRINUSE:
             return None  # the agent will report the error
 
-    is_service = systemd.is_service_active()
-    how_to_stop = "sudo systemctl stop priomon" if is_service else "Ctrl-C in its terminal"
+    service = local_service()
+    how_to_stop = service.STOP_COMMAND if service.is_service_active() else "Ctrl-C in its terminal"
     rows = [
         ("All machines", "priomon top", ""),
         ("Stop it", how_to_stop, "it stays in the cluster"),
@@ -166,7 +185,7 @@ def refuse_second_agent(
 
     The error message starts with `consequence`, and says which commands to run instead.
     """
-    is_service = systemd.is_service_active()
+    is_service = local_service().is_service_active()
     if (is_service and service) or running_agent_greeting(settings) is None:
         return
     retry = command_line(*sys.argv[1:], root=service)
@@ -243,7 +262,7 @@ def change_running_agent(file: Path | None, flags: SettingFlags) -> None:
     options = options_to_save(flags)
     if not options:
         return
-    is_service = systemd.is_service_active()
+    is_service = systemd.is_service_active()  # launchd's service belongs to the user
     if is_service:
         if not is_root():
             retry = command_line(*sys.argv[1:], root=True)

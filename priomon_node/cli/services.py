@@ -1,0 +1,99 @@
+"""Chooses how `priomon up --service` starts the agent at boot.
+
+Linux uses systemd.py and macOS uses launchd.py. On Windows nothing is installed; the user gets the
+commands that create a scheduled task.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Protocol
+
+import click
+
+from priomon_node.cli import systemd
+from priomon_node.platform import IS_MACOS, IS_WINDOWS
+
+SCHEDULED_TASK = """\
+Nothing was installed, because PrioMon has no Windows service. To start the agent now and at every
+boot, run this in PowerShell as an administrator:
+
+  $action = New-ScheduledTaskAction -Execute {program} -Argument {arguments}
+  $trigger = New-ScheduledTaskTrigger -AtStartup
+  $user = New-ScheduledTaskPrincipal -UserId {user} -LogonType S4U
+  $settings = New-ScheduledTaskSettingsSet -ExecutionTimeLimit ([TimeSpan]::Zero) `
+    -AllowStartIfOnBatteries -DontStopIfGoingOnBatteries
+  Register-ScheduledTask PrioMon -Action $action -Trigger $trigger `
+    -Principal $user -Settings $settings
+  New-NetFirewallRule -DisplayName PrioMon -Protocol UDP -LocalPort {port} -Action Allow
+  Start-ScheduledTask PrioMon
+
+To undo this, run `priomon down`, `Unregister-ScheduledTask PrioMon` and
+`Remove-NetFirewallRule -DisplayName PrioMon`."""
+
+
+class Service(Protocol):
+    """The agent's service. The modules systemd.py and launchd.py implement this."""
+
+    START_SECONDS: float
+    """How long the agent may take to respond after `install_service` has returned."""
+    LOG_COMMAND: str
+    STOP_COMMAND: str
+    RESTART_COMMAND: str
+
+    def is_service_installed(self) -> bool: ...
+
+    def is_service_active(self) -> bool: ...
+
+    def require_service_support(self) -> None:
+        """Exit with an error if this process cannot install or remove the service."""
+
+    def install_service(
+        self, key_file: Path | None, arguments: list[str], channels: Sequence[str] = ()
+    ) -> None:
+        """Install and start a service that runs `up` with these arguments and channels."""
+
+    def stop_service(self) -> None: ...
+
+    def remove_service(self) -> None: ...
+
+
+def local_service() -> Service:
+    """Return this system's service. On Windows, that is a systemd unit that is never installed."""
+    if IS_MACOS:
+        from priomon_node.cli import launchd
+
+        return launchd
+    return systemd
+
+
+def require_service_support(channels: object = ()) -> None:
+    """Exit with an error if `--service` cannot be used here, or not with these channels."""
+    if channels and (IS_MACOS or IS_WINDOWS):
+        raise click.ClickException(
+            "--notify cannot be combined with --service on this system, because other users could "
+            "read the channel's password; use `priomon alerts notify` once the agent runs"
+        )
+    if not IS_WINDOWS:
+        local_service().require_service_support()
+
+
+def describe_scheduled_task(arguments: Sequence[str], gossip_port: int) -> str:
+    """Return the instructions for running `up` with these arguments when Windows boots."""
+    domain = os.environ.get("USERDOMAIN", ".")
+    return SCHEDULED_TASK.format(
+        program=_quote_for_powershell(sys.executable),
+        arguments=_quote_for_powershell(
+            subprocess.list2cmdline(["-m", "priomon", "up", *arguments])
+        ),
+        user=_quote_for_powershell(f"{domain}\\{os.environ.get('USERNAME', '')}"),
+        port=gossip_port,
+    )
+
+
+def _quote_for_powershell(text: str) -> str:
+    return "'" + text.replace("'", "''") + "'"

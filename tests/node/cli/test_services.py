@@ -1,0 +1,117 @@
+"""`--service` on macOS and Windows. A script stands in for launchctl and sudo."""
+
+import os
+import plistlib
+import sys
+from pathlib import Path
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from priomon_node.cli import launchd, main, services, systemd, up
+from tests.support.ports import free_port
+
+# Logs each call except `print`, and keeps the service's state in the file "loaded".
+LAUNCHCTL = """#!/bin/sh
+cd "$HOME"
+[ "$1" = print ] || echo "$@" >>calls
+case $1 in
+  print) [ -e loaded ] && echo "state = running" ;;
+  bootstrap) [ ! -e loaded ] && [ ! -e broken ] && touch loaded ;;
+  bootout) rm loaded ;;
+esac
+"""
+
+
+@pytest.fixture
+def home(tmp_path, monkeypatch):
+    """Return the home directory of a user who is not root."""
+    for name in ("SUDO_USER", "XDG_CONFIG_HOME", "XDG_STATE_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("LOGNAME", "ada")
+    monkeypatch.setenv("PRIOMON_BIND", f"127.0.0.1:{free_port()}")
+    monkeypatch.setenv("PRIOMON_HTTP", "off")
+    monkeypatch.setenv("PRIOMON_URL", f"http://127.0.0.1:{free_port()}")
+    monkeypatch.setattr(os, "geteuid", lambda: 501)
+    monkeypatch.setattr(systemd, "UNIT_FILE", tmp_path / "priomon.service")
+    return tmp_path
+
+
+@pytest.fixture
+def macos(home, monkeypatch):
+    programs = home / "bin"
+    programs.mkdir()
+    for name, script in {"launchctl": LAUNCHCTL, "sudo": '#!/bin/sh\nexec "$@"'}.items():
+        (programs / name).write_text(script)
+        (programs / name).chmod(0o755)
+    monkeypatch.setenv("PATH", f"{programs}:{os.environ['PATH']}")
+    monkeypatch.setattr(services, "IS_MACOS", True)
+    monkeypatch.setattr(launchd, "PLIST_FILE", home / "local.priomon.plist")
+    return home
+
+
+def run(*arguments):
+    return CliRunner().invoke(main, arguments)
+
+
+def launchctl_calls(home):
+    return [line.split()[0] for line in (home / "calls").read_text().splitlines()]
+
+
+def test_launchd_service_runs_this_program_as_the_user(macos):
+    result = run("up", "--service", "--cluster", "home & office")
+    assert result.exit_code == 0, result.output
+    assert "Library/Logs/priomon.log" in result.output
+    plist = plistlib.loads(launchd.PLIST_FILE.read_bytes())
+    command = [sys.executable, "-m", "priomon", "up", "--cluster=home & office"]
+    assert (plist["ProgramArguments"], plist["UserName"]) == (command, "ada")
+    key_file = Path(plist["EnvironmentVariables"]["PRIOMON_KEY_FILE"])
+    assert key_file == macos / ".config/priomon/cluster.key"
+    assert key_file.exists()
+    assert Path(plist["StandardErrorPath"]).parent.is_dir()
+    assert launchd.is_service_active()
+
+
+def test_launchd_service_is_replaced_by_up_and_removed_by_down(macos):
+    assert run("up", "--service").exit_code == 0
+    assert run("up", "--service").exit_code == 0
+    assert "the service is removed" in run("down").output
+    assert launchctl_calls(macos) == ["enable", "bootstrap", "bootout"] * 2
+    assert not launchd.PLIST_FILE.exists()
+
+
+def test_failing_launchctl_is_reported(macos):
+    (macos / "broken").touch()
+    result = run("up", "--service")
+    assert result.exit_code == 1
+    assert "cannot change the service: `sudo launchctl bootstrap system" in result.output
+
+
+def test_launchd_service_is_not_installed_through_sudo(macos, monkeypatch):
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setenv("SUDO_USER", "ada")
+    with pytest.raises(click.ClickException, match="leave out sudo"):
+        services.require_service_support()
+
+
+def test_channel_is_not_written_into_the_launchd_service(macos):
+    result = run("up", "--service", "--notify", "ntfy:secret-topic")
+    assert "--notify cannot be combined with --service" in result.output
+    assert not launchd.PLIST_FILE.exists()
+
+
+def test_launchd_service_is_refused_for_a_program_in_a_private_folder(macos, monkeypatch):
+    monkeypatch.setattr(launchd, "IMPORT_ROOT", macos / "Downloads/priomon")
+    assert "does not let a service read" in run("up", "--service").output
+    assert not launchd.PLIST_FILE.exists()
+
+
+def test_service_on_windows_prints_a_scheduled_task(home, monkeypatch):
+    for module in (services, up):
+        monkeypatch.setattr(module, "IS_WINDOWS", True)
+    result = run("up", "--service", "--cluster", "Ada's lab")
+    assert result.exit_code == 0, result.output
+    assert """-Argument '-m priomon up "--cluster=Ada''s lab"'""" in result.output
+    assert f"-LocalPort {os.environ['PRIOMON_BIND'].partition(':')[2]} " in result.output
