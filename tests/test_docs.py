@@ -251,6 +251,7 @@ def prepare_folder(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.chdir(folder)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     "page",
     [page for page in PAGES if examples(page, "console", only_run=True)],
@@ -267,6 +268,7 @@ def test_runnable_commands_succeed(
         assert done.exit_code == 0, (words, done.output)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     "page",
     [page for page in PAGES if examples(page, "python", only_run=True)],

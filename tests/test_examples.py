@@ -17,6 +17,8 @@ from priomon_sim.scenario.document import load
 from tests.node.conftest import FakeAgent
 from tests.support.agent_server import Service
 
+pytestmark = pytest.mark.verify
+
 SCENARIO = """
 nodes: 12
 duration: 30 s

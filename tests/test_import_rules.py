@@ -60,6 +60,7 @@ def test_packages_obey_the_import_rules() -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     ("package", "line", "contract"),
     [

@@ -120,6 +120,7 @@ def cluster() -> Iterator[VirtualCluster]:
     loop.close()
 
 
+@pytest.mark.verify
 def test_healthy_hour_with_restarts_fires_no_alert(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start("n0", "n1", "n2", "n3")
     scrapes, random = Scrapes(cluster, "n0", "n1"), Random(1)
@@ -183,6 +184,7 @@ def test_crash_without_a_detector_fires_node_silent(
     scrapes.check(tmp_path)
 
 
+@pytest.mark.verify
 def test_each_alert_fires_and_resolves(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start(*(f"n{i}" for i in range(7)))
     scrapes = Scrapes(cluster, "n0", "n1", "n5", "n6")

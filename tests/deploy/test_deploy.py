@@ -123,6 +123,7 @@ def split(words: list[str]) -> tuple[str, list[str]]:
     return words[start], words[start + 1 :]
 
 
+@pytest.mark.verify
 def test_image_precompiles_the_modules_of_the_health_check(tmp_path: Path) -> None:
     command = re.search(
         r"^RUN (export PYTHONDONTWRITEBYTECODE= (?:.*\\\n)*.*)",

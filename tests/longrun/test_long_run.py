@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.verify
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -26,19 +28,16 @@ def test_no_alert_is_lost_across_a_power_cut():
     assert_passed(long_run("--days", "1", "--event", "power_cut"), min_incidents=20)
 
 
-@pytest.mark.verify
 def test_two_runs_of_one_seed_send_the_same_traffic():
     runs = [long_run("--days", "1", "--event", "power_cut") for _ in range(2)]
     first, second = (re.search(r"trace hash (\w+)", done.stdout)[1] for done in runs)
     assert first == second
 
 
-@pytest.mark.verify
 def test_no_alert_is_lost_in_any_kind_of_event():
     assert_passed(long_run("--days", "9"), min_incidents=200)
 
 
-@pytest.mark.verify
 @pytest.mark.parametrize(
     ("fault", "finding"),
     [

@@ -205,6 +205,7 @@ def test_closed_port_status_of_a_peer_is_cleared_after_the_peer_restarts(
     assert die(cluster.crash) == {False}
 
 
+@pytest.mark.verify
 def test_closed_port_status_of_a_dead_agent_lasts_while_its_machine_responds(
     cluster: VirtualCluster,
 ) -> None:

@@ -8,6 +8,8 @@ from priomon_node import machines
 from tests.support.fleets import CALM, Fleet, check_fleet
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
+pytestmark = pytest.mark.verify
+
 
 @pytest.mark.parametrize("seed", range(1, 13))
 def test_all_machines_agree_after_random_faults(seed: int) -> None:

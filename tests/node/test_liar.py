@@ -28,6 +28,8 @@ from tests.support.liar_scenario import (
     run_liar_scenario,
 )
 
+pytestmark = pytest.mark.verify
+
 PARTS = 20  # the many seeds are split into this many tests, to use all cores
 
 
@@ -36,7 +38,6 @@ def test_agents_survive_false_data_from_a_peer_and_recover(seed: int) -> None:
     run_liar_scenario(seed)
 
 
-@pytest.mark.verify
 @pytest.mark.parametrize("part", range(PARTS))
 def test_agents_survive_false_data_from_a_peer_and_recover_for_many_random_seeds(part: int) -> None:
     for seed in range(part, int(os.environ.get("SEEDS", "1000")), PARTS):

@@ -21,6 +21,8 @@ from priomon_node.network.keys import Key, write_key
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.waiting import WAIT_SECONDS, until
 
+pytestmark = pytest.mark.verify
+
 Start = Callable[..., Running]
 
 

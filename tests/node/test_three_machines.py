@@ -12,6 +12,8 @@ import pytest
 from tests.support.namespaces import Machine, on_one_switch
 from tests.support.waiting import WAIT_SECONDS, until
 
+pytestmark = pytest.mark.verify
+
 NAMES = ("web-1", "web-2", "web-3")
 
 

@@ -89,6 +89,7 @@ def test_summary_keeps_its_released_keys(
         assert {*offer.keys_of(store.run().summary)} - {*offer.keys_of(summary)} == set()
 
 
+@pytest.mark.verify
 def test_released_scenarios_are_valid(release: Path, tmp_path: Path) -> None:
     for folder in ("scenarios", "scenarios/traces"):
         (tmp_path / Path(folder).name).symlink_to(ROOT / folder)

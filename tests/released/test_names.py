@@ -176,6 +176,7 @@ def observed(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Ite
     yield observe_agents(Here(newest, folder), free_ports(6), today["verbs"], asked, late)
 
 
+@pytest.mark.verify
 def test_api_responses_keep_their_released_keys(names: offer.Json, observed: offer.Json) -> None:
     missing = {}
     for path, keys in names["answers"].items():

@@ -130,6 +130,7 @@ def test_sweep_reports_failed_runs_on_stderr(
     assert "1 of 2 runs failed:\n  gossip.fanout=2, seed 1: crashed in" in capsys.readouterr().err
 
 
+@pytest.mark.verify
 def test_parallel_sweep_without_a_main_guard_gets_advice(tmp_path: Path) -> None:
     script = tmp_path / "script.py"
     script.write_text("""import priomon_sim as sim
@@ -142,6 +143,7 @@ sim.sweep(grid={"gossip.fanout": [1]}, seeds=1, jobs=2, quiet=True, nodes=8, dur
     assert """it must do so under `if __name__ == "__main__":`""" in process.stderr.splitlines()[-1]
 
 
+@pytest.mark.verify
 def test_custom_protocol_works_without_a_source_file() -> None:
     """A class in a program from standard input has no file, like one in a notebook."""
     process = subprocess.run(
@@ -175,6 +177,7 @@ class PushPull(sim.Protocol):
         self.fetch(peer, known)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("limit", ["1200 B", "300 B"])
 def test_custom_protocol_converges_with_small_datagrams_and_packet_loss(limit: str) -> None:
     run = sim.run(

@@ -49,6 +49,7 @@ def run_trace(path: Path, name: str) -> tuple[bool, str]:
     return IS_COMPILED, driver.traffic.trace_hash()
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("name", RUNS)
 def test_compiled_and_plain_runs_have_the_same_trace_hash(
     small: Path, in_plain_python: Callable[..., tuple[bool, str]], name: str

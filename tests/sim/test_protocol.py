@@ -56,6 +56,7 @@ def test_send_delivers_any_object_and_counts_its_size(
     assert extra == pytest.approx(2 * 500)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("protocol", [Push, Feedback, Views])
 def test_example_protocols_reach_every_node_deterministically(protocol: type) -> None:
     one, again = (sim.run(**CLUSTER, seed=3, gossip={"strategy": protocol}) for _ in range(2))
@@ -82,6 +83,7 @@ def test_median_and_push_sum_examples_agree_on_a_value() -> None:
     assert [*PushSum.means.values()] == pytest.approx([42] * 20)
 
 
+@pytest.mark.verify
 def test_saved_results_include_the_custom_protocol_source_and_can_be_rerun(tmp_path: Path) -> None:
     (tmp_path / "own.py").write_text(
         "import priomon_sim as sim\n\n\nclass Silent(sim.Protocol):\n    def begin(self, peers):\n"
@@ -299,6 +301,7 @@ def test_protocol_written_for_release_0_2_still_gets_its_join_and_send_calls():
     assert (WrittenForSecondRelease.joined, WrittenForSecondRelease.sizes) == ([0, 1, 2], {7})
 
 
+@pytest.mark.verify
 @pytest.mark.filterwarnings("ignore:.* has moved to :DeprecationWarning")
 @pytest.mark.parametrize(
     ("setting", "module", "name"),

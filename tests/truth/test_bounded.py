@@ -89,6 +89,7 @@ def filtered(filter: str) -> list[Metric]:
     return [replace(metric, filter=filter) for metric in BUILT_IN]
 
 
+@pytest.mark.verify
 @settings(max_examples=30)
 @given(
     st.sampled_from([walk, jumps, drift]),

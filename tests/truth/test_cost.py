@@ -14,6 +14,8 @@ from click.testing import CliRunner
 
 from priomon_sim.cli.main import main
 
+pytestmark = pytest.mark.verify
+
 REFERENCE = Path(__file__).parent.parent.parent / "results" / "reference"
 ADVICE = """the protocol's cost has changed; if that is intended, record the new figures:
 python -m priomon_sim sweep results/reference/cost.yaml -o results/cost

@@ -12,6 +12,8 @@ import pytest
 
 from priomon_sim.engine.driver import Driver, StrategyFactory
 
+pytestmark = pytest.mark.verify
+
 RUNS = {100: 40, 1000: 6}
 MIN_REFERENCE_RUNS = 800  # of all rows; see the table's README
 

@@ -11,6 +11,8 @@ from priomon_results.store import Store
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 
+pytestmark = pytest.mark.verify
+
 SCENARIO = """
 nodes: 40
 duration: 10 s

@@ -23,7 +23,7 @@ from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 from tests.support.waiting import WAIT_SECONDS, until
 
-pytestmark = pytest.mark.usefixtures("empty_pictures")
+pytestmark = [pytest.mark.verify, pytest.mark.usefixtures("empty_pictures")]
 
 TRACE = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
 SCENARIO = f"""
@@ -93,7 +93,6 @@ def has_live_rows(path: Path) -> bool:
     return False
 
 
-@pytest.mark.verify
 def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None:
     # Slow rounds keep the test reliable on a busy machine.
     slow_rounds = ["--set", "gossip.period=500ms", "--set", "duration=15s"]
@@ -129,7 +128,6 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
     assert all(Path(picture).is_file() for picture in document["comparison"]["pictures"])
 
 
-@pytest.mark.verify
 def test_invariant_violation_is_reported_and_fails_the_command(
     scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -219,7 +217,6 @@ def test_ctrl_c_stops_all_agents_and_keeps_the_run(scenario: Path, tmp_path: Pat
         )
 
 
-@pytest.mark.verify
 def test_kill_keeps_earlier_runs_and_agents_exit(scenario: Path, tmp_path: Path) -> None:
     path = tmp_path / "brief.db"
     with Store(path) as store:

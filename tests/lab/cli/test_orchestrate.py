@@ -18,6 +18,8 @@ from priomon_lab.cli.main import main
 from priomon_results.store import Store
 from tests.support.waiting import WAIT_SECONDS
 
+pytestmark = pytest.mark.verify
+
 Orchestrating = Callable[..., AbstractContextManager[Any]]
 
 ROOT = Path(__file__).parents[3]
@@ -38,9 +40,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path
 
 
-@pytest.mark.parametrize(
-    "signal_number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.verify)]
-)
+@pytest.mark.parametrize("signal_number", [signal.SIGTERM, signal.SIGINT])
 def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
     orchestrating: Orchestrating, folder: Path, signal_number: signal.Signals
 ) -> None:

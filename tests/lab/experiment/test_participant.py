@@ -222,6 +222,7 @@ def snapshot_numbers(participant: Participant) -> list[int]:
     ]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("model", [PERFECT, LOSSY], ids=["perfect", "poor"])
 @pytest.mark.parametrize(
     "sample_every", [PERIOD, PERIOD // 3], ids=["sampling each round", "sampling more often"]
@@ -304,6 +305,7 @@ def test_bandwidth_limits_match_the_simulator(
     assert driver.links.lost["queue"] > 0 < driver.links.lost["loss"]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("strategy", "tolerance"), [("tree", 0.003), ("scuttlebutt", 0.01)])
 def test_traffic_under_loss_is_close_to_the_simulator(
     virtual_loop: Any, strategy: str, tolerance: float

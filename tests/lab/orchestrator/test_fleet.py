@@ -26,6 +26,7 @@ def fake_interpreter(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str
     monkeypatch.setattr(sys, "executable", str(script))
 
 
+@pytest.mark.verify
 def test_fleet_starts_all_agents_and_stops_them(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

@@ -272,6 +272,7 @@ def test_start_is_postponed_if_assignments_are_slow(
     assert len(runs) == 1
 
 
+@pytest.mark.verify
 def test_run_fails_when_all_agents_are_gone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -288,6 +289,7 @@ def test_run_fails_when_all_agents_are_gone(
         assert [run.status for run in store.runs()] == ["failed"]
 
 
+@pytest.mark.verify
 def test_stopped_run_keeps_its_results_and_releases_the_agents(tmp_path: Path) -> None:
     config = scenario(tmp_path, nodes="2", duration="60 s")
     stop = Event()

@@ -144,6 +144,7 @@ def test_invariant_violation_is_shown_in_the_run_progress(
     )
 
 
+@pytest.mark.verify
 def test_stopped_run_is_stored_as_interrupted(scenario: Path, tmp_path: Path) -> None:
     converged = Event()
     with run_manager(local_agents, tmp_path) as runs:

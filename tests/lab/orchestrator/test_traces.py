@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import numpy as np
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -475,6 +476,7 @@ def outcome(run: Run) -> str:
     )
 
 
+@pytest.mark.verify
 @settings(max_examples=40)
 @given(random_traces(), st.data())
 def test_polling_order_does_not_affect_the_result(

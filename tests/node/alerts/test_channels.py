@@ -140,6 +140,7 @@ def test_outdated_message_is_not_sent_after_connecting(hook):
     assert not hook.requests
 
 
+@pytest.mark.verify
 def test_apprise_sends_to_a_known_service_and_rejects_an_unknown_one(hook):
     assert send(f"apprise:json://{hook.address}/") == "sent through Apprise"
     assert hook.bodies[0]["title"] == "web-3 is down"

@@ -48,6 +48,7 @@ def test_machine_crash_and_recovery_each_send_one_notification(cluster, phone):
     assert back.startswith("Resolved: n2 is back after")
 
 
+@pytest.mark.verify
 def test_agent_down_alert_escalates_to_critical_when_the_machine_also_goes_down(cluster, phone):
     cluster.kill("n2")
     cluster.wait(300)
@@ -96,6 +97,7 @@ def test_failed_channel_retries_without_repeating_the_others(start_cluster, phon
     assert phone.titles == other.titles == ["n2 is down"]
 
 
+@pytest.mark.verify
 def test_recovered_channel_does_not_send_an_alert_that_has_since_resolved(start_cluster, phone):
     other = FakeChannel("other")
     other.failing_senders = {"n0", "n1", "n2"}
@@ -109,6 +111,7 @@ def test_recovered_channel_does_not_send_an_alert_that_has_since_resolved(start_
     assert titles_without_duration(other) == ["Resolved: n3 is back"]
 
 
+@pytest.mark.verify
 def test_isolation_alert_goes_only_to_channels_that_the_isolated_machine_can_reach(
     start_cluster, phone
 ):
@@ -139,6 +142,7 @@ def test_channel_is_not_retried_before_retry_after_has_passed(start_cluster, pho
     assert busy.titles == ["n2 is down"]
 
 
+@pytest.mark.verify
 def test_alertmanager_gets_repeats_and_a_resolution_with_the_same_labels(start_cluster):
     manager = FakeChannel("alertmanager")
     cluster = start_cluster(4, manager)

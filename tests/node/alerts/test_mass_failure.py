@@ -5,7 +5,11 @@ from __future__ import annotations
 import runpy
 from pathlib import Path
 
+import pytest
+
 from tests.support.notifying_cluster import settled
+
+pytestmark = pytest.mark.verify
 
 BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mass_failure.py"
 

@@ -17,6 +17,8 @@ from tests.support.agent_server import run
 from tests.support.fake_agent import FakeAgent
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.verify
+
 
 @pytest.mark.verify  # a resolution takes a minute
 def test_killing_and_restarting_an_agent_each_send_one_notification(start, hook) -> None:

@@ -45,6 +45,7 @@ def test_incident_that_clears_during_a_full_restart_resolves_and_can_fire_again(
     assert site.titles == [FULL, FREED, FULL]
 
 
+@pytest.mark.verify
 def test_restart_does_not_extend_the_resolve_delay_of_a_flapping_alert(site):
     for clear_seconds in (70, 130, 200):  # the third resolution is due after 240 s
         site.set_memory(99)
@@ -126,6 +127,7 @@ def test_alert_stays_firing_while_its_metric_has_no_value_yet_after_a_restart(si
     assert site.titles == [FULL]
 
 
+@pytest.mark.verify
 def test_each_file_system_gets_a_separate_incident(site):
     for disks in (
         {"films": 96, "photos": 50},
@@ -153,6 +155,7 @@ def test_one_file_system_can_be_excluded_or_silenced(site):
     assert site.titles == ["/photos on n1 is 96% full"]
 
 
+@pytest.mark.verify
 def test_first_full_disk_uses_the_per_machine_incident_key_if_an_older_agent_is_present(site):
     site.start("n3", release=THIS_RELEASE._replace(version="0.2.0"))
     site.wait(15)

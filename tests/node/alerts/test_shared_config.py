@@ -63,6 +63,7 @@ def test_channel_is_replicated_in_encrypted_form_and_can_be_removed_on_any_agent
     assert not any(cluster.channels_in_use().values())
 
 
+@pytest.mark.verify
 def test_channels_survive_a_slow_key_rotation(cluster):
     cluster.shared["n0"].add_channel("ntfy:secret-topic")
     both, swapped = Keyring(OLD.keys + NEW.keys), Keyring(NEW.keys + OLD.keys)

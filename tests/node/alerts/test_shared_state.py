@@ -70,6 +70,7 @@ def post_silence(agent, folder):
     return asyncio.run(call_app(app, "POST", "/v1/silences", body, token="t"))
 
 
+@pytest.mark.verify
 def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
     phone = FakeChannel()
     cluster = AlertingCluster(virtual_loop, phone)

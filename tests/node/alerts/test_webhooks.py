@@ -115,6 +115,7 @@ def echoing(monkeypatch):
     monkeypatch.setattr(WebhookHandler, "do_POST", echo)
 
 
+@pytest.mark.verify
 def test_delivery_results_do_not_reveal_the_ntfy_topic_or_the_webhook_path(hook, echoing):
     assert ntfy(f"http://{hook.address}/SECRET", message_about(1)) == "200 OK"
     for path in ("/hooks/SECRET", "/hook?token=SECRET", "/hooks/SECRET/ä"):

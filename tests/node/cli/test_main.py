@@ -72,6 +72,7 @@ def test_shell_completion_completes_subcommands(shell: str) -> None:
     assert "invite" in CliRunner(env=typed).invoke(main, prog_name="priomon").stdout
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("loading", ["click", "priomon_core.errors"])
 @pytest.mark.parametrize(
     "command",

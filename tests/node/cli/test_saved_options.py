@@ -64,6 +64,7 @@ def test_damaged_file_is_reported_and_ignored(config, content):
         assert load_up_settings(None, NO_FLAGS | {"name": "a"})[0].data is None
 
 
+@pytest.mark.verify
 def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, tmp_path):
     environment = UNCOMMON | {
         "CONFIGURATION_DIRECTORY": str(config),

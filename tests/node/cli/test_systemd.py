@@ -114,6 +114,7 @@ def test_cluster_key_of_the_sudo_user_is_copied_only_once(
     assert (ours / "cluster.key").read_text() == "first"
 
 
+@pytest.mark.verify
 def test_install_writes_bytecode_for_the_service(tmp_path: Path) -> None:
     program = """if True:
         import sys

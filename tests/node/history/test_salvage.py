@@ -84,6 +84,7 @@ def test_sqlite_page_reader_finds_every_row_of_an_intact_file(history_file: Path
                 ), table
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     ("first", "length"),
     [*((number, 1) for number in range(1, 10)), (3, 4), ("some", 1), ("some", 4)],

@@ -70,6 +70,7 @@ def test_collectors_return_the_expected_values_for_each_sample_machine(
     assert machine.missing == described.get("missing", {})
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     "odd", ["", "-1", "99999999999999999999999", "ÿ\0 : x", "a b c d e f g h i j k l\n" * 3]
 )

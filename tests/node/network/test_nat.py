@@ -109,6 +109,7 @@ def test_node_with_an_unroutable_address_is_answered_at_its_source_address(
     assert len(cluster.find_reports("node suspected")) <= 4  # before it spoke to them
 
 
+@pytest.mark.verify
 def test_flapping_address_causes_little_traffic_and_loses_no_updates(
     machines: MovingCluster,
 ) -> None:
@@ -173,6 +174,7 @@ def test_forbidden_address_is_refused_and_reported_once(machines: MovingCluster)
     ]
 
 
+@pytest.mark.verify
 def test_machines_behind_nat_and_public_machines_see_each_other(virtual_loop: Any) -> None:
     machines = MovingCluster(virtual_loop, 1)
     machines.routers = [

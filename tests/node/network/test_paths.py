@@ -81,6 +81,7 @@ def test_paths_to_peers_of_earlier_releases_can_be_validated(virtual_loop, monke
     cluster.until(lambda: cluster.alternatives() == ALL_OVER_VPN, 30)
 
 
+@pytest.mark.verify
 def test_path_fails_over_from_the_announced_address_and_switches_back_when_it_recovers(
     virtual_loop,
 ):

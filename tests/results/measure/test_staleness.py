@@ -127,6 +127,7 @@ def assert_same(found: Histogram, values: list[float]) -> None:
         )
 
 
+@pytest.mark.verify
 @given(clusters())
 def test_staleness_matches_the_pairwise_definitions(cluster: Cluster) -> None:
     measured = measure_staleness(

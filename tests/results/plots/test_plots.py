@@ -117,6 +117,7 @@ def test_svg_escapes_special_characters(tmp_path: Path) -> None:
     assert [path.suffix for path in save_chart(chart, tmp_path / "it")] == [".svg", ".png"]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     ("extension", "start"), [("svg", b"<svg"), ("pdf", b"%PDF"), ("PNG", b"\x89PNG")]
 )

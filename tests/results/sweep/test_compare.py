@@ -82,6 +82,7 @@ def compared_with_noise(
     }
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("seeds", [2, 3, 10])
 def test_false_positive_rate_is_at_most_the_significance_level(seeds: int) -> None:
     assert (

@@ -61,6 +61,7 @@ def execute_sql(database: Path, sql: str) -> None:
     connection.close()
 
 
+@pytest.mark.verify
 def test_measure_outside_its_tolerance_exits_with_1(tmp_path: Path) -> None:
     # With two seeds each, chance could not be excluded.
     store = two_groups(tmp_path / "results", "1..5")

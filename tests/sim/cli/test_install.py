@@ -61,6 +61,7 @@ def test_missing_library_error_includes_the_install_command(
     )
 
 
+@pytest.mark.verify
 def test_compiled_modules_work_and_are_added_to_the_package_record(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -148,6 +148,7 @@ def test_closed_output_pipe_is_not_an_error() -> None:
     assert done.stderr == ""
 
 
+@pytest.mark.verify
 def test_plot_and_report_reproduce_a_stored_run(
     results: tuple[Path, Result], tmp_path: Path
 ) -> None:
@@ -541,6 +542,7 @@ def run_subprocess(*arguments: object, **settings: Any) -> subprocess.CompletedP
     )
 
 
+@pytest.mark.verify
 def test_traceback_is_printed_only_with_debug(small: Path) -> None:
     plain, debug = (
         run_subprocess(small.with_name("absent.yaml")),
@@ -553,6 +555,7 @@ def test_traceback_is_printed_only_with_debug(small: Path) -> None:
     assert plain.stderr.removeprefix("error: ").strip() in debug.stderr
 
 
+@pytest.mark.verify
 def test_full_disk_is_reported_and_leaves_no_complete_run(small: Path) -> None:
     """A file size limit simulates the full disk."""
     limit = 300_000
@@ -585,6 +588,7 @@ main(sys.argv[1:])
 """
 
 
+@pytest.mark.verify
 def test_ctrl_c_keeps_the_partial_results(small: Path) -> None:
     command = [
         sys.executable,

@@ -86,6 +86,7 @@ def test_details_option_prints_all_summary_rows(tmp_path):
         assert row in screen
 
 
+@pytest.mark.verify
 def test_critical_updates_arrive_before_low_priority_ones_under_a_data_budget(tmp_path):
     assert "Latency, critical" in run(tmp_path, BUDGET)
     assert "critical" in (tmp_path / "plots/priorities.svg").read_text()
@@ -95,6 +96,7 @@ def test_critical_updates_arrive_before_low_priority_ones_under_a_data_budget(tm
     assert 10 * known["critical_latency_p50"].read(summary) < known["low_latency_p50"].read(summary)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("rate", "fits"), [(1.0, True), (0.4, False)])
 def test_saturated_network_link_is_reported_with_its_backlog(tmp_path, rate, fits):
     run(
@@ -137,6 +139,7 @@ def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
     assert result.lag_seconds["max"] >= max(result.table("sample")["lag_max"])
 
 
+@pytest.mark.verify
 def test_delivery_rate_depends_on_the_deadline(tmp_path):
     # With packet loss, an update that is still being resent at the end could count as late.
     options = ["--json", "--set", "network.loss=0%"]

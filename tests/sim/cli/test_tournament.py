@@ -37,6 +37,7 @@ def first_result(folder: Path) -> Result:
     return invoke("tournament", folder / "cup.yaml", "--on", "serial", "-o", folder / "out")
 
 
+@pytest.mark.verify
 def test_tournament_names_the_winner(first_result: Result) -> None:
     assert first_result.exit_code == 0, first_result.output
     assert "Goal: lag_p99 <= 60 s, settled_error <= 1 bound." in first_result.stdout

@@ -44,6 +44,7 @@ def tune(file: Path, folder: Path, *arguments: object, goal: str = EASY, trials:
     return CliRunner().invoke(main, [str(word) for word in words])
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("sampler", ["tpe", "latin"])
 def test_tune_writes_a_database_a_plot_and_settings_files(
     small: Path, folder: Path, sampler: str
@@ -67,6 +68,7 @@ def test_tune_writes_a_database_a_plot_and_settings_files(
     assert {path.name for path in (folder / "plots").iterdir()} == {"frontier.svg", "frontier.png"}
 
 
+@pytest.mark.verify
 def test_tuned_scenario_reproduces_the_reported_measures(small: Path, folder: Path) -> None:
     document = json.loads(tune(small, folder, "--json").stdout)
     assert document["feasible"] and document["goals"] == [
@@ -142,6 +144,7 @@ def test_keep_option_excludes_settings_from_the_search(small: Path, folder: Path
     assert load(folder / "small-tuned.yaml").gossip.strategy == "tree"
 
 
+@pytest.mark.verify
 def test_search_starts_no_new_candidates_after_the_time_limit(small: Path, folder: Path) -> None:
     document = json.loads(tune(small, folder, "--json", "--time-limit", "1ns", trials=20).stdout)
     assert document["trials"] == samplers.BATCH_SIZE

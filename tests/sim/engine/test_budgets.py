@@ -16,6 +16,8 @@ from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.scenario.errors import ScenarioError
 
+pytestmark = pytest.mark.verify
+
 CLUSTER = """
 nodes: 12
 duration: 24 h
@@ -136,9 +138,7 @@ LOSSES = {
 
 
 @pytest.mark.parametrize("lost", LOSSES)
-@pytest.mark.parametrize(
-    "seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.verify) for seed in range(4, 16))]
-)
+@pytest.mark.parametrize("seed", range(16))
 def test_lost_message_during_tree_repair_does_not_delay_an_alarm(
     start: Callable[..., Driver], lost: str, seed: int
 ) -> None:
@@ -185,7 +185,6 @@ def test_single_metered_node_stays_in_budget_and_its_crash_is_detected(
     } == {State.DEAD}
 
 
-@pytest.mark.verify
 def test_flapping_alarm_does_not_exhaust_the_budget(
     start: Callable[..., Driver],
 ) -> None:

@@ -18,8 +18,10 @@ from tests.support.delays import constant
 from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 
+pytestmark = pytest.mark.verify
+
 LINK = LinkModel(constant(SECOND // 20), Loss(0.2), duplicate=0.1)
-FILTERS = ["bounded", pytest.param("none", marks=pytest.mark.verify)]
+FILTERS = ["bounded", "none"]
 
 
 def message_kind(message: Digest | Delta | Echo, origins: int) -> str:

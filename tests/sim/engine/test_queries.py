@@ -94,6 +94,7 @@ def test_read_of_an_unknown_node_fails(scenario):
         assert (query.latency, query.age, query.behind) == (None, None, None)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     "fault",
     [

@@ -40,6 +40,7 @@ def scenarios() -> dict[int, dict[str, Any]]:
     return {seed: random_scenario(seed) for seed in SEEDS}
 
 
+@pytest.mark.verify
 def test_seed_always_gives_the_same_scenario(scenarios: dict[int, dict[str, Any]]) -> None:
     assert random_scenario(7) == scenarios[7]
     assert len({str(data) for data in scenarios.values()}) == len(scenarios)
@@ -82,6 +83,7 @@ def subclasses(kind: type[Fault]) -> list[type[Fault]]:
     return [one for child in kind.__subclasses__() for one in (child, *subclasses(child))]
 
 
+@pytest.mark.verify
 def test_scenario_lasts_until_the_convergence_deadline(
     scenarios: dict[int, dict[str, Any]],
 ) -> None:
@@ -194,6 +196,7 @@ def test_invalid_scenario_is_not_runnable(
     assert runnable_scenario({**scenarios[7], **change}) is None
 
 
+@pytest.mark.verify
 def test_parallel_results_equal_serial_ones() -> None:
     assert sorted(fuzz([3, 6], 2), key=lambda one: one.seed) == [check_seed(3), check_seed(6)]
 

@@ -146,6 +146,7 @@ def test_node_that_left_is_pinged_in_case_it_restarts(scenario: Callable[..., Sc
     assert 10 * 36 < driver.traffic.bytes_received[index] - tried < 50 * 60
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("seed", range(1, 13))
 def test_isolated_node_does_not_declare_restarted_nodes_dead(
     scenario: Callable[..., Scenario], seed: int

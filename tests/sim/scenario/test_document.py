@@ -755,6 +755,7 @@ def corrupted(draw: st.DrawFn) -> dict[str, Any]:
     return data
 
 
+@pytest.mark.verify
 @pytest.mark.filterwarnings("ignore::priomon_sim.scenario.errors.ScenarioWarning")
 @given(data=corrupted())
 @settings(

@@ -182,6 +182,7 @@ def test_invalid_yaml_is_rejected_with_its_location(
     assert problems_of(tmp_path, text) == [problem]
 
 
+@pytest.mark.verify
 def test_exponential_aliases_are_rejected(tmp_path: Path) -> None:
     levels = "".join(f"l{n}: &l{n} [{', '.join([f'*l{n - 1}'] * 10)}]\n" for n in range(1, 9))
     (problem,) = problems_of(tmp_path, f"l0: &l0 [1]\n{levels}")

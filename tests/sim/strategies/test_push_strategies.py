@@ -25,6 +25,8 @@ from tests.support.delays import uniform
 from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 
+pytestmark = pytest.mark.verify
+
 LOSSY = LinkModel(uniform(SECOND // 100, SECOND // 2), Loss(0.2), duplicate=0.1)
 
 
@@ -46,7 +48,7 @@ def make_driver(
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
 @pytest.mark.parametrize("limit", [256, 1200])
-@pytest.mark.parametrize("nodes", [16, pytest.param(40, marks=pytest.mark.verify)])
+@pytest.mark.parametrize("nodes", [16, 40])
 def test_message_sizes_match_their_encoding(strategy: type[Any], limit: int, nodes: int) -> None:
     kind = with_encoding_checks(strategy)
     cluster = make_driver(kind, nodes, GossipSettings(datagram_limit=limit, repair=3), LOSSY)
@@ -59,7 +61,7 @@ def test_message_sizes_match_their_encoding(strategy: type[Any], limit: int, nod
 
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
-@pytest.mark.parametrize("nodes", [60, pytest.param(300, marks=pytest.mark.verify)])
+@pytest.mark.parametrize("nodes", [60, 300])
 def test_large_cluster_compares_hashes_by_bucket(strategy: type[Any], nodes: int) -> None:
     kind = with_encoding_checks(strategy)
     cluster = make_driver(

@@ -25,6 +25,8 @@ from priomon_sim.sweeps.run import RunCounts, make_pool, run_sweep, store_plan
 from priomon_sim.sweeps.worker import run_point
 from tests.support.sim_cli import fail_runs
 
+pytestmark = pytest.mark.verify
+
 SWEEP = """
 nodes: 6
 duration: 3 s
@@ -303,7 +305,6 @@ def test_local_dask_cluster_gives_the_same_results(
 
 
 @pytest.mark.usefixtures("dask")
-@pytest.mark.verify
 def test_dask_worker_with_another_version_is_rejected(planned: Plan) -> None:
     with pytest.raises(
         CodeMismatchError, match=r"a worker runs PrioMon .*, but this sweep uses another"
@@ -312,7 +313,6 @@ def test_dask_worker_with_another_version_is_rejected(planned: Plan) -> None:
 
 
 @pytest.mark.usefixtures("dask")
-@pytest.mark.verify
 def test_lost_dask_scheduler_aborts_the_sweep_and_keeps_its_results(
     planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:

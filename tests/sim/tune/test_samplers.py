@@ -80,6 +80,7 @@ def test_search_with_one_trial_runs_the_unchanged_scenario(space: SearchSpace) -
     ]
 
 
+@pytest.mark.verify
 def test_tpe_never_repeats_a_candidate_and_finds_the_optimum(space: SearchSpace) -> None:
     asked = collect_candidates(space, lambda scores: sample_tpe(optuna, space, 60, 1, scores))
     assert len({*asked}) == 60
