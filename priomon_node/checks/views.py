@@ -1,0 +1,66 @@
+"""The rows of `GET /v1/checks`: shared checks, heartbeats, and the machines' own checks."""
+
+from __future__ import annotations
+
+from typing import Literal, TypedDict
+
+ResultState = Literal["up", "warning", "down", "unknown"]
+CheckState = Literal["up", "warning", "down", "unknown", "paused"]
+
+
+class ResultView(TypedDict):
+    """The latest result of a check on one machine."""
+
+    node: str
+    location: str
+    """The machine's tag `location`, or else its public address. Empty in a private network."""
+    state: ResultState
+    reason: str
+    response_seconds: float | None
+
+
+class CheckView(TypedDict):
+    """The state of one check."""
+
+    name: str
+    kind: str
+    """http, tcp, ping, dns, tls, command or heartbeat."""
+    target: str
+    """What is probed. It never contains a password."""
+    node: str | None
+    """The machine whose settings define the check, or None if it belongs to the cluster."""
+    state: CheckState
+    reason: str
+    """The text that follows the state, such as "HTTP 502 (seen from 3 of 3 machines)"."""
+    since_seconds: float | None
+    """How long the check has been in this state, or None if that is unknown."""
+    every_seconds: float | None
+    paused: bool
+    response_seconds: float | None
+    certificate_expires: float | None
+    """The Unix time at which the target's certificate expires."""
+    results: list[ResultView]
+    uptime: dict[str, float | None]
+    """The share of time, from 0 to 1, that the check was up in the last "1d", "30d" and "90d"."""
+    days: list[float | None]
+    """The uptime on each of the last 30 days, ending with today."""
+
+
+def check_view(name: str, kind: str, target: str, state: CheckState, reason: str = "") -> CheckView:
+    """Return a row in which all other fields are empty."""
+    return {
+        "name": name,
+        "kind": kind,
+        "target": target,
+        "node": None,
+        "state": state,
+        "reason": reason,
+        "since_seconds": None,
+        "every_seconds": None,
+        "paused": state == "paused",
+        "response_seconds": None,
+        "certificate_expires": None,
+        "results": [],
+        "uptime": {"1d": None, "30d": None, "90d": None},
+        "days": [],
+    }
