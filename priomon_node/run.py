@@ -28,6 +28,7 @@ from priomon_node import data_usage
 from priomon_node.agent import Agent
 from priomon_node.alerts.older_agents import query_fullest_disk
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
+from priomon_node.checks.service import CheckService
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
 from priomon_node.logs import Log
@@ -46,6 +47,7 @@ from priomon_node.persistence import (
     restore_stores,
 )
 from priomon_node.platform import signals
+from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.settings.agent import AgentSettings, to_json_value
 from priomon_node.settings.values import collect_warnings, is_loopback
 from priomon_node.shared_state import SharedState
@@ -263,6 +265,9 @@ class Program:
         self.alerts = self.alerting.evaluator
         self.messenger = self.alerting.dispatcher
         self.shared = self.alerting.shared_config
+        self.checks = CheckService(
+            agent, self.alerts, lambda: self.keyring, NetworkPolicy(settings.check_networks)
+        )
         self.shared_state = SharedState(agent, self.state)
         self.alerts.problem_sources += [
             self.shared_state.warnings,
@@ -313,6 +318,7 @@ class Program:
             "forecasts": self.alerts.run_forecasts,
             "full disks": self.alerts.run_disk_queries,
             "messages": self.messenger.run,
+            "probes": self.checks.run,
             "watchdog": partial(
                 self.service_manager.feed_watchdog, lambda: stuck_reason(self.agent) is None
             ),
@@ -337,6 +343,7 @@ class Program:
             "data budget": self.data_usage.update,
             "alerts": self.alerts.poll,
             "shared alerting": self.shared.poll,
+            "shared checks": self.checks.poll,
             "own address": self.address_tracker.poll,
         }
 
@@ -417,6 +424,10 @@ class Program:
             ReloadStep(lambda new: self.data_usage.set_budget(new.data or 0), ("data",)),
             ReloadStep(lambda new: self.alerts.set_local_rules(new.alerts), ("alerts",)),
             ReloadStep(lambda new: self.messenger.set_channels(new.notify), ("notify",)),
+            ReloadStep(
+                lambda new: self.checks.set_policy(NetworkPolicy(new.check_networks)),
+                ("check_networks",),
+            ),
             ReloadStep(lambda _: self.tokens.load()),
         ]
         certificate = self.certificate

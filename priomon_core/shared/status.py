@@ -24,6 +24,11 @@ from priomon_core.shared.store import Change, Store, Writer
 
 MAX_ITEMS = 100  # per machine
 MAX_BYTES = 16_000  # of keys and texts, per machine
+# Votes on shared checks have a quota of their own, so that they neither displace nor yield to other
+# items; see cluster/votes.py.
+VOTE_TOPIC = "vote"
+MAX_VOTES = 100
+URGENT_MARK = "!"  # at the start of a vote that has to spread at once
 MAX_ENTRIES_PER_MACHINE = 256  # with tombstones
 # So that two machines that have the same name by mistake do not overwrite each other in every
 # round.
@@ -117,8 +122,8 @@ class StatusTable(Store):
         return not entry.text
 
     def is_urgent(self, entry: Entry) -> bool:
-        """Status always waits for the next round."""
-        return False
+        """Status waits for the next round, except for votes that can change a verdict."""
+        return entry.text.startswith(URGENT_MARK) and _split_key(entry.key)[1] == VOTE_TOPIC
 
     def merge(self, entry: Entry, now: int) -> bool:
         """See `Store.merge`. Entries of machines that are not members are ignored."""
@@ -231,7 +236,11 @@ class StatusStore:
 
     def used_percent(self) -> float:
         """Return how much of its quota the local machine uses."""
-        entries = self.table.find(f"{self.own_name()}\t", now=0)
+        entries = [
+            entry
+            for entry in self.table.find(f"{self.own_name()}\t", now=0)
+            if _split_key(entry.key)[1] != VOTE_TOPIC
+        ]
         size = sum(_size(entry.key, entry.text) for entry in entries)
         return min(100.0, 100 * max(len(entries) / MAX_ITEMS, size / MAX_BYTES))
 
@@ -281,14 +290,19 @@ class StatusStore:
         ]
         items.sort(key=lambda pair: (-pair[1].importance, pair[0]))
         selected: dict[str, str] = {}
+        votes: dict[str, str] = {}
         room = MAX_BYTES
         for key, item in items:
             if not item.text or validation_error(Entry(key, item.text, 1, 0, FOREVER)):
                 continue
+            if _split_key(key)[1] == VOTE_TOPIC:
+                if len(votes) < MAX_VOTES:
+                    votes[key] = item.text
+                continue
             room -= _size(key, item.text)
-            if room < 0 or len(selected) == MAX_ITEMS:
-                break
-            selected[key] = item.text
+            if room >= 0 and len(selected) < MAX_ITEMS:
+                selected[key] = item.text
+        selected |= votes
         if dropped := len(items) - len(selected):
             selected[f"{name}\t{_OWN_TOPIC}\t{_DROPPED}"] = str(dropped)
         return selected

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import selectors
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from errno import ECONNREFUSED, ENETUNREACH
 from random import Random
 from typing import Any
@@ -152,6 +152,7 @@ class VirtualCluster:
         network: str = "10.0.0.",
         metrics: Sequence[Metric] = BUILT_IN,
         budget: int = 0,
+        tags: Mapping[str, str] | None = None,
     ) -> None:
         for name in names:
             address = Address(f"{network}{int(name[1:]) + 1}", port)
@@ -168,7 +169,7 @@ class VirtualCluster:
                     name,
                     generation,
                     address,
-                    format_description(metrics, release=release, budget=budget),
+                    format_description(metrics, tags, release=release, budget=budget),
                 ),
                 metrics,
                 self.gossip,

@@ -1,0 +1,139 @@
+"""Decides from the votes of the assigned machines whether the target of a shared check is down.
+
+The *voters* are the assigned machines that do not abstain. If they are in several locations, each
+location has one vote, and fails if more of its machines fail than pass. Otherwise each machine has
+one vote.
+
+    down       more than half of the votes fail
+    partial    at least half pass, but some machine fails
+    up         at least half pass, and no machine fails
+    unknown    too many votes are missing to say
+
+The majority is that of all voters, including those that have not voted, so silence never makes it
+easier to reach. Of two voters, both must fail. A single voter decides alone, but needs one more
+failed probe.
+
+Each node computes the verdict by itself. No consensus is needed, because a vote has only one
+writer, and notifier.py makes sure that only one node reports the result.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from priomon_core.cluster.assignment import Candidate, assign
+from priomon_core.cluster.votes import Outcome, Vote
+
+REQUIRED_FAILURES = 2  # consecutive failed probes before a machine votes that the target is down
+REQUIRED_FAILURES_ALONE = 3
+
+
+class Status(StrEnum):
+    """The result of a vote; see the module's docstring."""
+
+    UP = "up"
+    PARTIAL = "partial"
+    DOWN = "down"
+    UNKNOWN = "unknown"
+
+
+class Ballot(NamedTuple):
+    """An assigned machine and its vote, which is None if it has no current one."""
+
+    machine: str
+    location: str
+    vote: Vote | None
+
+    @property
+    def outcome(self) -> Outcome | None:
+        """The outcome of the vote, if there is one."""
+        return None if self.vote is None else self.vote.outcome
+
+    @property
+    def is_voter(self) -> bool:
+        """Whether the machine counts towards the majority."""
+        return self.vote is None or not self.vote.outcome.abstains
+
+
+class Verdict(NamedTuple):
+    """The status of a check, and the ballots of all machines that are assigned to it."""
+
+    status: Status
+    ballots: tuple[Ballot, ...]
+
+    @property
+    def voters(self) -> list[Ballot]:
+        """The ballots of the machines that do not abstain."""
+        return [ballot for ballot in self.ballots if ballot.is_voter]
+
+    @property
+    def required_failures(self) -> int:
+        """How many consecutive probes must fail before a machine votes that the target is down."""
+        return REQUIRED_FAILURES if len(self.voters) > 1 else REQUIRED_FAILURES_ALONE
+
+    @property
+    def is_reachable(self) -> bool:
+        """Whether enough votes pass to rule out that the target is down."""
+        return self.status in (Status.UP, Status.PARTIAL)
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether most of the machines that reach the target find it slow."""
+        passing = self.votes(Outcome.PASSING).values()
+        return 2 * sum(vote.is_slow for vote in passing) > len(passing)
+
+    @property
+    def seconds(self) -> float | None:
+        """The median response time of the machines that reach the target; of two, the shorter."""
+        passing = self.votes(Outcome.PASSING).values()
+        times = sorted(vote.seconds for vote in passing if vote.seconds is not None)
+        return times[(len(times) - 1) // 2] if times else None
+
+    def votes(self, *outcomes: Outcome) -> dict[str, Vote]:
+        """Return the votes that have one of these outcomes, by machine."""
+        return {
+            machine: vote
+            for machine, _, vote in self.ballots
+            if vote is not None and vote.outcome in outcomes
+        }
+
+
+def collect_ballots(
+    candidates: Sequence[Candidate], votes: int, vote_of: Callable[[str], Vote | None]
+) -> list[Ballot]:
+    """Assign a check to machines from its `shortlist`, and return their ballots.
+
+    `vote_of` returns the current vote of a machine. It must return None for a dead one.
+    """
+    ballots = {
+        each.name: Ballot(each.name, each.location, vote_of(each.name)) for each in candidates
+    }
+    abstaining = {name for name, ballot in ballots.items() if not ballot.is_voter}
+    return [ballots[each.name] for each in assign(candidates, votes, abstaining)]
+
+
+def decide(ballots: Sequence[Ballot]) -> Status:
+    """Count the ballots of one check."""
+    voters = [ballot for ballot in ballots if ballot.is_voter]
+    has_several_locations = len({ballot.location for ballot in voters}) > 1
+    groups: dict[str, Counter[Outcome | None]] = {}
+    for ballot in voters:
+        group = ballot.location if has_several_locations else ballot.machine
+        groups.setdefault(group, Counter())[ballot.outcome] += 1
+
+    failing = passing = 0
+    for outcomes in groups.values():
+        if outcomes[Outcome.FAILING] > outcomes[Outcome.PASSING]:
+            failing += 1
+        elif outcomes[Outcome.PASSING]:
+            passing += 1
+    if 2 * failing > len(groups):
+        return Status.DOWN
+    if not passing or 2 * passing < len(groups):
+        return Status.UNKNOWN
+    if any(ballot.outcome == Outcome.FAILING for ballot in voters):
+        return Status.PARTIAL
+    return Status.UP

@@ -1,0 +1,195 @@
+"""Raises the built-in alerts about shared checks, as an alert source.
+
+An unknown verdict never ends an alert, and neither does a worse problem of the same check.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+
+from priomon_core.cluster.incidents import Incident, Subject
+from priomon_core.cluster.verdict import Status, Verdict
+from priomon_core.cluster.votes import Outcome
+from priomon_core.config import SECOND
+from priomon_core.formatting import format_names
+from priomon_node.alerts.sources import Problem, SourceContext
+from priomon_node.alerts.wording import Reason, Statement
+from priomon_node.checks import wording
+from priomon_node.checks.definitions import CheckDefinition
+
+CHECK, LOCATION = "check", "location"  # kinds of subjects
+CHECK_DOWN = "check_down"
+CHECK_PARTIAL = "check_partial"
+CHECK_UNKNOWN = "check_unknown"
+CHECK_SLOW = "check_slow"
+CERTIFICATE_EXPIRING = "certificate_expiring"
+NO_INTERNET = "no_internet"
+
+UNNAMED_LOCATION = "local"  # the subject for machines in a private network without the tag
+# A new outage waits this long at most for other checks that are about to fail, so that they share
+# one message.
+MAX_BATCH_WAIT_NS = 20 * SECOND
+
+_RECOVERIES = {
+    CHECK_DOWN: "is up again",
+    CHECK_PARTIAL: "works from all probing machines again",
+    CHECK_UNKNOWN: "can be checked again",
+    CHECK_SLOW: "is no longer slow",
+    CERTIFICATE_EXPIRING: "has a new certificate",
+}
+
+
+def down_incident(check: str) -> str:
+    """Return the key of the incident for a check that is down."""
+    return Incident(CHECK_DOWN, Subject.of_cluster(CHECK, check)).key
+
+
+class CheckAlerts:
+    """An `AlertSource`. `read` returns the current definitions and verdicts, by name."""
+
+    rules = (*_RECOVERIES, NO_INTERNET)
+
+    def __init__(
+        self, read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]]
+    ) -> None:
+        self._read = read
+        self._checks: Mapping[str, CheckDefinition] = {}
+        self._verdicts: Mapping[str, Verdict] = {}
+        self._problems: list[Problem] = []
+        self._batch_started: int | None = None
+
+    def problems(self, context: SourceContext) -> list[Problem]:
+        """See `AlertSource.problems`."""
+        checks, verdicts = self._read()
+        if checks is not self._checks or verdicts is not self._verdicts:
+            self._checks, self._verdicts = checks, verdicts
+            self._problems = list(self._find_offline_locations())
+            for name, verdict in verdicts.items():
+                self._problems += _find_problems(checks[name], verdict)
+        waiting = self._wait_for_batch(context)
+        return [problem for problem in self._problems if problem not in waiting]
+
+    def _wait_for_batch(self, context: SourceContext) -> list[Problem]:
+        """Return the new outages that have to wait; see `MAX_BATCH_WAIT_NS`."""
+        new = [
+            problem
+            for problem in self._problems
+            if problem.rule == CHECK_DOWN
+            and down_incident(problem.subject.name) not in context.active
+        ]
+        if not new:
+            self._batch_started = None
+            return []
+        if self._batch_started is None:
+            self._batch_started = context.now
+        more_may_follow = any(
+            verdict.status != Status.DOWN and verdict.votes(Outcome.RETRYING)
+            for verdict in self._verdicts.values()
+        )
+        if more_may_follow and context.now - self._batch_started < MAX_BATCH_WAIT_NS:
+            return new
+        return []
+
+    def _public_outcomes(self) -> dict[str, dict[Outcome | None, set[str]]]:
+        """Return the machines that probe public targets, by location and then by outcome."""
+        locations: dict[str, dict[Outcome | None, set[str]]] = {}
+        for verdict in self._verdicts.values():
+            for ballot in verdict.ballots:
+                if ballot.vote is None or ballot.vote.is_public:
+                    outcomes = locations.setdefault(_location_subject(ballot.location).name, {})
+                    outcomes.setdefault(ballot.outcome, set()).add(ballot.machine)
+        return locations
+
+    def _find_offline_locations(self) -> Iterator[Problem]:
+        """Yield a problem for each location from which no public target answers."""
+        for location, outcomes in self._public_outcomes().items():
+            if Outcome.OFFLINE not in outcomes or Outcome.PASSING in outcomes:
+                continue
+            unknown = [name for name, verdict in self._verdicts.items() if _is_offline(verdict)]
+            machines = format_names(sorted(outcomes[Outcome.OFFLINE]))
+            details = f"No public address answers {machines}."
+            if unknown:
+                details += f" Either the connection is down, or so is {_list_checks(unknown)}."
+            statement = Statement(_describe_location(location), "seems to be offline", details)
+            yield Problem(NO_INTERNET, Subject.of_cluster(LOCATION, location), statement)
+
+    def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
+        """See `AlertSource.end_reason`."""
+        name = incident.subject.name
+        if incident.rule == NO_INTERNET:
+            outcomes = self._public_outcomes().get(name)
+            if outcomes is None:
+                return Reason.DELETED
+            has_voters = Outcome.PASSING in outcomes or Outcome.FAILING in outcomes
+            return Reason.RECOVERED if has_voters else None
+        if name not in self._checks:
+            return Reason.DELETED
+        if self._checks[name].paused:
+            return Reason.PAUSED
+        return Reason.RECOVERED if _has_recovered(incident.rule, self._verdicts[name]) else None
+
+    def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
+        """See `AlertSource.describe_resolution`."""
+        name = incident.subject.name
+        if incident.rule == NO_INTERNET:
+            is_online = reason == Reason.RECOVERED
+            predicate = "is online again" if is_online else "no longer probes public addresses"
+            return Statement(_describe_location(name), predicate)
+        if reason == Reason.DELETED:
+            return Statement(f"the check {name}", "was removed")
+        if reason == Reason.PAUSED:
+            return Statement(f"the check {name}", "was paused")
+        return Statement(name, _RECOVERIES[incident.rule])
+
+    def subjects(self) -> list[Subject]:
+        """See `AlertSource.subjects`."""
+        checks, verdicts = self._read()
+        locations = {ballot.location for each in verdicts.values() for ballot in each.ballots}
+        subjects = [Subject.of_cluster(CHECK, name) for name in checks]
+        return subjects + [_location_subject(location) for location in sorted(locations)]
+
+
+def _find_problems(check: CheckDefinition, verdict: Verdict) -> Iterator[Problem]:
+    def problem(rule: str, predicate: str, details: str = "") -> Problem:
+        subject = Subject.of_cluster(CHECK, check.name)
+        return Problem(rule, subject, Statement(check.name, predicate, details))
+
+    if verdict.status == Status.DOWN:
+        yield problem(CHECK_DOWN, f"is down: {wording.describe_down(verdict)}")
+    elif verdict.status == Status.UNKNOWN and not _is_offline(verdict):
+        yield problem(CHECK_UNKNOWN, f"has no verdict: {wording.describe_unknown(check, verdict)}")
+    elif verdict.status == Status.PARTIAL:
+        advice = "If that is expected, limit the check to the machines that can reach it."
+        yield problem(CHECK_PARTIAL, wording.describe_partial(verdict), advice)
+    if verdict.is_reachable and verdict.is_slow:
+        yield problem(CHECK_SLOW, f"is slow: it {wording.describe_slow(check, verdict.seconds)}")
+    if verdict.is_reachable and (expiry := wording.describe_expiry(verdict)):
+        yield problem(CERTIFICATE_EXPIRING, f"needs a new certificate: {expiry}")
+
+
+def _has_recovered(rule: str, verdict: Verdict) -> bool:
+    """Return whether a verdict shows that the condition of a rule no longer holds."""
+    if rule == CHECK_UNKNOWN:
+        return verdict.status != Status.UNKNOWN
+    if rule == CHECK_PARTIAL:
+        return verdict.status == Status.UP and all(
+            ballot.outcome == Outcome.PASSING for ballot in verdict.voters
+        )
+    return verdict.is_reachable
+
+
+def _is_offline(verdict: Verdict) -> bool:
+    """Return whether a check has no voters because their location has no internet connection."""
+    return not verdict.voters and bool(verdict.votes(Outcome.OFFLINE))
+
+
+def _location_subject(location: str) -> Subject:
+    return Subject.of_cluster(LOCATION, location or UNNAMED_LOCATION)
+
+
+def _describe_location(name: str) -> str:
+    return "the local network" if name == UNNAMED_LOCATION else name
+
+
+def _list_checks(names: list[str]) -> str:
+    return names[0] if len(names) == 1 else f"each of {format_names(names)}"

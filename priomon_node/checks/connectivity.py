@@ -1,0 +1,178 @@
+"""Finds out whether a probe got no answer because of the target or because of this machine.
+
+A machine must first hear from a majority of the cluster. For a target with a public address, it
+must also have a working internet connection. Any of these shows that it has one:
+
+1. Another probe has since been answered by a public address.
+2. A member in another public network answers a ping.
+3. A *reference* answers: the public target of another check that is not known to be down.
+
+If references on other servers exist and none answers, the machine is offline. Only addresses that
+the cluster already uses are contacted.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from dataclasses import replace
+from enum import Enum, auto
+from itertools import islice
+
+from priomon_core.cluster.assignment import public_network_of
+from priomon_core.cluster.outages import PINGS, Outages
+from priomon_core.identity import origin_key
+from priomon_node.agent import Agent
+from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.checks.verdicts import location_of
+from priomon_node.machines import Machine
+from priomon_node.probes.guard import parse_address
+from priomon_node.probes.result import Cause, ProbeResult
+
+PING_WAIT_SECONDS = 0.5
+ROLL_CALL_ATTEMPTS = 6
+MAX_PINGED_MEMBERS = 3
+MAX_REFERENCES = 3
+REFERENCE_TIMEOUT_SECONDS = 5.0
+
+Probe = Callable[[CheckDefinition], Awaitable[ProbeResult]]
+
+
+class Connectivity(Enum):
+    """The state of this machine's own network, as far as it matters for one target."""
+
+    CONNECTED = auto()
+    UNTESTABLE = auto()  # there is nothing to test the internet connection with
+    OFFLINE = auto()
+    CUT_OFF = auto()  # from the majority of the cluster
+
+
+def is_unanswered(result: ProbeResult) -> bool:
+    """Return whether a probe failed in a way that this machine's own network could cause."""
+    return result.cause in (Cause.TIMEOUT, Cause.UNREACHABLE)
+
+
+def has_public_address(result: ProbeResult) -> bool:
+    """Return whether a probe tried a public address."""
+    return any(parse_address(address).is_global for address in result.addresses)
+
+
+class ConnectivityTester:
+    """Tests the network of `agent`'s machine.
+
+    `machines` returns the members by name. `references` returns the checks that can be used as
+    references, the most promising first.
+    """
+
+    def __init__(
+        self,
+        agent: Agent,
+        outages: Outages,
+        machines: Callable[[], Mapping[str, Machine]],
+        references: Callable[[], Iterable[CheckDefinition]],
+        probe: Probe,
+    ) -> None:
+        self._agent = agent
+        self._outages = outages
+        self._machines = machines
+        self._references = references
+        self._probe = probe
+        self._online_at = -1  # when the last probe began that a public address answered (ns)
+        # When the connection is lost, all checks ask at once. They share the references' results.
+        self._reference_lock = asyncio.Lock()
+        self._reference_results: dict[str, tuple[int, ProbeResult]] = {}  # with their start (ns)
+
+    def observe(self, result: ProbeResult, started: int) -> None:
+        """Take note of any probe, which began at `started` (ns)."""
+        cause = result.cause
+        is_answer = cause is None or not (cause.is_inconclusive or is_unanswered(result))
+        if is_answer and has_public_address(result):
+            self._online_at = max(self._online_at, started)
+
+    async def test(
+        self, check: CheckDefinition, failure: ProbeResult, since: int, roll_call: bool
+    ) -> Connectivity:
+        """Return the connectivity since the time (ns) at which a probe ended with `failure`.
+
+        Without `roll_call`, the failure detector's view of the majority is good enough.
+        """
+        if self._outages.lacks_majority or (roll_call and not await self._hears_majority(since)):
+            return Connectivity.CUT_OFF
+        if not has_public_address(failure):
+            return Connectivity.CONNECTED
+        if self._online_at >= since or await self._hears_remote_member(since):
+            return Connectivity.CONNECTED
+        async with self._reference_lock:
+            return await self._try_references(check, failure.addresses, since)
+
+    async def _hears_majority(self, since: int) -> bool:
+        for _ in range(ROLL_CALL_ATTEMPTS):
+            is_confirmed = self._outages.confirm_majority(since, self._agent.now_ns())
+            self._agent.flush()
+            if is_confirmed:
+                return True
+            await asyncio.sleep(PING_WAIT_SECONDS)
+        return False
+
+    async def _hears_remote_member(self, since: int) -> bool:
+        detection = self._agent.node.detection
+        keys = self._remote_member_keys()
+        if detection is None or not keys:
+            return False
+
+        def has_heard() -> bool:
+            return any(detection.direct.get(key, -1) >= since for key in keys)
+
+        if not has_heard():
+            for key in PINGS * keys[:MAX_PINGED_MEMBERS]:
+                detection.ping(key)
+            self._agent.flush()
+            await asyncio.sleep(PING_WAIT_SECONDS)
+        return has_heard()
+
+    def _remote_member_keys(self) -> list[int]:
+        """Return the keys of the live members that are reached through the internet."""
+        machines = self._machines()
+        own = machines.get(self._agent.identity.name)
+        if own is None:
+            return []
+        local_networks = ("", public_network_of(own.address.host))
+        return [
+            origin_key(machine.name, machine.generation)
+            for machine in machines.values()
+            if machine.is_live
+            and machine.version
+            and public_network_of(machine.address.host) not in local_networks
+            and location_of(machine) != location_of(own)
+        ]
+
+    async def _try_references(
+        self, check: CheckDefinition, addresses: Collection[str], since: int
+    ) -> Connectivity:
+        connectivity = Connectivity.UNTESTABLE
+        by_host: dict[str, CheckDefinition] = {}
+        for reference in self._references():
+            if reference.target.host != check.target.host:
+                by_host.setdefault(reference.target.host, reference)
+        for reference in islice(by_host.values(), MAX_REFERENCES):
+            if self._online_at >= since:
+                break
+            result = await self._probe_reference(reference, since)
+            # Sites on one server fail together, which says nothing about this machine.
+            is_other_server = set(result.addresses).isdisjoint(addresses)
+            if result.cause == Cause.RESOLVER or (is_unanswered(result) and is_other_server):
+                connectivity = Connectivity.OFFLINE
+        return Connectivity.CONNECTED if self._online_at >= since else connectivity
+
+    async def _probe_reference(self, reference: CheckDefinition, since: int) -> ProbeResult:
+        """Return the result of a probe of the reference that began no earlier than `since`."""
+        results = self._reference_results = {
+            name: entry for name, entry in self._reference_results.items() if entry[0] >= since
+        }
+        if reference.name not in results:
+            started = self._agent.now_ns()
+            timeout = min(reference.timeout_seconds, REFERENCE_TIMEOUT_SECONDS)
+            result = await self._probe(replace(reference, timeout_seconds=timeout))
+            self.observe(result, started)
+            results[reference.name] = started, result
+        return results[reference.name][1]

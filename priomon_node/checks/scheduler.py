@@ -1,0 +1,177 @@
+"""Probes the shared checks that are assigned to this machine.
+
+The machines of a check take turns. When one of them sees a change, the others do not wait for their
+turn, so a majority forms within seconds however long the interval is.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Mapping
+
+from priomon_core.cluster.assignment import next_probe_delay
+from priomon_core.cluster.verdict import Verdict
+from priomon_core.cluster.votes import Outcome, Vote
+from priomon_core.config import SECOND
+from priomon_node.agent import Agent
+from priomon_node.checks.connectivity import ConnectivityTester, Probe, is_unanswered
+from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.checks.voter import Voter
+
+# From the start of one probe to that of an extra one. An outage must last this long to count.
+RETRY_DELAY_NS = 10 * SECOND
+MAX_FAILING_INTERVAL_SECONDS = 60.0  # so that a check with a long interval recovers promptly
+# A TLS handshake needs about 0.3 MB, which the process does not return to the system. Spacing the
+# probes keeps them from overlapping, while the limit leaves room for many that wait for a timeout.
+START_SPACING_SECONDS = 0.05
+MAX_CONCURRENT_PROBES = 32
+
+
+class _Job:
+    """One check on this machine. Times are in ns."""
+
+    def __init__(self, check: CheckDefinition, verdict: Verdict, now: int) -> None:
+        self.check = check
+        self.verdict = verdict
+        self.voter = Voter(check)
+        self.due = now
+        self.started = now - RETRY_DELAY_NS  # the start and end of the last probe
+        self.finished = now
+        self.is_busy = False  # queued or running
+
+    def expedite(self) -> None:
+        """Probe as soon as `RETRY_DELAY_NS` allows."""
+        self.due = min(self.due, self.started + RETRY_DELAY_NS)
+
+
+class Scheduler:
+    """Runs `probe` for each check whose verdict has a ballot for `agent`'s machine."""
+
+    def __init__(self, agent: Agent, probe: Probe, connectivity: ConnectivityTester) -> None:
+        self._agent = agent
+        self._probe = probe
+        self._connectivity = connectivity
+        self._jobs: dict[str, _Job] = {}
+        self._verdicts: Mapping[str, Verdict] = {}
+        self._queue: asyncio.Queue[_Job] = asyncio.Queue()
+
+    def votes(self) -> dict[str, tuple[str, Vote]]:
+        """Return the revision of each check that was probed, and this machine's vote on it."""
+        return {
+            name: (job.check.revision, job.voter.vote)
+            for name, job in self._jobs.items()
+            if job.voter.vote is not None
+        }
+
+    def update(
+        self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
+    ) -> None:
+        """Follow the assignment, and queue the probes that are due. Call this once a second."""
+        now = self._agent.now_ns()
+        own_name = self._agent.identity.name
+        jobs = {}
+        for name, verdict in verdicts.items():
+            if all(ballot.machine != own_name for ballot in verdict.ballots):
+                continue
+            job = self._jobs.get(name)
+            if job is None or job.check.revision != checks[name].revision:
+                job = _Job(checks[name], verdict, now)
+            job.verdict = verdict
+            jobs[name] = job
+        self._jobs = jobs
+        if verdicts is not self._verdicts:
+            self._follow_changes(checks, verdicts)
+            self._verdicts = verdicts
+        for job in jobs.values():
+            if job.due <= now and not job.is_busy:
+                job.is_busy = True
+                self._queue.put_nowait(job)
+
+    def expedite_all(self) -> None:
+        """Probe all checks soon, because this machine's network or settings have changed."""
+        for job in self._jobs.values():
+            job.expedite()
+
+    def _follow_changes(
+        self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
+    ) -> None:
+        """Expedite the checks for which a new vote disagrees with this machine's.
+
+        A failure also expedites the other checks of its host, so that one message covers them all.
+        """
+        failing_hosts = set()
+        recovered = set()
+        for name, verdict in verdicts.items():
+            previous = self._verdicts.get(name)
+            if previous is None or previous == verdict:
+                continue
+            if _new_voters(previous, verdict, Outcome.RETRYING, Outcome.FAILING):
+                failing_hosts.add(checks[name].target.host)
+            if _new_voters(previous, verdict, Outcome.PASSING):
+                recovered.add(name)
+        for name, job in self._jobs.items():
+            if job.voter.outcome == Outcome.PASSING:
+                if job.check.target.host in failing_hosts:
+                    job.expedite()
+            elif job.voter.outcome == Outcome.FAILING and name in recovered:
+                job.expedite()
+
+    async def run(self) -> None:
+        """Run the queued probes."""
+        slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                await slots.acquire()
+                job = await self._queue.get()
+                task = tasks.create_task(self._run_job(job))
+                task.add_done_callback(lambda _: slots.release())
+                await asyncio.sleep(START_SPACING_SECONDS)
+
+    async def _run_job(self, job: _Job) -> None:
+        try:
+            if self._jobs.get(job.check.name) is job:  # it may have been removed in the meantime
+                await self._probe_once(job)
+        finally:
+            job.is_busy = False
+
+    async def _probe_once(self, job: _Job) -> None:
+        voter = job.voter
+        connectivity = None
+        if voter.last_result is not None and is_unanswered(voter.last_result):
+            # Test between two probes. A test after the second could succeed only because the
+            # connection has just come back.
+            roll_call = voter.outcome not in (Outcome.FAILING, Outcome.OFFLINE)
+            connectivity = await self._connectivity.test(
+                job.check, voter.last_result, job.finished, roll_call
+            )
+        job.started = self._agent.now_ns()
+        result = await self._probe(job.check)
+        job.finished = self._agent.now_ns()
+        self._connectivity.observe(result, job.started)
+        voter.record(result, connectivity, job.verdict.required_failures, time.time())
+        job.due = self._next_turn(job)
+        if voter.is_in_doubt:
+            job.due = job.started + RETRY_DELAY_NS
+
+    def _next_turn(self, job: _Job) -> int:
+        """Return the time (ns) of this machine's next regular probe."""
+        interval = job.check.every_seconds
+        if job.voter.outcome != Outcome.PASSING:
+            interval = min(interval, MAX_FAILING_INTERVAL_SECONDS)
+        voters = [ballot.machine for ballot in job.verdict.voters]
+        own_name = self._agent.identity.name
+        position = voters.index(own_name) if own_name in voters else 0
+        # Skip a turn that would directly follow an extra probe.
+        pause = min(round(interval * SECOND) // 2, RETRY_DELAY_NS)
+        earliest = max(job.started + pause, job.finished)
+        unix_earliest = time.time() + (earliest - job.finished) / SECOND
+        delay = next_probe_delay(
+            job.check.name, position, len(voters) or 1, interval, unix_earliest
+        )
+        return earliest + round(delay * SECOND)
+
+
+def _new_voters(previous: Verdict, verdict: Verdict, *outcomes: Outcome) -> set[str]:
+    """Return the machines whose votes have changed to one of these outcomes."""
+    return verdict.votes(*outcomes).keys() - previous.votes(*outcomes).keys()

@@ -1,0 +1,241 @@
+"""Runs the shared checks on one agent, and describes all checks for the API and the page."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from contextlib import suppress
+
+from priomon_core.cluster.verdict import Ballot, Status, Verdict
+from priomon_core.cluster.votes import Outcome, publish_opt_out, publish_votes, vote_stamp
+from priomon_core.config import SECOND
+from priomon_node.agent import Agent
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.checks import wording
+from priomon_node.checks.alerts import CheckAlerts, down_incident
+from priomon_node.checks.catalog import CheckCatalog
+from priomon_node.checks.connectivity import ConnectivityTester
+from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.checks.probing import run_probe
+from priomon_node.checks.scheduler import Scheduler
+from priomon_node.checks.verdicts import VerdictTable
+from priomon_node.checks.views import CheckState, CheckView, ResultState, ResultView, check_view
+from priomon_node.network.keys import Keyring
+from priomon_node.probes.guard import NetworkPolicy
+from priomon_node.probes.result import ProbeResult
+from priomon_node.settings.rules import matches
+
+# How long `first_results` waits beyond the check's timeout, for the definition and votes to travel.
+RESULT_WAIT_SECONDS = 15.0
+RESULT_POLL_SECONDS = 0.2
+# A state that is reached this soon after the agent's start probably began before it.
+STARTUP_NS = 60 * SECOND
+
+_RESULT_STATES: Mapping[Outcome | None, ResultState] = {
+    Outcome.PASSING: "up",
+    Outcome.RETRYING: "down",
+    Outcome.FAILING: "down",
+}
+
+
+class CheckService:
+    """The shared checks of one agent.
+
+    `evaluator` supplies the members and raises the alerts. `keyring` returns the cluster's keys,
+    and `policy` limits the addresses that this machine probes. Simulations replace `probe`.
+    """
+
+    def __init__(
+        self,
+        agent: Agent,
+        evaluator: AlertEvaluator,
+        keyring: Callable[[], Keyring | None],
+        policy: NetworkPolicy,
+        probe: Callable[[CheckDefinition, NetworkPolicy], Awaitable[ProbeResult]] = run_probe,
+    ) -> None:
+        self.catalog = CheckCatalog(agent, keyring)
+        self.row_sources: list[Callable[[], Iterable[CheckView]]] = []
+        """Callbacks that return the rows of other kinds of checks, such as heartbeats."""
+        self._agent = agent
+        self._evaluator = evaluator
+        self._table = VerdictTable(agent)
+        connectivity = ConnectivityTester(
+            agent, evaluator.outages, lambda: evaluator.machines, self._references, self._probe
+        )
+        self._scheduler = Scheduler(agent, self._probe, connectivity)
+        self._policy = policy
+        self._run_probe = probe
+        self._saw_majority = True
+        self._published: object = None  # the inputs of the last `_publish`
+        self._state_starts: dict[str, dict[CheckState, int]] = {}  # by check; see `_track_states`
+        self._tracked: object = None
+        evaluator.sources.add(CheckAlerts(self._read))
+
+    def set_policy(self, policy: NetworkPolicy) -> None:
+        """Apply a new value of the setting `check_networks`."""
+        if policy != self._policy:
+            self._policy = policy
+            self._scheduler.expedite_all()
+
+    async def run(self) -> None:
+        """Run the probes that `poll` finds due."""
+        await self._scheduler.run()
+
+    def poll(self) -> None:
+        """Publish this machine's votes, and start the probes that are due. Call once a second."""
+        if self._agent.last_round is None:
+            return  # a stopped agent receives no messages, so its view of the cluster is stale
+        sees_majority = not self._evaluator.outages.lacks_majority
+        self.catalog.poll(sees_majority)
+        self._publish()
+        self._scheduler.update(*self._read())
+        if sees_majority != self._saw_majority:
+            self._saw_majority = sees_majority
+            self._scheduler.expedite_all()
+
+    def _publish(self) -> None:
+        agent = self._agent
+        votes = self._scheduler.votes()
+        generation = agent.identity.generation
+        inputs = votes, generation, self._policy
+        if inputs == self._published:
+            return
+        self._published = inputs
+        status, now = agent.node.stores.status, agent.now_ns()
+        stamped = {
+            name: (vote_stamp(revision, generation), vote)
+            for name, (revision, vote) in votes.items()
+        }
+        publish_opt_out(status, not self._policy.is_enabled, now)
+        publish_votes(status, stamped, now)
+        agent.flush()
+
+    def _read(self) -> tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]:
+        """Return the current definitions and verdicts."""
+        checks = self.catalog.definitions
+        if checks or self._state_starts:
+            evaluator = self._evaluator
+            self._table.update(checks, evaluator.machines, not evaluator.outages.lacks_majority)
+            self._track_states(checks, self._table.verdicts)
+        return checks, self._table.verdicts
+
+    async def _probe(self, check: CheckDefinition) -> ProbeResult:
+        return await self._run_probe(check, self._policy)
+
+    def _references(self) -> list[CheckDefinition]:
+        """Return the checks with which this machine can test its internet connection."""
+        checks, verdicts = self._read()
+        own = self._evaluator.machines.get(self._agent.identity.name)
+        labels = () if own is None else own.labels
+        names = [
+            name
+            for name, verdict in verdicts.items()
+            if any(vote.is_public for vote in verdict.votes(*Outcome).values())
+            and verdict.status != Status.DOWN
+            and self._down_since(name) is None
+            and (not checks[name].nodes or matches(checks[name].nodes, labels))
+        ]
+        names.sort(key=lambda name: -len(verdicts[name].votes(Outcome.PASSING)))
+        return [checks[name] for name in names]
+
+    def _down_since(self, name: str) -> int | None:
+        """Return when (ns) the current outage of a check began. The alert survives restarts."""
+        alert = self._evaluator.alerts.get(down_incident(name))
+        return None if alert is None or alert.state == "resolved" else alert.since
+
+    # Rows
+
+    def rows(self) -> list[CheckView]:
+        """Return the rows of the shared checks, followed by those of the `row_sources`."""
+        checks, verdicts = self._read()
+        rows = [self._describe(check, verdicts.get(name)) for name, check in checks.items()]
+        for source in self.row_sources:
+            rows += source()
+        return rows
+
+    def row(self, name: str) -> CheckView:
+        """Return the row of a shared check. Raises `UnknownCheckError`."""
+        _, verdicts = self._read()
+        return self._describe(self.catalog.get(name), verdicts.get(name))
+
+    async def first_results(self, name: str) -> CheckView:
+        """Return the row of a new or changed check once all its machines have probed it.
+
+        Machines that take too long are listed without a result. Raises `UnknownCheckError`.
+        """
+        timeout = self.catalog.get(name).timeout_seconds + RESULT_WAIT_SECONDS
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout):
+                while not self._has_all_results(name):
+                    await asyncio.sleep(RESULT_POLL_SECONDS)
+        return self.row(name)
+
+    def _has_all_results(self, name: str) -> bool:
+        machines = self._evaluator.machines
+        verdict = self._read()[1].get(name)
+        if verdict is None:  # paused or removed
+            return True
+        silent = [ballot.machine for ballot in verdict.ballots if ballot.vote is None]
+        return bool(machines) and not any(machines[machine].is_live for machine in silent)
+
+    def _describe(self, check: CheckDefinition, verdict: Verdict | None) -> CheckView:
+        row = check_view(check.name, check.kind, check.target.public_text, _state_of(verdict))
+        row["every_seconds"] = check.every_seconds
+        row["since_seconds"] = self._seconds_in_state(check.name, row["state"])
+        if verdict is None:
+            return row
+        row["reason"] = wording.describe_verdict(check, verdict)
+        if self._evaluator.outages.lacks_majority:
+            row["reason"] = "; ".join(filter(None, (row["reason"], wording.CUT_OFF_NOTE)))
+        if verdict.is_reachable:
+            row["response_seconds"] = verdict.seconds
+        expiries = (vote.certificate_expires for vote in verdict.votes(Outcome.PASSING).values())
+        row["certificate_expires"] = min(filter(None, expiries), default=None)
+        ballots = sorted(verdict.ballots, key=lambda ballot: ballot.machine)
+        row["results"] = [_describe_ballot(check, ballot) for ballot in ballots]
+        return row
+
+    def _track_states(
+        self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
+    ) -> None:
+        """Record when each check entered its state. A time without a verdict ends no state."""
+        if self._tracked == (checks, verdicts):
+            return
+        self._tracked = checks, verdicts
+        now = self._agent.now_ns()
+        previous, self._state_starts = self._state_starts, {}
+        for name in checks:
+            state = _state_of(verdicts.get(name))
+            starts = previous.get(name, {})
+            kept = starts if state == "unknown" else {}
+            self._state_starts[name] = {**kept, state: starts.get(state, now)}
+
+    def _seconds_in_state(self, name: str, state: CheckState) -> float | None:
+        observed = self._state_starts[name][state]
+        since: int | None = observed
+        if observed - self._agent.started_ns < STARTUP_NS:
+            since = self._down_since(name) if state == "down" else None
+        return None if since is None else (self._agent.now_ns() - since) / SECOND
+
+
+def _state_of(verdict: Verdict | None) -> CheckState:
+    if verdict is None:
+        return "paused"
+    if not verdict.is_reachable:
+        return "down" if verdict.status == Status.DOWN else "unknown"
+    if verdict.status == Status.PARTIAL or verdict.is_slow or wording.describe_expiry(verdict):
+        return "warning"
+    return "up"
+
+
+def _describe_ballot(check: CheckDefinition, ballot: Ballot) -> ResultView:
+    vote = ballot.vote
+    state = _RESULT_STATES.get(ballot.outcome, "unknown")
+    reason = wording.describe_vote(check, vote)
+    return {
+        "node": ballot.machine,
+        "location": ballot.location,
+        "state": "warning" if state == "up" and reason else state,
+        "reason": reason,
+        "response_seconds": None if vote is None else vote.seconds,
+    }
