@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import os
-import socket
 from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import suppress
 from traceback import extract_tb
 from typing import Any
 
 from priomon_node.concurrency import next_tick
 from priomon_node.logs import Log
+from priomon_node.platform.sd_notify import notify_systemd
 
 MIN_RESTART_DELAY_SECONDS = 1.0
 MAX_RESTART_DELAY_SECONDS = 300.0
@@ -139,9 +138,7 @@ class ServiceManager:
     """A client for systemd's sd_notify protocol. Outside systemd, its methods do nothing."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
-        self._address = environment.get("NOTIFY_SOCKET", "")
-        if self._address.startswith("@"):  # an abstract socket
-            self._address = "\0" + self._address[1:]
+        self._environment = environment
         self._watchdog_seconds = 0.0
         own_pid = str(os.getpid())
         if environment.get("WATCHDOG_PID", own_pid) == own_pid:
@@ -149,11 +146,7 @@ class ServiceManager:
 
     def notify(self, *states: str) -> None:
         """Send states such as READY=1. Errors are ignored, so that they cannot stop the agent."""
-        if not self._address:
-            return
-        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
-            connection.settimeout(1)
-            connection.sendto("\n".join(states).encode(), self._address)
+        notify_systemd(self._environment, *states)
 
     async def feed_watchdog(self, is_healthy: Callable[[], bool]) -> None:
         """Send keep-alives to systemd's watchdog, if enabled, while `is_healthy()` is true."""

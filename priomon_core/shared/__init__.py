@@ -7,6 +7,7 @@ filesystems.py  file systems, a topic of the status store
 checks.py       a topic: why health checks fail
 facts.py        a topic: operating system, processor, memory and boot time
 health.py       a topic: the health of containers, services, arrays and disks
+health_state.py the states of those items
 busiest.py      a topic: the processes that use the most CPU time and memory
 replication.py  pushes changes to peers, and compares stores to repair what was lost
 peers.py        chooses the peers to talk to

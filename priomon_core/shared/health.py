@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Mapping
-from enum import StrEnum
 from typing import NamedTuple
 
+from priomon_core.shared.health_state import State as State
 from priomon_core.shared.status import (
     DECODE_ERRORS,
     StatusItem,
@@ -30,24 +30,6 @@ ITEMS_TOPIC = "item"
 COUNTS_IMPORTANCE = 100
 MAX_PREDICATE_BYTES = 200
 _COUNTS_KEY = "counts"
-
-
-class State(StrEnum):
-    """The health of an item, from worst to best. An item that cannot be read is never `OK`."""
-
-    FAILING = "failing"
-    WARNING = "warning"
-    UNKNOWN = "unknown"
-    OK = "ok"
-
-    @property
-    def rank(self) -> int:
-        """A number that is higher for a worse state."""
-        return _IMPORTANCE[self]
-
-
-# A file system's importance is its usage in percent, so one that is nearly full comes first.
-_IMPORTANCE = {State.FAILING: 90, State.WARNING: 80, State.UNKNOWN: 30, State.OK: 5}
 
 
 class HealthItem(NamedTuple):

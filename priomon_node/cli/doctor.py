@@ -22,6 +22,7 @@ from priomon_node import slow_lines
 from priomon_node.cli import examples
 from priomon_node.cli.checks import check_findings
 from priomon_node.cli.common import agent_options
+from priomon_node.cli.doctor_health import health_findings
 from priomon_node.cli.doctor_history import history_findings
 from priomon_node.cli.services import local_service
 from priomon_node.client import Client, Json, UnreachableError
@@ -83,6 +84,10 @@ def run_checks(agent: Client) -> Iterator[Finding]:
     if history := status.get("history"):
         for finding in history_findings(history, overview["unix_seconds"]):
             yield Finding(*finding)
+    is_local = is_loopback(urlsplit(agent.url).hostname or "")
+    for node in overview["nodes"]:
+        if node["self"]:
+            yield from map(Finding._make, health_findings(node, is_local))
     yield from _check_slow_lines(status)
     yield from _check_releases(overview["nodes"])
 

@@ -11,10 +11,13 @@ import click
 
 from priomon_core.formatting import escape_terminal
 from priomon_node.cli import examples
+from priomon_node.cli.systemd import command_line
 from priomon_node.default_paths import find_agent_paths
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.items import Item, Reading, State, format_count
-from priomon_node.inspection.runner import READINGS, SOURCES, inspect_host
+from priomon_node.inspection.runner import READINGS, inspect_host
+from priomon_node.machine_status import NOUNS
+from priomon_node.platform.processes import is_root
 from priomon_node.state_file import NewerVersionError, StoredError, replace_file
 
 _COLOURS = {State.FAILING: "red", State.WARNING: "yellow", State.UNKNOWN: "yellow"}
@@ -36,7 +39,7 @@ def inspect(show_all: bool, state_file: Path | None, as_json: bool) -> None:
     """
     state_file = state_file or default_state_file()
     previous = _load_readings(state_file)
-    items, readings, _ = inspect_host(Host(os.environ), previous or {})
+    items, readings, _ = inspect_host(Host(os.environ, reuse_results=False), previous or {})
     if previous is not None and any([*readings.values(), *previous.values()]):
         _save_readings(state_file, readings)
 
@@ -46,6 +49,8 @@ def inspect(show_all: bool, state_file: Path | None, as_json: bool) -> None:
         click.echo(json.dumps({"items": listed}))
     else:
         click.echo(format_items(items, show_all))
+        if not is_root() and any(item.state is State.UNKNOWN for item in items):
+            click.echo(f"Root can read more: {command_line('inspect', root=True)}", err=True)
 
 
 def default_state_file() -> Path:
@@ -70,9 +75,9 @@ def format_items(items: Sequence[Item], show_all: bool) -> str:
 
     healthy_kinds = [item.kind for item in items if item.state is State.OK]
     counts = [
-        format_count(healthy_kinds.count(source.kind), source.noun)
-        for source in SOURCES
-        if source.kind in healthy_kinds
+        format_count(healthy_kinds.count(kind), noun)
+        for kind, noun in NOUNS.items()
+        if kind in healthy_kinds
     ]
     if counts:
         lines.append(f"OK: {', '.join(counts)}.")

@@ -20,7 +20,7 @@ import click
 
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address
-from priomon_node.cli import examples, systemd
+from priomon_node.cli import examples, inspect_service, systemd
 from priomon_node.cli.greeting import local_client, local_greeting
 from priomon_node.cli.run import (
     hide_from_process_list,
@@ -60,6 +60,7 @@ REPLACE_OPTION = click.Option(
         click.Argument(["address"]),
         click.Argument(["code"], required=False, metavar="CODE"),
         SERVICE_OPTION,
+        inspect_service.INSPECT_OPTION,
         REPLACE_OPTION,
         *setting_options(*COMMON_SETTINGS),
     ],
@@ -69,7 +70,13 @@ REPLACE_OPTION = click.Option(
     ),
 )
 def join(
-    address: str, code: str | None, service: bool, replace: bool, file: Path | None, **flags: object
+    address: str,
+    code: str | None,
+    service: bool,
+    inspect: bool | None,
+    replace: bool,
+    file: Path | None,
+    **flags: object,
 ) -> None:
     """Join a cluster and start monitoring this machine.
 
@@ -93,6 +100,7 @@ def join(
     hide_from_process_list(code)
     if service or systemd.is_service_active():
         require_service_support(flags["notify"])
+    inspect = inspect_service.prepare(inspect, service)  # before the invitation is used up
 
     settings = load_or_exit(settings_loader(file, flags))
     key_file = settings.key_file
@@ -118,7 +126,7 @@ def join(
         # Stop the service first, because it saves the old cluster's state as it stops.
         local_service().stop_service()
     _save_cluster(settings, key_file, inviter, response)
-    start_agent(file, flags, service)
+    start_agent(file, flags, service, inspect)
 
 
 def _is_in_cluster(settings: AgentSettings, key_file: Path) -> bool:

@@ -188,15 +188,22 @@ def service_arguments(file: Path | None, flags: Mapping[str, object]) -> Iterato
 
 def render_unit(key_file: Path, arguments: list[str]) -> str:
     """Return the text of a unit that runs this installation of PrioMon."""
-    words = [sys.executable, "-m", "priomon", "up", *arguments]
-    if set(sys.executable) & set("'\"\\"):  # systemd rejects these characters in a program's path
-        words.insert(0, "/usr/bin/env")
+    command = " ".join(
+        [python_command(), *map(quote_argument, ["-m", "priomon", "up", *arguments])]
+    )
     directives = "".join(f"{line}\n" for line in _access_directives())
 
     unit = UNIT_TEMPLATE.read_text("utf-8")
-    unit = unit.replace(TEMPLATE_COMMAND, " ".join(map(quote_argument, words)))
+    unit = unit.replace(TEMPLATE_COMMAND, command)
     unit = unit.replace(TEMPLATE_KEY_FILE, quote_argument(str(key_file)))
     return unit.replace(TEMPLATE_HOME_LINE, TEMPLATE_HOME_LINE + directives)
+
+
+def python_command() -> str:
+    """Return the start of a unit's command line that runs this Python."""
+    if set(sys.executable) & set("'\"\\"):  # systemd rejects these characters in a program's path
+        return f"/usr/bin/env {quote_argument(sys.executable)}"
+    return quote_argument(sys.executable)
 
 
 def quote(word: str) -> str:

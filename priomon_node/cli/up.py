@@ -15,7 +15,7 @@ from typing import cast
 import click
 
 from priomon_core.errors import PriomonError
-from priomon_node.cli import examples, systemd
+from priomon_node.cli import examples, inspect_service, systemd
 from priomon_node.cli.greeting import local_greeting, print_greeting, saved_option_rows
 from priomon_node.cli.run import (
     SettingFlags,
@@ -48,10 +48,10 @@ COMMON_SETTINGS = ("file", "name", "tags", "data")  # the help lists only these 
 
 
 @click.command(
-    params=[SERVICE_OPTION, *setting_options(*COMMON_SETTINGS)],
-    epilog=examples("priomon up", "priomon up --service", "priomon up --name web-2"),
+    params=[SERVICE_OPTION, inspect_service.INSPECT_OPTION, *setting_options(*COMMON_SETTINGS)],
+    epilog=examples("priomon up", "priomon up --service --inspect", "priomon up --name web-2"),
 )
-def up(file: Path | None, service: bool, **flags: object) -> None:
+def up(file: Path | None, service: bool, inspect: bool | None, **flags: object) -> None:
     """Start monitoring this machine, and serve the web page.
 
     The first machine creates the cluster's key, and `priomon invite` lets others join. Stop the
@@ -65,15 +65,15 @@ def up(file: Path | None, service: bool, **flags: object) -> None:
     """
     if service:
         require_service_support(flags["notify"])  # before any file is created
-    start_agent(file, flags, service)
+    start_agent(file, flags, service, inspect_service.prepare(inspect, service))
 
 
 @click.command(epilog=examples("priomon down"))
 def down() -> None:
     """Stop this machine's agent and leave the cluster.
 
-    If the agent is a service, the service is removed. The cluster's key and the agent's state stay
-    on disk.
+    If the agent is a service, the service is removed, and so is the root service that --inspect
+    added. The cluster's key and the agent's state stay on disk.
     """
     # A running agent imports this module too, and should not spend memory on the client.
     from priomon_node.cli.membership import leave
@@ -93,6 +93,7 @@ def down() -> None:
             "run `priomon forget NAME` on one of them"
         )
     if has_service:
+        inspect_service.remove()
         local_service().remove_service()
         paths = find_agent_paths(os.environ)
         click.echo(
@@ -101,8 +102,13 @@ def down() -> None:
         )
 
 
-def start_agent(file: Path | None, flags: SettingFlags, service: bool) -> None:
-    """Run this machine's agent in the foreground, or install it as a service."""
+def start_agent(
+    file: Path | None, flags: SettingFlags, service: bool, inspect: bool = False
+) -> None:
+    """Run this machine's agent in the foreground, or install it as a service.
+
+    `inspect` says whether a service is accompanied by the root service.
+    """
     settings = load_or_exit(settings_loader(file, flags))
     if service:
         refuse_second_agent(settings, service, "the service is not installed", leaves_cluster=False)
@@ -116,7 +122,7 @@ def start_agent(file: Path | None, flags: SettingFlags, service: bool) -> None:
     ensure_key(settings)
     flags = remember_options(file, flags)
     if service:
-        _start_service(settings, file, flags)
+        _start_service(settings, file, flags, inspect)
     else:
         from priomon_node.measure.samples import add_detected_metrics
 
@@ -124,7 +130,9 @@ def start_agent(file: Path | None, flags: SettingFlags, service: bool) -> None:
         serve(lambda: add_detected_metrics(load()), ready=print_greeting)
 
 
-def _start_service(settings: AgentSettings, file: Path | None, flags: SettingFlags) -> None:
+def _start_service(
+    settings: AgentSettings, file: Path | None, flags: SettingFlags, inspect: bool
+) -> None:
     arguments = [*systemd.service_arguments(file, flags)]
     if IS_WINDOWS:
         if flags["key_file"]:
@@ -133,6 +141,7 @@ def _start_service(settings: AgentSettings, file: Path | None, flags: SettingFla
         return
     service = local_service()
     service.install_service(settings.key_file, arguments, cast(Sequence[str], flags["notify"]))
+    inspect_service.apply(inspect)
     rows = [
         *saved_option_rows(),
         ("Its log", service.LOG_COMMAND, ""),

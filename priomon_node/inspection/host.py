@@ -55,16 +55,21 @@ class Output(NamedTuple):
 
 
 class Host:
-    """The machine to inspect. Collectors build all their paths from `root`."""
+    """The machine to inspect. Collectors build all their paths from `root`.
+
+    If `reuse_results` is true, collectors may repeat a recent result that is costly to renew.
+    """
 
     def __init__(
         self,
         environment: Mapping[str, str],
         root: Path = Path("/"),
         timeout_seconds: float = TIMEOUT_SECONDS,
+        reuse_results: bool = True,
     ) -> None:
         self.environment = environment
         self.root = root
+        self.reuse_results = reuse_results
         self._timeout_seconds = timeout_seconds
         self._abandoned: dict[tuple[str, ...], subprocess.Popen[str]] = {}  # by command
 

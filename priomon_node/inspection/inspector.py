@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping
 
 from priomon_node.inspection import containers, systemd, zfs
 from priomon_node.inspection.host import Host, ReadError
-from priomon_node.inspection.items import Reading, State, make_item, unreadable
-from priomon_node.inspection.runner import SOURCES, Source, inspect_host, sort_worst_first
+from priomon_node.inspection.items import Reading, Report, State, make_item, unreadable
+from priomon_node.inspection.runner import (
+    KINDS,
+    SOURCES,
+    combine_reports,
+    run_collector,
+    sort_worst_first,
+)
 from priomon_node.inspection.snapshot import (
     INTERVAL_SECONDS,
     MAX_AGE_SECONDS,
@@ -19,55 +25,72 @@ from priomon_node.inspection.snapshot import (
 from priomon_node.inspection.usage import Usage, UsageMeter
 from priomon_node.state_file import StoredError
 
+# The agent itself runs systemctl less often than the root service does, to keep its own load low.
+AGENT_INTERVALS_SECONDS = {systemd.KIND: 240.0}
+
 
 class Inspector:
     """Keeps the counters that the collectors need between runs.
 
-    Its methods block while a source hangs, so the agent must call them in a thread. `sources`
-    limits the collectors that this process runs, but not the root service's results.
+    Its methods block while a source hangs, so the agent must call them in a thread.
     """
 
-    def __init__(
-        self,
-        host: Host,
-        readings: Mapping[str, Reading] | None = None,
-        sources: Sequence[Source] = SOURCES,
-    ) -> None:
+    def __init__(self, host: Host, readings: Mapping[str, Reading] | None = None) -> None:
         self.readings = dict(readings or {})
         """The counters to save in the format `READINGS`. Each run replaces the dictionary."""
         self._host = host
-        self._sources = sources
         self._meter = UsageMeter(host)
         self._busiest: list[Usage] = []
-        self._own_snapshot: Snapshot | None = None
+        self._reports: dict[str, Report] = {}  # by kind
+        self._collected_at: dict[str, float] = {}  # by kind
         self._service_snapshot: Snapshot | None = None
         self._file_version: tuple[int, int] | None = None
 
-    def inspect(self, measure_usage: bool = True) -> Snapshot:
+    def inspect(self, measure_usage: bool = True, kinds: Collection[str] = KINDS) -> Snapshot:
         """Return the root service's results if they are fresh, or else what this process can read.
 
-        The collectors run at most once in `INTERVAL_SECONDS`, however often this is called.
+        The result has only items of the given `kinds`. Each collector runs at most once in
+        `INTERVAL_SECONDS`, however often this is called. Without `measure_usage`, this process does
+        not look for the busiest processes itself.
         """
         try:
-            return self._read_service() or self._collect_if_due(measure_usage)
+            snapshot = self._read_service() or self._collect_due(kinds, measure_usage)
         except ReadError as error:
-            return _with_service_error(self._collect_if_due(measure_usage), error)
+            snapshot = _with_service_error(self._collect_due(kinds, measure_usage), error)
+        return snapshot._replace(
+            items=[item for item in snapshot.items if item.kind in kinds],
+            unread_kinds=snapshot.unread_kinds.intersection(kinds),
+        )
 
-    def collect(self, measure_usage: bool = True) -> Snapshot:
-        """Run the collectors now. Without `measure_usage`, repeat the last busiest processes."""
+    def collect(self) -> Snapshot:
+        """Run all collectors now, as the root service does."""
+        return self._collect(KINDS, measure_usage=True)
+
+    def _collect_due(self, kinds: Collection[str], measure_usage: bool) -> Snapshot:
+        now = self._host.monotonic_time()
+        due = [
+            kind
+            for kind in kinds
+            if kind not in self._collected_at
+            or now - self._collected_at[kind] >= AGENT_INTERVALS_SECONDS.get(kind, INTERVAL_SECONDS)
+        ]
+        return self._collect(due, measure_usage)
+
+    def _collect(self, kinds: Collection[str], measure_usage: bool) -> Snapshot:
+        """Run the collectors of these kinds, and keep the last reports of the others."""
         started = self._host.monotonic_time()
-        items, self.readings, unread_kinds = inspect_host(self._host, self.readings, self._sources)
+        for source in SOURCES:
+            if source.kind in kinds:
+                previous = self.readings.get(source.kind, {})
+                self._reports[source.kind] = run_collector(source, self._host, previous)
+                self._collected_at[source.kind] = started
+        items, readings, unread_kinds = combine_reports(self._reports)
+        self.readings = self.readings | readings
         if measure_usage:
-            running = containers.running_containers(self.readings.get(containers.KIND, {}))
+            running = containers.running_containers(readings.get(containers.KIND, {}))
             self._busiest = self._meter.measure(running)
-        pool_space = {} if zfs.KIND in unread_kinds else self.readings.get(zfs.KIND, {})
+        pool_space = {} if zfs.KIND in unread_kinds else readings.get(zfs.KIND, {})
         return Snapshot(started, items, unread_kinds, self._busiest, pool_space)
-
-    def _collect_if_due(self, measure_usage: bool) -> Snapshot:
-        last = self._own_snapshot
-        if last is None or self._host.monotonic_time() >= last.monotonic_seconds + INTERVAL_SECONDS:
-            last = self._own_snapshot = self.collect(measure_usage)
-        return last
 
     def _read_service(self) -> Snapshot | None:
         """Return the root service's results, or None if it is not in use. Raises `ReadError`."""
@@ -96,5 +119,4 @@ def _with_service_error(own: Snapshot, error: ReadError) -> Snapshot:
         others = [item for item in items if item.name != SERVICE_NAME]
         items = [*others, make_item(systemd.KIND, SERVICE_NAME, unreadable(error))]
     # The service may have seen items that this process cannot see at all.
-    all_kinds = frozenset(source.kind for source in SOURCES)
-    return own._replace(items=sort_worst_first(items), unread_kinds=all_kinds)
+    return own._replace(items=sort_worst_first(items), unread_kinds=frozenset(KINDS))

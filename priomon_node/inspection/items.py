@@ -2,20 +2,12 @@
 
 from __future__ import annotations
 
-from enum import StrEnum
 from typing import Any, NamedTuple
+
+from priomon_core.shared.health_state import State as State
 
 Reading = dict[str, Any]
 """The counters that a collector needs in its next run. They must be serializable as JSON."""
-
-
-class State(StrEnum):
-    """The health of an item, from worst to best. An item that cannot be read is never `OK`."""
-
-    FAILING = "failing"
-    WARNING = "warning"
-    UNKNOWN = "unknown"
-    OK = "ok"
 
 
 class Verdict(NamedTuple):

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from priomon_node.inspection import btrfs, containers, md, smart, systemd, zfs
 from priomon_node.inspection.host import Host, ReadError
 from priomon_node.inspection.items import Item, Reading, Report, State, make_item, unreadable
+from priomon_node.platform import IS_LINUX
 from priomon_node.state_file import Stored, unchanged
 
 
@@ -17,18 +17,18 @@ class Source(NamedTuple):
 
     kind: str
     name: str
-    noun: str  # the word for one item, as in "3 containers"
     collect: Callable[[Host, Reading], Report]
 
 
 SOURCES = (
-    Source(containers.KIND, "Docker or Podman", "container", containers.collect),
-    Source(systemd.KIND, "systemd", "systemd unit", systemd.collect),
-    Source(md.KIND, "md RAID", "RAID array", md.collect),
-    Source(zfs.KIND, "ZFS", "ZFS pool", zfs.collect),
-    Source(btrfs.KIND, "btrfs", "btrfs file system", btrfs.collect),
-    Source(smart.KIND, "SMART", "disk", smart.collect),
+    Source(containers.KIND, "Docker or Podman", containers.collect),
+    Source(systemd.KIND, "systemd", systemd.collect),
+    Source(md.KIND, "md RAID", md.collect),
+    Source(zfs.KIND, "ZFS", zfs.collect),
+    Source(btrfs.KIND, "btrfs", btrfs.collect),
+    Source(smart.KIND, "SMART", smart.collect),
 )
+KINDS = tuple(source.kind for source in SOURCES)
 
 
 def _parse_readings(content: Any) -> dict[str, Reading]:
@@ -53,13 +53,16 @@ class Inspection(NamedTuple):
 def inspect_host(
     host: Host, previous: Mapping[str, Reading], sources: Sequence[Source] = SOURCES
 ) -> Inspection:
-    """Run the collectors. All sources are for Linux, so other systems have no items."""
-    if sys.platform != "linux":
-        sources = ()
+    """Run the collectors once."""
     reports = {
-        source.kind: _run_collector(source, host, previous.get(source.kind, {}))
+        source.kind: run_collector(source, host, previous.get(source.kind, {}))
         for source in sources
     }
+    return combine_reports(reports)
+
+
+def combine_reports(reports: Mapping[str, Report]) -> Inspection:
+    """Combine the collectors' reports, which are keyed by kind."""
     items = [item for report in reports.values() for item in sorted(report.items)]
     return Inspection(
         items=sort_worst_first(items),
@@ -74,7 +77,10 @@ def sort_worst_first(items: Sequence[Item]) -> list[Item]:
     return sorted(items, key=lambda item: states.index(item.state))
 
 
-def _run_collector(source: Source, host: Host, previous: Reading) -> Report:
+def run_collector(source: Source, host: Host, previous: Reading) -> Report:
+    """Return a source's report, or one unknown item if the source cannot be read."""
+    if not IS_LINUX:  # all sources are for Linux
+        return Report([], {})
     try:
         return source.collect(host, previous)
     except ReadError as error:

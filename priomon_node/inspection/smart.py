@@ -162,7 +162,8 @@ def _check_disk(
     age = now - saved["judged_at"] if "judged_at" in saved else None
     was_just_queried = 0 <= now - saved.get("queried_at", 0) < QUERY_INTERVAL_SECONDS
     has_woken = is_awake and saved.get("was_asleep", False)
-    if (has_woken or not was_just_queried) and may_query(disk, is_awake, age):
+    is_due = has_woken or not was_just_queried or not host.reuse_results
+    if is_due and may_query(disk, is_awake, age):
         saved = saved | _update_health(host, disk, is_awake, saved, now)
     return _last_verdict(saved, now), saved
 

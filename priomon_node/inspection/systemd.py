@@ -98,7 +98,8 @@ def collect(host: Host, previous: Reading) -> Report:
 def _is_current(host: Host, reading: Reading) -> bool:
     """Return whether all units were active, and no service has started or stopped since."""
     return bool(
-        reading.get("changed_at")
+        host.reuse_results
+        and reading.get("changed_at")
         and reading["changed_at"] == _last_change(host)
         and 0 <= host.unix_time() - reading["listed_at"] < MAX_LISTING_AGE_SECONDS
         and all(unit["properties"]["ActiveState"] == "active" for unit in reading["units"].values())

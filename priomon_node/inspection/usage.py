@@ -10,13 +10,13 @@ from __future__ import annotations
 import mmap
 import os
 import re
-import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
 from priomon_node.inspection.host import Host, read_optional
+from priomon_node.platform import IS_LINUX
 
 PROCESS = "process"
 CONTAINER = "container"
@@ -128,7 +128,7 @@ def _total_memory(group: list[Counter]) -> int:
 
 def read_counters(host: Host, containers: Mapping[str, tuple[str, int]]) -> Iterator[Counter]:
     """Yield the processes and containers, or the services if processes are hidden."""
-    if sys.platform != "linux":
+    if not IS_LINUX:
         yield from read_portable_processes(host)
     elif read_optional(host.root / "proc/1/stat"):
         yield from _read_processes(host)

@@ -136,6 +136,7 @@ class Storage(Collector):
         self._mountinfo = ""
         self._volumes = [portable.Volume(["/"])]
         self._pool_sizes: dict[str, int] = {}  # in bytes, or 0 if unknown
+        self._pool_free: dict[str, int] = {}  # in bytes, at the time of the last listing
         self._next_pool_listing = 0
         self._mounted_names: set[str] = set()  # the metric names of all mount points, of any type
         self._broken_without_metric: set[str] = set()
@@ -232,7 +233,9 @@ class Storage(Collector):
             with suppress(OSError):  # the command hangs while a pool is suspended
                 listed = self._worker.call("zfs list", partial(zfs.list_pools, self._root))
                 for name in pools.keys() & listed.keys():
-                    self._pool_sizes[name] = zfs.pool_size(pools[name], listed[name])
+                    earlier_free = self._pool_free.get(name, 0)
+                    self._pool_sizes[name] = zfs.pool_size(pools[name], listed[name], earlier_free)
+                    self._pool_free[name] = max(space.free for space in pools[name].values())
         combined: dict[str, FileSystem] = {}
         for name, datasets in pools.items():
             shared = {path: datasets[path] for path in zfs.datasets_without_quota(datasets)}

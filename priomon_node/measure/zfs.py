@@ -3,7 +3,7 @@
 A dataset reports its own used bytes, but the free bytes of the whole pool. Twelve datasets that
 fill 96% of a pool therefore each look 67% full, and have to be added up. The space used by
 snapshots, zvols and unmounted datasets is not reported by any mounted dataset, so the pool's size
-comes from `zfs list` if this process may run it.
+comes from `zfs list` if this process may run it, or else from the root service.
 """
 
 from __future__ import annotations
@@ -11,15 +11,17 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import time
 from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
-from priomon_node.measure import parse_lines
+from priomon_node.inspection.snapshot import read_snapshot
+from priomon_node.inspection.zfs import LIST_ARGUMENTS, parse_pool_space
+from priomon_node.state_file import StoredError
 
 DEVICE = "dev/zfs"
-LIST_ARGUMENTS = ("list", "-H", "-p", "-d", "0", "-o", "name,used,available")
 LIST_INTERVAL_NS = 300 * SECOND  # a pool's size rarely changes, and starting a process is costly
 LIST_TIMEOUT_SECONDS = 1.0
 # Datasets are read one after another while data is written, so their free space differs a little.
@@ -37,7 +39,7 @@ class Space(NamedTuple):
 def list_pools(root: Path) -> dict[str, Space]:
     """Return the space of each pool by name, or nothing if `zfs list` is unavailable."""
     if not os.access(root / DEVICE, os.R_OK | os.W_OK):
-        return {}
+        return _read_recorded_pools(root)
     program = shutil.which("zfs") or shutil.which("zfs", path="/usr/sbin:/sbin")
     if program is None:
         return {}
@@ -52,12 +54,19 @@ def list_pools(root: Path) -> dict[str, Space]:
         ).stdout
     except (OSError, subprocess.SubprocessError):
         return {}
-    return dict(parse_lines(output.decode(errors="replace").splitlines(), _parse_pool))
+    pools = parse_pool_space(output.decode(errors="replace"))
+    return {name: Space(*space) for name, space in pools.items()}
 
 
-def _parse_pool(line: str) -> tuple[str, Space]:
-    name, used, free = line.split("\t")
-    return name, Space(int(used), int(free))
+def _read_recorded_pools(root: Path) -> dict[str, Space]:
+    """Return the space of each pool as the root service last listed it, if that was recently."""
+    try:
+        snapshot = read_snapshot(root)
+    except StoredError:  # reported as a health item
+        return {}
+    if snapshot is None or not snapshot.is_fresh(time.monotonic()):
+        return {}
+    return {name: Space(*space) for name, space in snapshot.pool_space.items()}
 
 
 def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:
@@ -70,12 +79,14 @@ def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:
     return [path for path, space in datasets.items() if space.free >= lowest_free]
 
 
-def pool_size(datasets: Mapping[str, Space], listed: Space) -> int:
+def pool_size(datasets: Mapping[str, Space], listed: Space, earlier_free: int = 0) -> int:
     """Return the size of a pool in bytes, given its space as `listed` by `zfs list`.
 
     Return 0 if all `datasets` have quotas, and therefore report less free space than the pool has.
+    The root service's listing is a little older than `datasets`, so the pool may have filled up
+    since. `earlier_free`, the most free space that a dataset reported before, allows for that.
     """
-    most_free = max(space.free for space in datasets.values())
+    most_free = max(earlier_free, *(space.free for space in datasets.values()))
     if most_free < listed.free - _tolerance(listed.free, datasets):
         return 0
     return listed.used + listed.free

@@ -3,6 +3,7 @@
     event_loop  the event loop and the clock
     files       default folders, permissions and durability
     processes   subprocesses, and this process's user and resources
+    sd_notify   messages to systemd
     signals     requests to stop and to reload
     terminal    keyboard input and the standard streams
 
@@ -12,5 +13,6 @@ Other modules must import on every system, so they leave modules such as `pwd`, 
 
 import sys
 
+IS_LINUX = sys.platform == "linux"
 IS_MACOS = sys.platform == "darwin"
 IS_WINDOWS = sys.platform == "win32"

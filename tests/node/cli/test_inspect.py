@@ -15,7 +15,7 @@ MDSTAT = "md0 : active raid1 sda[0]\n  64 blocks [2/1] [U_]\n"
 @pytest.fixture
 def host(tmp_path, monkeypatch):
     host = FakeHost(tmp_path)
-    monkeypatch.setattr("priomon_node.cli.inspect.Host", lambda environment: host)
+    monkeypatch.setattr("priomon_node.cli.inspect.Host", lambda *_, **__: host)
     return host
 
 

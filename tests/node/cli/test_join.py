@@ -35,7 +35,7 @@ Join = Callable[..., Result]
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return the agent's folder. The agent is not started after joining."""
-    monkeypatch.setattr(join_module, "start_agent", lambda file, given, service: None)
+    monkeypatch.setattr(join_module, "start_agent", lambda *_: None)
     monkeypatch.setattr(join_module, "RETRY_SECONDS", 0.01)
     # Keep retrying, however late the response comes.
     monkeypatch.setattr(join_module, "MAX_ATTEMPTS", round(WAIT_SECONDS / 0.01))

@@ -140,3 +140,27 @@ def test_container_removed_during_the_run_is_left_out(host):
     serve(host)
     host.responses["docker.sock", DETAILS] = NotFoundError("HTTP 404")
     assert host.inspect() == {}
+
+
+def test_crash_loop_continues_while_docker_waits_to_restart_the_container(host):
+    serve(host, "restarting", restarts=10, uptime=70, downtime=50, age=170)
+    assert host.inspect()["web"][0] == "failing"
+
+
+def test_containers_of_an_engine_whose_socket_disappears_are_unread_for_a_day(host):
+    serve(host, "exited", code=1)
+    assert (host.inspect()["web"][0], host.unread_kinds) == ("failing", set())
+    (host.root / DOCKER).unlink()
+    assert (host.inspect(after=60)["Docker"][0], host.unread_kinds) == ("unknown", {"container"})
+    assert (host.inspect(after=DAY), host.unread_kinds) == ({}, set())
+
+
+def test_stopped_docker_gets_no_request_that_would_make_systemd_start_it(host):
+    host.write(DOCKER)
+    host.write("run/systemd/units/other")
+    host.programs["dockerd"] = None
+    reason = "Docker cannot be read: docker.service is not running."
+    assert host.inspect() == {"Docker": ("unknown", reason)}
+    (host.root / "run/systemd/units/invocation:docker.service").symlink_to("1f")
+    serve(host)
+    assert host.inspect()["web"][0] == "ok"

@@ -77,3 +77,18 @@ def test_bad_response_raises(listener, response, error, message):
 def test_silent_socket_times_out(listener):
     with pytest.raises(ReadError, match="timed out"):
         Host({}, timeout_seconds=0.05).get_json(Path("api.sock"), "/x")
+
+
+def test_command_is_not_repeated_while_an_earlier_one_cannot_be_killed(tmp_path, monkeypatch):
+    install(tmp_path / "bin", "exec sleep 600")
+    unkillable = []
+    monkeypatch.setattr("priomon_node.inspection.host._abandon", unkillable.append)
+    host = Host({}, tmp_path, timeout_seconds=0.05)
+    with pytest.raises(ReadError, match="timed out"):
+        host.run("tool")
+    with unkillable[0] as process:
+        try:
+            with pytest.raises(ReadError, match="an earlier tool hangs"):
+                host.run("tool")
+        finally:
+            process.kill()

@@ -15,7 +15,7 @@ def test_failing_collector_gives_unknown_status_and_does_not_affect_others(host,
         raise error
 
     healthy = Item("a", "one", State.OK, "one is fine.")
-    sources = [Source("a", "A", "a", lambda *_: Report([healthy], {})), Source("b", "B", "b", fail)]
+    sources = [Source("a", "A", lambda *_: Report([healthy], {})), Source("b", "B", fail)]
     items, readings, unread_kinds = inspect_host(host, {"b": {"count": 1}}, sources)
     assert [(item.name, item.state) for item in items] == [("B", "unknown"), ("one", "ok")]
     assert readings["b"] == kept

@@ -1,6 +1,7 @@
 """Tests for SMART health verdicts, and for the rules that avoid waking sleeping disks."""
 
 import json
+import os
 
 import pytest
 
@@ -151,3 +152,48 @@ def test_nvme_disk_status_is_unknown_until_smartctl_is_installed(host):
     respond(host, nvme())
     assert host.inspect()["nvme0"][0] == "ok"
     assert host.commands == ["smartctl --json --all -d nvme /dev/nvme0"]
+
+
+def test_disk_is_queried_every_ten_minutes_unless_results_may_not_be_reused(host):
+    add_disk(host, rotational=0)
+    respond(host, smart(), smart(128), smart(8))
+    states = [host.inspect(after=delay)["sda"][0] for delay in (0, 599, 1)]
+    assert states == ["ok", "ok", "warning"]
+    host.reuse_results = False
+    assert host.inspect()["sda"][0] == "failing"
+
+
+def test_disk_that_drops_off_the_bus_is_reported_for_a_day(host):
+    add_disk(host)
+    host.inspect()
+    (host.root / "sys/block/sda").unlink()
+    assert host.inspect(after=30) == {"sda": ("warning", "sda is no longer detected.")}
+    assert host.inspect(after=DAY - 60)["sda"][0] == "warning"
+    assert host.inspect(after=60) == {}
+
+
+def test_unplugged_usb_disk_is_not_reported(host):
+    add_disk(host, rotational=0, bus="usb1")
+    assert host.inspect()["sda"][0] == "ok"
+    (host.root / "sys/block/sda").unlink()
+    assert host.inspect(after=30) == {}
+
+
+def test_smartctl_is_not_started_without_access_to_the_disk(host, monkeypatch):
+    add_disk(host)
+    monkeypatch.setattr(os, "access", lambda path, mode: path.name == "sda" and mode == os.F_OK)
+    state, reason = host.inspect()["sda"]
+    assert (state, host.commands) == ("unknown", [])
+    assert "permission denied" in reason
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (ata(5, "Reallocated_Sector_Ct", 100), ata(5, "Reallocated_Sector_Ct", 101)),
+        (nvme(media_errors=1), nvme(media_errors=2)),
+        (nvme(percentage_used=90), nvme(percentage_used=91)),
+    ],
+)
+def test_damage_grows_when_a_warning_gets_worse(before, after):
+    assert judge_disk(before, {}, 0).damage < judge_disk(after, {}, 0).damage

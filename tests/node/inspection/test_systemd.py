@@ -1,5 +1,7 @@
 """Failed and restarting systemd units."""
 
+import os
+
 import pytest
 
 from priomon_node.inspection.host import Output
@@ -14,8 +16,9 @@ def serve(host, name="app.service", active="active", sub="running", uptime=9000,
         if command == "list-units":
             others = "-.mount loaded active mounted /\ncron.service loaded active running Cron\n"
             return Output(0, f"{others}* {name} loaded {active} {sub} An example\n")
-        assert arguments[-3:] == ("--", "cron.service", name)
-        cron = "Id=cron.service\nActiveState=active\nSubState=running\n\n"
+        cron = ""
+        if "cron.service" in arguments:
+            cron = "Id=cron.service\nActiveState=active\nSubState=running\n\n"
         return Output(0, cron + "".join(f"{key}={value}\n" for key, value in unit.items()))
 
     host.write("run/systemd/system/marker")
@@ -68,3 +71,34 @@ def test_rare_crash_seen_during_the_restart_delay_is_not_a_loop(host):
     serve(host, uptime=1, NRestarts=8)
     assert host.inspect()["app.service"][0] == "warning"
     assert host.inspect(after=60)["app.service"][0] == "ok"
+
+
+def record_start(host, name):
+    """Give a service a new invocation ID, as systemd does."""
+    link = host.root / f"run/systemd/units/invocation:{name}"
+    link.parent.mkdir(exist_ok=True)
+    link.unlink(missing_ok=True)
+    link.symlink_to(str(host.now))
+    os.utime(link.parent, (host.now, host.now))
+
+
+def test_systemctl_is_asked_only_about_services_that_have_restarted(host):
+    serve(host)
+    record_start(host, "cron.service")
+    record_start(host, "app.service")
+    first = host.inspect()
+    assert (host.inspect(after=30), host.commands) == (first, [])
+    assert (host.inspect(after=300), len(host.commands)) == (first, 1)  # only the listing
+
+    serve(host, uptime=1, NRestarts=5)
+    record_start(host, "app.service")
+    assert host.inspect(after=30)["app.service"][0] == "warning"
+    assert host.commands[-1].endswith(" -- app.service")
+
+
+def test_failed_unit_is_read_on_every_run_because_reset_failed_leaves_no_trace(host):
+    serve(host, active="failed", sub="failed")
+    record_start(host, "cron.service")
+    assert host.inspect()["app.service"][0] == "failing"
+    serve(host, active="inactive", sub="dead")
+    assert host.inspect(after=30)["app.service"][0] == "ok"

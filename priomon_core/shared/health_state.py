@@ -1,0 +1,26 @@
+"""The health of one container, unit, array, pool, file system or disk.
+
+This is separate from `health.py` so that the root service can use it without loading the stores.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+
+class State(StrEnum):
+    """The health of an item, from worst to best. An item that cannot be read is never `OK`."""
+
+    FAILING = "failing"
+    WARNING = "warning"
+    UNKNOWN = "unknown"
+    OK = "ok"
+
+    @property
+    def rank(self) -> int:
+        """A number that is higher for a worse state."""
+        return _IMPORTANCE[self]
+
+
+# A file system's importance is its usage in percent, so one that is nearly full comes first.
+_IMPORTANCE = {State.FAILING: 90, State.WARNING: 80, State.UNKNOWN: 30, State.OK: 5}

@@ -1,0 +1,120 @@
+"""Installs and removes the root service, for `priomon up --service --inspect`.
+
+The unit is generated from the template priomon-inspect.service. The service itself is in
+`inspection/root_service.py`.
+"""
+
+from __future__ import annotations
+
+import sys
+import sysconfig
+from pathlib import Path
+
+import click
+
+from priomon_node.cli import systemd
+from priomon_node.cli.root_only import NotRootOnlyError, require_root_only
+from priomon_node.platform import IS_LINUX
+
+UNIT_NAME = "priomon-inspect.service"
+UNIT_TEMPLATE = systemd.UNIT_TEMPLATE.with_name(UNIT_NAME)
+# The parts of the template that `render_unit` replaces.
+TEMPLATE_PYTHON = "/opt/priomon/bin/python"
+TEMPLATE_IMPORT_PATH = "PYTHONPATH=/opt/priomon/lib/python3/site-packages"
+
+# Installation prefixes that Python shares with the rest of the system.
+SYSTEM_PREFIXES = ("/", "/usr", "/usr/local")
+
+INSPECT_OPTION = click.Option(
+    ["--inspect/--no-inspect"],
+    default=None,
+    help="With --service: add or remove a root service that checks containers and disks.",
+)
+
+
+def unit_file() -> Path:
+    """Return the path of the unit, which is next to the agent's."""
+    return systemd.UNIT_FILE.with_name(UNIT_NAME)
+
+
+def prepare(inspect: bool | None, service: bool) -> bool:
+    """Return whether the root service is to be installed, or exit with an error if it cannot be.
+
+    `inspect` is the option's value. Without the option, an existing root service is kept.
+    """
+    if inspect is not None and not service:
+        flag = "--inspect" if inspect else "--no-inspect"
+        raise click.UsageError(f"{flag} requires --service")
+    if inspect and not IS_LINUX:
+        raise click.ClickException("--inspect is only available on Linux")
+    is_wanted = service and unit_file().exists() if inspect is None else inspect
+    if is_wanted:
+        systemd.require_service_support()
+        _require_safe_installation()
+    return is_wanted
+
+
+def apply(is_wanted: bool) -> None:
+    """Install and start the root service, or remove it."""
+    if not is_wanted:
+        remove()
+        return
+    unit_file().write_text(render_unit(), "utf-8")
+    unit_file().chmod(0o644)
+    if not (
+        systemd.systemctl("daemon-reload")
+        and systemd.systemctl("enable", "--quiet", UNIT_NAME)
+        and systemd.systemctl("restart", UNIT_NAME)
+    ):
+        raise click.ClickException(
+            f"the agent is running, but {UNIT_NAME} failed to start; "
+            f"see `journalctl -u {UNIT_NAME}`"
+        )
+
+
+def remove() -> None:
+    """Stop the root service and delete its unit, if it is installed. Its counters are kept."""
+    if unit_file().exists():
+        systemd.systemctl("disable", "--quiet", "--now", UNIT_NAME)
+        unit_file().unlink()
+        systemd.systemctl("daemon-reload")
+
+
+def render_unit() -> str:
+    """Return the text of a unit that runs this installation of PrioMon."""
+    import_path = systemd.quote(f"PYTHONPATH={systemd.IMPORT_ROOT}")
+    unit = UNIT_TEMPLATE.read_text("utf-8").replace(TEMPLATE_IMPORT_PATH, import_path)
+    return unit.replace(f"ExecStart={TEMPLATE_PYTHON}", f"ExecStart={systemd.python_command()}")
+
+
+def installation_paths() -> list[Path]:
+    """Return the files and directories from which the service loads code."""
+    python = Path(sys.executable)
+    standard_library = Path(sysconfig.get_path("stdlib"))
+    paths = [
+        python,
+        # Python reads these files if they exist, and they can point it to another library.
+        python.with_name("pyvenv.cfg"),
+        python.parent.with_name("pyvenv.cfg"),
+        python.with_name(f"{python.name}._pth"),
+        systemd.IMPORT_ROOT,
+        standard_library,
+        standard_library.with_name(f"python{sys.version_info.major}{sys.version_info.minor}.zip"),
+    ]
+    if sys.base_prefix not in SYSTEM_PREFIXES:
+        paths.append(Path(sys.base_prefix, "lib"))  # it has its own shared libraries
+    return paths
+
+
+def _require_safe_installation() -> None:
+    try:
+        if ":" in str(systemd.IMPORT_ROOT):  # PYTHONPATH would name two other directories
+            raise NotRootOnlyError(f"{systemd.IMPORT_ROOT} has a colon in its path")
+        require_root_only(installation_paths())
+    except NotRootOnlyError as error:
+        raise click.ClickException(
+            f"{UNIT_NAME} runs as root, so only root may be able to change its code, "
+            f"but {error}.\n"
+            "Install PrioMon as root, from its Debian package or with `sudo python3 -m venv "
+            "/opt/priomon`, or pass --no-inspect."
+        ) from None
