@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping
 
 from priomon_core.config import SECOND
-from priomon_core.shared.checks import publish_check_failures
+from priomon_core.shared.checks import publish_check_failures, publish_local_checks
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
 from priomon_node.agent import Agent
 from priomon_node.concurrency import sleep_until_tick
@@ -88,9 +88,11 @@ class SharedState:
             self._publish_at = now + PUBLISH_INTERVAL_NS
 
     def publish_checks(self, checks: Mapping[str, HealthCheck]) -> None:
-        """Publish the failure reason of each failing health check on this machine."""
+        """Publish the descriptions of this machine's own checks, and why any of them fail."""
+        status, now = self._stores.status, self._agent.now_ns()
         reasons = {name: check.failure for name, check in checks.items() if check.failure}
-        publish_check_failures(self._stores.status, reasons, self._agent.now_ns())
+        publish_check_failures(status, reasons, now)
+        publish_local_checks(status, {name: check.summary for name, check in checks.items()}, now)
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each store that is nearly full or has had to drop entries."""

@@ -1,17 +1,44 @@
-"""Why the health checks of each machine fail, as a topic of the status store.
+"""The checks in each machine's settings file, as two topics of the status store.
 
-Whether a check fails is a metric. Only the reason travels here, so passing checks cost nothing.
+Whether a check fails is a metric. One topic has the reasons of the failing checks. The other one
+describes every check, and is the first to go when a machine's status is over its quota.
 """
 
 from __future__ import annotations
 
+import json
+import math
 from collections.abc import Mapping
+from contextlib import suppress
+from typing import NamedTuple
 
 from priomon_core.shared.status import StatusItem, StatusStore, clean_text
 
 TOPIC = "check_failures"
 MAX_REASON_BYTES = 300
 IMPORTANCE = 50  # that of a file system that is half full
+DETAILS_TOPIC = "local_checks"
+DETAILS_IMPORTANCE = 10
+MAX_DETAIL_BYTES = 200  # of each text, so that a whole description fits in one entry
+
+
+class LocalCheck(NamedTuple):
+    """The description of a check in a machine's settings file. Points in time are Unix times."""
+
+    kind: str
+    target: str
+    warning: str = ""
+    """Why the check needs attention although it passes."""
+    obstacle: str = ""
+    """Why the check cannot run."""
+    every_seconds: float | None = None
+    response_seconds: float | None = None
+    changed_at: float | None = None
+    """When the check started to pass or to fail."""
+    certificate_expires: float | None = None
+
+
+_TEXT_FIELDS = 4  # the fields of `LocalCheck` that come before its numbers
 
 
 def read_check_failures(status: StatusStore, machine: str) -> tuple[tuple[str, str], ...]:
@@ -22,6 +49,42 @@ def read_check_failures(status: StatusStore, machine: str) -> tuple[tuple[str, s
 def publish_check_failures(status: StatusStore, reasons: Mapping[str, str], now: int) -> None:
     """Publish why the checks of the local machine fail, by name, if that has changed."""
     texts = {name: clean_text(reason, MAX_REASON_BYTES) for name, reason in reasons.items()}
-    if texts != status.get(status.own_name(), TOPIC):
-        items = {name: StatusItem(text, IMPORTANCE) for name, text in texts.items()}
-        status.publish(TOPIC, items, now)
+    _publish(status, TOPIC, texts, IMPORTANCE, now)
+
+
+def read_local_checks(status: StatusStore, machine: str) -> Mapping[str, LocalCheck]:
+    """Return a machine's checks by name. Agents before 0.3.0 publish none."""
+    return status.get_parsed(machine, DETAILS_TOPIC, _parse_details) or {}
+
+
+def publish_local_checks(status: StatusStore, checks: Mapping[str, LocalCheck], now: int) -> None:
+    """Publish the descriptions of the local machine's checks, by name, if they have changed."""
+    texts = {}
+    for name, check in checks.items():
+        values = [
+            clean_text(value, MAX_DETAIL_BYTES) if isinstance(value, str) else value
+            for value in check
+        ]
+        texts[name] = json.dumps(values, ensure_ascii=False, separators=(",", ":"))
+    _publish(status, DETAILS_TOPIC, texts, DETAILS_IMPORTANCE, now)
+
+
+def _parse_details(texts: Mapping[str, str]) -> dict[str, LocalCheck]:
+    """Parse the descriptions, skipping invalid ones and fields that later releases append."""
+    checks = {}
+    for name, text in texts.items():
+        with suppress(ValueError, TypeError, LookupError, RecursionError):
+            values = json.loads(text, parse_int=float)[: len(LocalCheck._fields)]
+            has_valid_texts = all(isinstance(value, str) for value in values[:_TEXT_FIELDS])
+            numbers = [value for value in values[_TEXT_FIELDS:] if value is not None]
+            if isinstance(values, list) and has_valid_texts and all(map(math.isfinite, numbers)):
+                checks[name] = LocalCheck(*values)
+    return checks
+
+
+def _publish(
+    status: StatusStore, topic: str, texts: Mapping[str, str], importance: float, now: int
+) -> None:
+    if texts != status.get(status.own_name(), topic):
+        items = {name: StatusItem(text, importance) for name, text in texts.items()}
+        status.publish(topic, items, now)

@@ -445,7 +445,14 @@ class AlertEvaluator:
             rule_names.add(ALARM)
         machine = self.machines.get(subject.node)
         tags = () if machine is None else machine.labels[1:]
-        return any(silence.covers_alert(rule_names, subject, tags) for silence in silences)
+        subjects = [subject]
+        if key in self.alerts and (check := self.alerts[key].local_check):
+            subjects += [check, check._replace(node="")]  # by name, on this machine or on all
+        return any(
+            silence.covers_alert(rule_names, each, tags)
+            for silence in silences
+            for each in subjects
+        )
 
     def last_held_times(self) -> dict[str, int]:
         """Return when the condition of each resolved alert last held (ns), by incident."""

@@ -52,6 +52,11 @@ class Alert:
         return self.part or Subject(self.node)
 
     @property
+    def local_check(self) -> Subject | None:
+        """The check in the machine's settings file that the alert is about, if there is one."""
+        return Subject(self.node, "check", self.rule.metric) if self.is_check else None
+
+    @property
     def observed_since(self) -> int:
         """The time since which this agent has seen the condition without a long gap."""
         return self.since if self.observed is None else self.observed

@@ -24,7 +24,7 @@ def alert_notice(alert: Alert, text: str, is_silenced: bool, now: int) -> Json:
     """Return the notice for a pending or firing alert; see `AlertEvaluator.notices`."""
     return {
         "node": alert.node,
-        "subject": subject_json(alert.subject),
+        "subject": subject_json(alert.local_check or alert.subject),
         "severity": NOTICE_SEVERITIES[alert.rule.severity] if alert.state == "firing" else "warn",
         "text": text,
         "since_seconds": (now - alert.since) / SECOND,

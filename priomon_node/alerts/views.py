@@ -13,6 +13,7 @@ from priomon_core.cluster.incidents import (
 )
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
+from priomon_core.metrics import CHECK_UNIT
 from priomon_node.agent import Agent
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
@@ -129,6 +130,7 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
     cluster_wide = {
         subject.name for subject in evaluator.sources.subjects() if subject.is_cluster_wide
     }
+    cluster_wide |= _local_check_names(machines)
     if not matching and silence.nodes in cluster_wide:
         if silence.subject:
             return f"{silence.nodes} is not a machine; leave out {silence.subject}"
@@ -177,4 +179,13 @@ def _part_names(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[
         if alert.part is not None and alert.node in names
     }
     others = {subject.name for subject in evaluator.sources.subjects() if subject.node in names}
-    return sorted(mounted | with_alerts | others)
+    return sorted(mounted | with_alerts | others | _local_check_names(machines))
+
+
+def _local_check_names(machines: Sequence[Machine]) -> set[str]:
+    return {
+        name
+        for machine in machines
+        for name, reading in machine.readings.items()
+        if reading.metric.unit == CHECK_UNIT
+    }

@@ -14,6 +14,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import SettingError
@@ -26,6 +27,7 @@ from priomon_node.settings.values import (
     SettingsError,
     parse_bool,
     parse_text,
+    read_file,
     suggest_name,
 )
 
@@ -108,6 +110,7 @@ def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
     values = {}
     for key, raw in keys.items():
         try:
+            _require_printable(raw)
             values[key] = _find_reader(key)(raw)
         except SettingError as error:
             report(raw, f"{key}: {error}")
@@ -117,6 +120,30 @@ def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
         except SettingError as error:
             report(entry, str(error))
     raise SettingsError(problems)
+
+
+def read_definitions_file(file: Path) -> list[CheckDefinition]:
+    """Return the checks in a YAML file. Raises `SettingsError` with all of its mistakes."""
+    document = read_file(file)
+    checks = document.pop("checks", None)
+    problems = [
+        f"{raw.location}: expected only the key checks at the top, found {key}"
+        for key, raw in document.items()
+    ]
+    # An empty file is refused, because a failed export leaves one and --prune would trust it.
+    if checks is None or not isinstance(checks.value, dict):
+        location = file if checks is None else checks.location
+        expected = "checks by name, such as 'checks: {shop: {target: https://shop.example}}'"
+        raise SettingsError([*problems, f"{location}: expected {expected}"])
+    definitions = []
+    for name, entry in checks.value.items():
+        try:
+            definitions.append(read_definition(name, entry))
+        except SettingsError as error:
+            problems += error.problems
+    if problems:
+        raise SettingsError(problems)
+    return definitions
 
 
 def validate_name(name: str) -> str:
@@ -159,7 +186,7 @@ def _default_name(target: Target) -> str:
         name += f"-{target.record_type.lower()}"
     if target.kind == "tcp" or target.port not in (0, 53, 80, 443):
         name += f"-{target.port}"
-    name = re.sub(r"[^\w.-]+", "-", name).strip(".-")
+    name = re.sub(r"[^\w.-]+", "-", name).strip(".-") or target.kind
     return name.encode()[:MAX_NAME_BYTES].decode(errors="ignore")
 
 
@@ -171,16 +198,21 @@ def _find_reader(key: str) -> Callable[[RawValue], Any]:
     raise SettingError(f"there is no such key; expected one of {', '.join(READERS)}")
 
 
-def _to_raw_value(value: object) -> RawValue:
-    if isinstance(value, list | tuple):
-        return RawValue([_to_raw_value(item) for item in value], "")
-    return RawValue({} if isinstance(value, dict) else str(value), "")
+def _require_printable(raw: RawValue) -> None:
+    for item in raw.value if isinstance(raw.value, list) else [raw]:
+        if isinstance(item.value, str) and not item.value.strip().isprintable():
+            raise SettingError("expected one line of printable text")
+
+
+def _to_raw_value(value: object, is_item: bool = False) -> RawValue:
+    """Wrap a JSON value as if it came from a file. No key accepts a mapping or nested lists."""
+    if isinstance(value, list | tuple) and not is_item:
+        return RawValue([_to_raw_value(item, is_item=True) for item in value], "")
+    return RawValue({} if isinstance(value, dict | list) else str(value), "")
 
 
 def _parse_shared_target(raw: RawValue) -> Target:
     text = parse_text(raw)
-    if not text.isprintable():
-        raise SettingError("expected one line of printable text")
     if (target := parse_target(text)) is not None:
         return target
     if _NAME.fullmatch(text):

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, ProbeResult
@@ -23,20 +21,3 @@ async def run_probe(definition: CheckDefinition, policy: NetworkPolicy) -> Probe
         return await prober.probe(policy)
     except Exception as error:  # its text may quote the URL or the response
         return ProbeResult(Cause.UNAVAILABLE, f"the check could not run ({type(error).__name__})")
-
-
-def describe_warning(
-    definition: CheckDefinition, result: ProbeResult, unix_seconds: float | None = None
-) -> str:
-    """Return why a successful probe deserves a warning, or "" if it does not.
-
-    The text stays the same while its cause lasts.
-    """
-    if result.cause is not None:
-        return ""
-    now = time.time() if unix_seconds is None else unix_seconds
-    if result.certificate is not None and result.certificate.expires_soon(now):
-        return result.certificate.describe_expiry(now)
-    if definition.slow_seconds is not None and result.seconds > definition.slow_seconds:
-        return f"the response takes more than {definition.slow_seconds:g} s"
-    return ""

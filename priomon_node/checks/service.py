@@ -16,6 +16,7 @@ from priomon_node.checks.alerts import CheckAlerts, down_incident
 from priomon_node.checks.catalog import CheckCatalog
 from priomon_node.checks.connectivity import ConnectivityTester
 from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.checks.local import local_check_rows
 from priomon_node.checks.probing import run_probe
 from priomon_node.checks.scheduler import Scheduler
 from priomon_node.checks.verdicts import VerdictTable
@@ -146,9 +147,10 @@ class CheckService:
     # Rows
 
     def rows(self) -> list[CheckView]:
-        """Return the rows of the shared checks, followed by those of the `row_sources`."""
+        """Return the rows of the shared checks, the machines' own checks and the `row_sources`."""
         checks, verdicts = self._read()
         rows = [self._describe(check, verdicts.get(name)) for name, check in checks.items()]
+        rows += local_check_rows(self._evaluator.machines.values(), self._agent.node.stores.status)
         for source in self.row_sources:
             rows += source()
         return rows

@@ -35,6 +35,7 @@ SECTIONS: dict[str, Section] = {
         "watch": "priomon_node.cli.machines:watch",
         "history": "priomon_node.cli.history:history",
         "alerts": "priomon_node.cli.alerts:alerts",
+        "check": "priomon_node.cli.check:check",
     },
     "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",

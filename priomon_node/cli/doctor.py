@@ -20,10 +20,10 @@ from priomon_core.formatting import format_duration, format_names
 from priomon_core.identity import Address
 from priomon_node import slow_lines
 from priomon_node.cli import examples
-from priomon_node.cli.checks import check_findings
 from priomon_node.cli.common import agent_options
 from priomon_node.cli.doctor_health import health_findings
 from priomon_node.cli.doctor_history import history_findings
+from priomon_node.cli.local_checks import check_findings
 from priomon_node.cli.services import local_service
 from priomon_node.client import Client, Json, UnreachableError
 from priomon_node.cluster import host_of

@@ -21,6 +21,7 @@ from priomon_core.formatting import (
     format_names,
     format_quantity,
 )
+from priomon_core.metrics import CHECK_UNIT
 from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name, format_columns
 from priomon_node.display.text import render_chart
@@ -272,7 +273,7 @@ def _metric_row(chart: Json, metric: Json, selected_step: int) -> tuple[str, ...
     highest = max(_known(_column(chart, metric, "high")))
     average = sum(_known(means)) / len(_known(means))
     cells = [
-        "-" if value is None else format_quantity(value, metric["unit"])
+        "-" if value is None else _format_value(value, metric["unit"])
         for value in (means[selected_step], lowest, average, highest)
     ]
     scale = log1p if metric["scale"] == "log" else float
@@ -280,6 +281,13 @@ def _metric_row(chart: Json, metric: Json, selected_step: int) -> tuple[str, ...
     points = [None if value is None else scale(value) for value in _resample(means)]
     (curve,) = render_chart(points, scale(top) or 1, rows=1)
     return metric["name"], *cells, curve
+
+
+def _format_value(value: float, unit: str) -> str:
+    """Format a value. For a check, that is the share of the time during which it failed."""
+    if unit != CHECK_UNIT:
+        return format_quantity(value, unit)
+    return {0.0: "ok", 1.0: "failing"}.get(value, f"{format_quantity(100 * value, '%')} failing")
 
 
 def _resample(values: Sequence[float | None]) -> Iterator[float | None]:

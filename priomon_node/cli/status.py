@@ -9,8 +9,8 @@ import click
 
 from priomon_core.formatting import format_quantity
 from priomon_node.cli import examples
-from priomon_node.cli.checks import describe_check
 from priomon_node.cli.common import agent_options, format_columns, print_result
+from priomon_node.cli.local_checks import describe_check
 from priomon_node.settings.values import format_megabytes
 from priomon_node.slow_lines import describe_slow_line
 

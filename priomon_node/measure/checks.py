@@ -14,10 +14,10 @@ import time
 from pathlib import PurePath
 from typing import Any
 
+from priomon_core.shared.checks import LocalCheck
 from priomon_node.concurrency import CommandError, run_command
 from priomon_node.measure import Value
 from priomon_node.probes.guard import PublicRedirectGuard
-from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause, ProbeResult
 from priomon_node.redaction import redact
 from priomon_node.settings.metrics import CustomMetric
@@ -26,6 +26,9 @@ CHECK_INTERVAL_SECONDS = 30.0
 # The delay between the first runs of successive checks. Each simultaneous TLS connection needs
 # about 0.3 MB, which the process does not return to the system.
 STAGGER_SECONDS = 0.5
+# A response time is published again when it differs by more than both of these.
+RESPONSE_TOLERANCE_RATIO = 0.25
+RESPONSE_TOLERANCE_SECONDS = 0.02
 
 log = logging.getLogger(__name__)
 
@@ -41,12 +44,16 @@ class HealthCheck:
         self._definition = definition
         self._prober = None
         if (target := definition.probe_target) is not None:
+            from priomon_node.probes.prober import Prober  # most agents do not need it
+
             self._prober = Prober(target, definition.timeout, definition.http, use_proxy=True)
         self._due = -math.inf  # in event loop time
         # Kept separate from the published failure reason, because a command may print secrets.
         self._stderr = ""
         self.result: ProbeResult | None = None
         """The latest result, or None if the check has not run yet."""
+        self.summary = LocalCheck(*_name_target(definition), every_seconds=CHECK_INTERVAL_SECONDS)
+        """The description that other machines see. It rarely changes, which saves traffic."""
 
     async def read(self) -> Value:
         """Run the check if due. Return 0 (pass), 1 (fail), or an error message if it cannot run."""
@@ -57,6 +64,7 @@ class HealthCheck:
             self._due = now + CHECK_INTERVAL_SECONDS
             result = await self._run()
             self._log_change(self.result or ProbeResult(None), result)
+            self.summary = self._summarize(result)
             self.result = result
         if self.result.cause == Cause.UNAVAILABLE:
             return self.result.reason
@@ -92,6 +100,25 @@ class HealthCheck:
             "redirected_to": result.redirected_to or None,
             "certificate": certificate,
         }
+
+    def _summarize(self, result: ProbeResult) -> LocalCheck:
+        summary, now = self.summary, time.time()
+        if self.result is None or (self.result.cause is None) != (result.cause is None):
+            summary = summary._replace(changed_at=int(now))
+        published = summary.response_seconds
+        tolerance = max(RESPONSE_TOLERANCE_SECONDS, RESPONSE_TOLERANCE_RATIO * result.seconds)
+        is_outdated = published is None or abs(result.seconds - published) > tolerance
+        if result.cause is None and is_outdated:
+            summary = summary._replace(response_seconds=round(result.seconds, 3))
+        certificate = result.certificate
+        warning = ""
+        if certificate is not None and certificate.expires_soon(now):
+            warning = certificate.describe_expiry(now)
+        return summary._replace(
+            warning=warning,
+            obstacle=result.reason if result.cause == Cause.UNAVAILABLE else "",
+            certificate_expires=None if certificate is None else certificate.not_after,
+        )
 
     async def _run(self) -> ProbeResult:
         try:
@@ -142,6 +169,14 @@ class HealthCheck:
                 name,
                 result.redirected_to,
             )
+
+
+def _name_target(definition: CustomMetric) -> tuple[str, str]:
+    """Return a check's kind and target, without the path or arguments, which may hold secrets."""
+    target = definition.probe_target
+    if target is None:
+        return "command", _name_program(definition.target).removeprefix("the ")
+    return target.kind, target.origin if target.kind == "http" else target.text
 
 
 def _name_program(arguments: tuple[str, ...]) -> str:

@@ -17,7 +17,6 @@ from priomon_node.measure import Value
 from priomon_node.measure.checks import HealthCheck
 from priomon_node.platform.files import READ_WITHOUT_BLOCKING
 from priomon_node.probes.guard import PublicRedirectGuard
-from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import ProbeError
 from priomon_node.redaction import redact
 from priomon_node.settings.metrics import CustomMetric
@@ -32,6 +31,8 @@ class MetricSource:
         self._worker = Worker()
         self._prober = None
         if self.check is None and (target := definition.probe_target) is not None:
+            from priomon_node.probes.prober import Prober  # most agents do not need it
+
             self._prober = Prober(target, definition.timeout, definition.http, use_proxy=True)
 
     async def read(self) -> Value:

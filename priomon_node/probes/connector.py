@@ -84,12 +84,12 @@ class Connector:
                 allowed.append(endpoint)
         if not allowed:
             raise ProbeError(Cause.BLOCKED, min(objections))
-        if routable := list(filter(_has_route, allowed)):
-            addresses = [endpoint.sockaddr[0] for endpoint in routable]
-            self.addresses = list(dict.fromkeys(self.addresses + addresses))
-            return routable
-        address = min(endpoint.sockaddr[0] for endpoint in allowed)
-        raise ProbeError(Cause.NO_ROUTE, f"there is no route to {address}")
+        routable = list(filter(_has_route, allowed))
+        addresses = [endpoint.sockaddr[0] for endpoint in routable or allowed]
+        self.addresses = list(dict.fromkeys(self.addresses + addresses))
+        if not routable:
+            raise ProbeError(Cause.NO_ROUTE, f"there is no route to {min(addresses)}")
+        return routable
 
     async def try_addresses(
         self, target: Target, attempt: Callable[[Endpoint], Awaitable[Result]]

@@ -114,7 +114,9 @@ class NetworkPolicy:
         for item in self.allowed:
             if item in ADDRESS_CLASSES or address not in (network := ip_network(item)):
                 continue
-            ends = {classify_address(network[0]), classify_address(network[-1])}
-            if address_class in DEFAULT_CLASSES or ends == {address_class}:
+            is_specific = any(
+                network[0] in each and network[-1] in each for each in (*_LOOPBACK, *_LINK_LOCAL)
+            )
+            if address_class in DEFAULT_CLASSES or is_specific:
                 return None
         return f"the setting check_networks does not include this {address_class} address"

@@ -85,4 +85,4 @@ class ProbeResult(NamedTuple):
     redirected_to: str = ""
     """The host at which the redirects ended, if it is not the target's."""
     addresses: tuple[str, ...] = ()
-    """The IP addresses that the probe tried or was about to try, across all redirects."""
+    """The IP addresses that the probe tried or had no route to, across all redirects."""

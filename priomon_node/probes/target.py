@@ -91,7 +91,13 @@ class Target:
             return self.text
         parts = urlsplit(self.url)
         query = f"?{HIDDEN}" if parts.query else ""
-        return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{parts.path}{query}"
+        return f"{self.origin}{parts.path}{query}"
+
+    @property
+    def origin(self) -> str:
+        """The scheme, host and port of a URL."""
+        parts = urlsplit(self.url)
+        return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
 
     def reject_unused_options(self, names: Iterable[str]) -> None:
         """Raise `SettingError` if one of these fields of `HttpOptions` would have no effect."""

@@ -46,6 +46,7 @@ from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
+from priomon_node.web.checks import ChecksApi
 from priomon_node.web.endpoints import ROUTES, endpoint, read_json_body
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
@@ -56,6 +57,7 @@ if TYPE_CHECKING:
     from priomon_node.alerts.dispatcher import Dispatcher
     from priomon_node.alerts.evaluator import AlertEvaluator
     from priomon_node.alerts.shared_config import SharedConfig
+    from priomon_node.checks.service import CheckService
     from priomon_node.history.service import History
     from priomon_node.measure.samples import Sampler
     from priomon_node.network.keys import Key
@@ -78,7 +80,14 @@ ERROR_STATUSES: dict[type[Exception], int] = {
     InvitationError: 409,
 }
 # Changes under these paths are confirmed only once they are on disk.
-DURABLE_PATHS = ("/v1/alerts/channels", "/v1/alerts/rules", "/v1/silences", "/v1/nodes/")
+DURABLE_PATHS = (
+    "/v1/alerts/channels",
+    "/v1/alerts/rules",
+    "/v1/silences",
+    "/v1/nodes/",
+    "/v1/checks",
+    "/v1/check-definitions",
+)
 
 
 class Components(Protocol):
@@ -86,6 +95,7 @@ class Components(Protocol):
 
     agent: Agent
     alerts: AlertEvaluator
+    checks: CheckService
     data_usage: DataUsage
     history: History | None
     http: Address | None
@@ -569,6 +579,7 @@ def create_app(
     """Create an agent's ASGI application. `leave` starts its shutdown and returns immediately."""
     features = [
         Api(program, tokens, events, leave),
+        ChecksApi(program),
     ]
     by_class = {type(feature).__name__: feature for feature in features}
     routes: list[BaseRoute] = []

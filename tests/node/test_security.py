@@ -43,6 +43,9 @@ from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets, 
 from priomon_node.network.peers import PeerClient
 from priomon_node.network.seal import Seal, SealError
 from priomon_node.network.tokens import Permission, sign_ticket
+from priomon_node.probes.guard import NetworkPolicy, parse_address
+from priomon_node.probes.prober import Prober
+from priomon_node.probes.target import HttpOptions, parse_url
 from priomon_node.settings.agent import load
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.values import SettingsError
@@ -52,8 +55,12 @@ from priomon_node.web.api import create_app
 from tests.support import http_access as access
 from tests.support import http_clients as server
 from tests.support.agent_server import Service, run
+from tests.support.checking_cluster import CheckingCluster
+from tests.support.checks_api import ChecksClient
 from tests.support.fake_agent import FakeAgent, fake_program
 from tests.support.liar_scenario import run_liar_scenario
+from tests.support.sites import Site
+from tests.support.waiting import WAIT_SECONDS
 
 OLD = Key(bytes(range(32)))
 NEW = Key(bytes(range(1, 33)))
@@ -360,6 +367,76 @@ def test_idle_connections_do_not_lock_out_clients(monkeypatch: pytest.MonkeyPatc
 
     monkeypatch.setattr("priomon_node.web.server.MAX_CONNECTIONS", 8)
     server.with_server(scenario)
+
+
+# Checks
+
+
+@pytest.fixture
+def checks_api(virtual_loop: Any) -> ChecksClient:
+    cluster = CheckingCluster(virtual_loop)
+    cluster.start("n0")
+    cluster.internet.add_site("shop.example")
+    return ChecksClient(cluster)
+
+
+def test_readers_cannot_change_or_export_checks(checks_api: ChecksClient) -> None:
+    """Only admins can add, change or export checks."""
+    check = {"name": "shop", "target": f"https://shop.example/?token={SECRET}"}
+    for request in (
+        ("POST", "/v1/checks", check),
+        ("POST", "/v1/checks/shop/pause", {}),
+        ("GET", "/v1/check-definitions", None),
+        ("POST", "/v1/check-definitions", {"checks": {"other": "db:5432"}}),
+    ):
+        assert checks_api.call(*request, token="reader")[0] == 403
+        assert checks_api.call(*request, token="admin")[0] == 200
+    assert checks_api.call("DELETE", "/v1/checks/shop", token="reader")[0] == 403
+    listed = str(checks_api.call("GET", "/v1/checks", token="reader"))
+    assert "shop.example" in listed and SECRET not in listed
+
+
+def test_command_is_refused_as_a_shared_check(checks_api: ChecksClient) -> None:
+    """Shared checks never run commands."""
+    for target in ("true", "/bin/true", "true && true", ["true"], "command:true"):
+        assert checks_api.call("POST", "/v1/checks", {"target": target})[0] == 400
+
+
+def test_probe_result_does_not_quote_the_response() -> None:
+    """A result never contains a response body."""
+    responses = [
+        f"HTTP/1.1 500 {SECRET}\r\n\r\n{SECRET}",
+        f"HTTP/1.1 200 OK\r\nX-Header: {SECRET}\r\n\r\n{SECRET}",
+        f"{SECRET} is no HTTP\r\n\r\n",
+    ]
+    for response in responses:
+        with Site(lambda request, text=response: request.wfile.write(text.encode())) as site:
+            prober = Prober(parse_url(site.url), WAIT_SECONDS, HttpOptions(contains="Basket"))
+            result = asyncio.run(prober.probe())
+        assert result.cause is not None and SECRET not in repr(result)
+
+
+def test_password_of_a_check_is_never_returned(checks_api: ChecksClient) -> None:
+    """A check's password cannot be read back."""
+    check = {"name": "shop", "target": f"https://me:{SECRET}@shop.example/"}
+    responses = [
+        checks_api.call("POST", "/v1/checks", check),
+        checks_api.call("POST", "/v1/checks", check | {"every": "5m"}),
+        checks_api.call("POST", "/v1/checks", {"target": f"https://me:{SECRET}@shop.example:x/"}),
+        checks_api.call("GET", "/v1/checks"),
+        checks_api.call("GET", "/v1/check-definitions"),
+    ]
+    assert [status for status, _ in responses] == [200, 409, 400, 200, 200]
+    assert SECRET not in str(responses)
+
+
+def test_default_settings_forbid_loopback_and_link_local_addresses() -> None:
+    """Shared checks reach loopback and link-local addresses only where the settings allow it."""
+    default = NetworkPolicy(load({}, {})[0].check_networks)
+    widened = NetworkPolicy(load({"check_networks": "loopback, link-local"}, {})[0].check_networks)
+    for address in map(parse_address, ("127.0.0.1", "::1", "169.254.1.1", "fe80::1")):
+        assert default(address) is not None
+        assert widened(address) is None
 
 
 # Untrusted input from peers

@@ -7,14 +7,18 @@ import os
 import signal
 import subprocess
 import sys
+import time
+from unittest.mock import AsyncMock
 
 import pytest
 
-from priomon_node.cli.checks import check_findings, describe_check
+from priomon_node.cli.local_checks import check_findings, describe_check
+from priomon_node.measure import checks
 from priomon_node.measure.checks import CHECK_INTERVAL_SECONDS, HealthCheck
 from priomon_node.measure.custom import MetricSource
 from priomon_node.probes import ping
-from priomon_node.probes.result import Cause, ProbeError
+from priomon_node.probes.prober import Prober
+from priomon_node.probes.result import Cause, Certificate, ProbeError, ProbeResult
 from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue, SettingsError
 from tests.support.agent_process import UNCOMMON, Running
@@ -205,9 +209,37 @@ def test_http_metric_logs_in_and_accepts_a_self_signed_certificate(serve, tmp_pa
     assert asyncio.run(MetricSource(definition).read()) == 7
 
 
-def test_agent_without_urls_does_not_load_the_http_client():
+def test_summary_has_no_secrets_and_changes_only_with_the_result(monkeypatch):
+    check = HealthCheck(define(check="https://me:secret@blog.test/secret"))
+    soon = Certificate("blog.test", 0, time.time() + 3600)
+    results = [ProbeResult(None, seconds=seconds) for seconds in (0.1, 0.11, 0.2)]
+    results += [ProbeResult(None, "", 0.2, soon), ProbeResult(Cause.UNAVAILABLE, "no threads")]
+    monkeypatch.setattr(Prober, "probe", AsyncMock(side_effect=results))
+    monkeypatch.setattr(checks, "CHECK_INTERVAL_SECONDS", 0)
+    summaries = []
+    for _ in results:
+        asyncio.run(check.read())
+        summaries.append(check.summary)
+    assert summaries[0][:2] == ("http", "https://blog.test")
+    assert summaries[0] == summaries[1]
+    assert [summary.response_seconds for summary in summaries[1:3]] == [0.1, 0.2]
+    assert summaries[3].warning.startswith("the certificate of blog.test expires on ")
+    assert summaries[4].obstacle == "no threads"
+    assert HealthCheck(define(check="psql --password secret")).summary[:2] == ("command", "psql")
+
+
+@pytest.mark.parametrize(
+    "line", ["tls:mail.test:993", "dns:a.test", "dns://ns.test/a.test?type=MX"]
+)
+def test_check_may_probe_a_certificate_or_a_dns_name(line):
+    assert define(check=line).probe_target.text == line
+
+
+@pytest.mark.verify
+def test_agent_without_checks_loads_no_probe_code():
     script = (
-        "import sys, priomon_node.run, priomon_node.web.api; sys.exit('aiohttp' in sys.modules)"
+        "import sys, priomon_node.run, priomon_node.web.api; "
+        "sys.exit(bool({'aiohttp', 'dns', 'priomon_node.probes.prober'} & sys.modules.keys()))"
     )
     subprocess.run([sys.executable, "-c", script], check=True, timeout=WAIT_SECONDS)
 

@@ -2,7 +2,9 @@
 
 import pytest
 
-from priomon_node.probes.guard import PublicRedirectGuard, parse_address
+from priomon_node.probes.guard import NetworkPolicy, PublicRedirectGuard, parse_address
+from priomon_node.settings.agent import load
+from priomon_node.settings.values import SettingsError
 
 PUBLIC = "11.0.0.1"
 
@@ -22,3 +24,39 @@ def test_redirect_to_link_local_is_forbidden_after_a_public_address(address):
     guard = PublicRedirectGuard()
     assert guard(parse_address(PUBLIC)) is None
     assert "link-local" in guard(parse_address(address))
+
+
+LOOPBACK = ["127.0.0.1", "127.8.8.8", "::1", "0.0.0.0", "::", "::ffff:127.0.0.1", "64:ff9b::7f00:1"]
+LINK_LOCAL = ["169.254.1.1", "fe80::1%eth0", "::ffff:169.254.1.1", "64:ff9b::a9fe:101"]
+PRIVATE = ["10.1.2.3", "192.168.1.5", "100.64.0.1", "fd12::1", "64:ff9b::a01:203"]
+ADDRESSES = [PUBLIC, *PRIVATE, *LOOPBACK, *LINK_LOCAL, "224.0.0.1", "ff02::1"]
+
+
+def allowed_by(setting):
+    settings, _ = load({} if setting is None else {"check_networks": setting}, {})
+    policy = NetworkPolicy(settings.check_networks)
+    return [address for address in ADDRESSES if policy(parse_address(address)) is None]
+
+
+@pytest.mark.parametrize(
+    ("setting", "allowed"),
+    [
+        (None, [PUBLIC, *PRIVATE]),
+        ("none", []),
+        ("public", [PUBLIC]),
+        ("Private, loopback", [*PRIVATE, *LOOPBACK]),
+        ("link-local", LINK_LOCAL),
+        ("192.168.1.1/24", ["192.168.1.5"]),
+        ("127.0.0.1", ["127.0.0.1", "::ffff:127.0.0.1", "64:ff9b::7f00:1"]),
+        ("fe80::/64", ["fe80::1%eth0"]),
+        ("0.0.0.0/0, ::/0", [PUBLIC, *PRIVATE]),
+        ("0.0.0.0/1", [PUBLIC, "10.1.2.3", "100.64.0.1", "64:ff9b::a01:203"]),
+    ],
+)
+def test_check_networks_decides_which_addresses_shared_checks_reach(setting, allowed):
+    assert allowed_by(setting) == allowed
+
+
+def test_invalid_network_is_rejected():
+    with pytest.raises(SettingsError, match="expected public, private, loopback, link-local, a"):
+        allowed_by("lan")

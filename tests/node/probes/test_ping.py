@@ -47,6 +47,6 @@ def test_ping_gives_the_expected_result_for_each_socket_type_and_failure(tmp_pat
     assert done.returncode == 0, done.stderr
     found = json.loads(done.stdout)
     assert found["raw"] == found["unprivileged"] == [[None, ""]] * 2
-    assert found["no route"] == ["unreachable", "192.0.2.1 is unreachable: Network is unreachable"]
+    assert found["no route"] == ["no_route", "there is no route to 192.0.2.1"]
     assert found["forbidden"] == ["unavailable", NOT_PERMITTED]
     assert found["silent"][1].endswith("within 0.2 s")

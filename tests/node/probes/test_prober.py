@@ -1,6 +1,7 @@
-"""Tests for HTTP and TCP probes, against real servers on loopback."""
+"""Tests for HTTP, TCP and TLS probes, against real servers on loopback."""
 
 import asyncio
+import errno
 import gzip
 import select
 import socket
@@ -11,6 +12,7 @@ from contextlib import ExitStack
 import pytest
 
 from priomon_node.probes import http
+from priomon_node.probes.connector import describe_connection_error
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause, ProbeError
 from priomon_node.probes.target import HttpOptions, parse_target
@@ -415,3 +417,44 @@ def test_https_to_a_plain_http_port_reports_a_tls_handshake_failure():
         thread.join()
     assert result.cause == Cause.TLS
     assert result.reason.startswith("the TLS handshake with 127.0.0.1")
+
+
+def test_tls_probe_reads_the_certificate_without_sending_a_request(serve, trust, tmp_path):
+    expiry = write_certificate(tmp_path / "mail.pem")
+    site = serve(certificate=tmp_path / "mail.pem")
+    target = f"tls:{site.address}"
+    self_signed = f"the certificate of {site.address} is self-signed"
+    assert outcome(target) == (Cause.CERTIFICATE, self_signed)
+    assert probe(target, verify_tls=False).certificate.not_after == expiry
+    trust(tmp_path / "mail.pem")
+    result = probe(target)
+    assert (result.cause, result.certificate.not_after) == (None, expiry)
+    assert not site.requests
+
+
+def test_tls_probe_explains_why_it_fails(serve, trust, closed_port, tmp_path):
+    write_certificate(tmp_path / "old.pem", days_left=-1)
+    trust(tmp_path / "old.pem")
+    address = serve(certificate=tmp_path / "old.pem").address
+    expired = f"the certificate of {address} has expired"
+    assert outcome(f"tls:{address}") == (Cause.CERTIFICATE, expired)
+    assert probe(f"tls:127.0.0.1:{closed_port}").cause == Cause.REFUSED
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=lambda: listener.accept()[0].close(), daemon=True).start()
+        assert probe(f"tls:127.0.0.1:{listener.getsockname()[1]}").cause == Cause.TLS
+
+
+@pytest.mark.parametrize("form", ["http://{}/", "{}", "tls:{}"])
+def test_forbidden_address_does_not_hide_the_failure_of_an_allowed_one(hosts, closed_port, form):
+    hosts["shop.test"] = ["::1", "127.0.0.1"]
+
+    def forbid_ipv6(address):
+        return "forbidden" if address.version == 6 else None
+
+    result = probe(form.format(f"shop.test:{closed_port}"), forbid_ipv6)
+    assert (result.cause, result.addresses) == (Cause.REFUSED, ("127.0.0.1",))
+
+
+def test_lack_of_file_descriptors_is_not_blamed_on_the_target():
+    error = describe_connection_error("shop.test", OSError(errno.EMFILE, ""))
+    assert error.cause.is_inconclusive

@@ -1,4 +1,4 @@
-"""Formats the health checks in `/v1/status` for `status` and `doctor`."""
+"""Formats the machine's own checks in `/v1/status` for `status` and `doctor`."""
 
 from __future__ import annotations
 

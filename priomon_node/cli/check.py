@@ -1,0 +1,285 @@
+"""The subcommand `check`: sites and services that several machines of the cluster probe."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from urllib.parse import quote, urlencode
+
+import click
+
+from priomon_core.formatting import format_duration, format_number
+from priomon_node.checks.definitions import MAX_TIMEOUT_SECONDS, read_definitions_file
+from priomon_node.cli import examples
+from priomon_node.cli.alerts import DefaultListGroup
+from priomon_node.cli.common import agent_options, format_columns, print_result
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client, Json
+
+# The agent responds once every machine has probed, or has had time to.
+ADD_TIMEOUT_SECONDS = MAX_TIMEOUT_SECONDS + 40.0
+NO_CHECKS_ADVICE = """\
+there are no checks. Add one, for example with
+  priomon check add https://example.org"""
+UPTIME_PERIODS = {"1d": "1 day", "30d": "30 days", "90d": "90 days"}
+
+
+class CheckGroup(DefaultListGroup):
+    """The group `check`, which explains the likely mistake of leaving out `add`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Fail if the first argument looks like a target instead of a subcommand."""
+        if args and not args[0].startswith("-") and any(mark in args[0] for mark in ":."):
+            ctx.fail("to add a check, run `priomon check add TARGET`")
+        return super().parse_args(ctx, args)
+
+
+@click.group(
+    cls=CheckGroup,
+    epilog=examples(
+        "priomon check add https://shop.example --name shop",
+        "priomon check",
+        "priomon check show shop",
+        "priomon check export > checks.yaml",
+    ),
+)
+def check() -> None:
+    """Check sites and services from several machines.
+
+    Without a subcommand, this lists the checks. A check that is down raises an alert; see
+    `priomon alerts`.
+    """
+
+
+@check.command(
+    "add",
+    epilog=examples(
+        "priomon check add https://shop.example --name shop --contains Basket --slow 2s",
+        "priomon check add db-1:5432 --nodes location=office --every 30s",
+        "priomon check add ping:192.168.1.1 --name router",
+        "priomon check add tls:mail.example:993",
+        "priomon check add 'dns:example.org?type=MX' --contains mail.example.org",
+    ),
+)
+@click.argument("target")
+@click.option("--name", help="The check's name.  [default: made from the host]")
+@click.option("--every", metavar="TIME", help="The interval, from 10s to 1d.  [default: 60s]")
+@click.option("--timeout", metavar="TIME", help="The time limit, up to 60s.  [default: 10s]")
+@click.option("--slow", metavar="TIME", help="Warn if a response takes longer, such as 500ms.")
+@click.option(
+    "--status",
+    metavar="CODE",
+    multiple=True,
+    help="An HTTP status to accept. Repeat it for several.  [default: 200 to 299]",
+)
+@click.option("--contains", metavar="TEXT", help="Text that the page or a DNS record must have.")
+@click.option(
+    "--follow-redirects/--no-follow-redirects",
+    default=None,
+    help="Whether to follow HTTP redirects.  [default: follow]",
+)
+@click.option(
+    "--verify-tls/--no-verify-tls",
+    default=None,
+    help="Whether the certificate must be trusted.  [default: verify]",
+)
+@click.option(
+    "--nodes",
+    metavar="PATTERNS",
+    help="Probe only from machines such as 'web-*', or with a tag such as location=office.",
+)
+@click.option("--probes", metavar="COUNT", help="How many machines probe, up to 5.  [default: 3]")
+@click.option("--replace", is_flag=True, help="Replace the check that has the same name.")
+@agent_options
+def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
+    """Add a check, run it, and show what each machine saw.
+
+    \b
+    TARGET is one of:
+      https://HOST/PATH    a web page; its certificate's expiry is watched too
+      HOST:PORT            a TCP port
+      ping:HOST            a ping; an IP address alone means the same
+      tls:HOST[:PORT]      a certificate
+      dns:NAME             a DNS record; also dns://SERVER/NAME?type=MX
+
+    A URL may have a login, as in https://USER:PASSWORD@HOST/. Use - to read TARGET from standard
+    input, which keeps it out of the shell's history.
+    """
+    if target == "-":
+        target = sys.stdin.readline()
+    elif "@" in target or "?" in target:
+        from priomon_node.cli.run import hide_from_process_list
+
+        hide_from_process_list(target)
+    body = fields | {"target": target, "status": fields["status"] or None}
+    row = agent.request("POST", "/v1/checks", "check", body, ADD_TIMEOUT_SECONDS)["check"]
+    print_result(as_json, row, f"added {_format_check(row)}")
+
+
+@check.command("list", epilog=examples("priomon check list --json | jq '.checks[].state'"))
+@agent_options
+def list_checks(agent: Client, as_json: bool) -> None:
+    """List the checks and heartbeats with their states."""
+    response = agent.request("GET", "/v1/checks", "checks")
+    table = [("NAME", "STATE", "RESPONSE", "30 DAYS", "TARGET", "REASON")]
+    table += [
+        (
+            _format_name(row),
+            row["state"],
+            _format_response_time(row["response_seconds"]),
+            _format_uptime(row["uptime"]["30d"]),
+            row["target"],
+            row["reason"],
+        )
+        for row in response["checks"]
+    ]
+    text = format_columns(table) if response["checks"] else NO_CHECKS_ADVICE
+    print_result(as_json, response, text)
+
+
+@check.command("show", epilog=examples("priomon check show shop"))
+@click.argument("name")
+@click.option("--node", help="Show the check in the settings file of this machine.")
+@agent_options
+def show(agent: Client, name: str, node: str | None, as_json: bool) -> None:
+    """Show a check's state and what each machine saw."""
+    query = f"?{urlencode({'node': node})}" if node else ""
+    row = agent.request("GET", _path_of(name) + query, "check")["check"]
+    print_result(as_json, row, _format_check(row))
+
+
+@check.command("remove", epilog=examples("priomon check remove shop"))
+@click.argument("name")
+@agent_options
+def remove(agent: Client, name: str, as_json: bool) -> None:
+    """Remove a check from the cluster."""
+    print_result(as_json, agent.request("DELETE", _path_of(name), "removed"), f"removed {name}")
+
+
+@check.command("pause", epilog=examples("priomon check pause shop"))
+@click.argument("name")
+@agent_options
+def pause(agent: Client, name: str, as_json: bool) -> None:
+    """Stop running a check until it is resumed.
+
+    To keep it running but mute its alerts for a while, use `priomon alerts silence NAME`.
+    """
+    row = agent.request("POST", f"{_path_of(name)}/pause", "check", {"paused": True})["check"]
+    print_result(as_json, row, f"paused {name}; resume it with `priomon check resume {name}`")
+
+
+@check.command("resume", epilog=examples("priomon check resume shop"))
+@click.argument("name")
+@agent_options
+def resume(agent: Client, name: str, as_json: bool) -> None:
+    """Run a paused check again."""
+    row = agent.request("POST", f"{_path_of(name)}/pause", "check", {"paused": False})["check"]
+    print_result(as_json, row, f"resumed {name}")
+
+
+@check.command("export", epilog=examples("priomon check export > checks.yaml"))
+@agent_options
+def export(agent: Client, as_json: bool) -> None:
+    """Print the shared checks as YAML, for `priomon check apply`.
+
+    Passwords in URLs appear as ***. Applying the file keeps each of them as long as the check's
+    name and URL stay the same.
+    """
+    import yaml
+
+    response = agent.request("GET", "/v1/check-definitions", "checks")
+    document = {"checks": {name: dict(fields) for name, fields in response["checks"].items()}}
+    text = yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=sys.maxsize)
+    print_result(as_json, document, text.rstrip("\n"))
+
+
+@check.command(
+    "apply",
+    epilog=examples(
+        "priomon check apply checks.yaml", "priomon check apply checks.yaml --prune --dry-run"
+    ),
+)
+@click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
+@click.option("--prune", is_flag=True, help="Remove the shared checks that FILE does not list.")
+@click.option("--dry-run", is_flag=True, help="Only show what would change.")
+@agent_options
+def apply(agent: Client, file: Path, prune: bool, dry_run: bool, as_json: bool) -> None:
+    """Add and change checks as a YAML file lists them.
+
+    FILE has the format that `priomon check export` prints. If it has a mistake, nothing changes.
+    """
+    checks = {check.name: check.to_fields() for check in read_definitions_file(file)}
+    body = {"checks": checks, "prune": prune, "dry_run": dry_run}
+    changes = agent.request("POST", "/v1/check-definitions", "added", body)
+    verbs = {"added": "would add", "changed": "would change", "removed": "would remove"}
+    lines = [
+        f"{verb if dry_run else key} {name}" for key, verb in verbs.items() for name in changes[key]
+    ]
+    if unchanged := len(changes["unchanged"]):
+        lines.append(f"{unchanged} unchanged")
+    print_result(as_json, changes, "\n".join(lines) or f"{file} lists no checks")
+
+
+def _path_of(name: str) -> str:
+    if not name or "/" in name:  # no route would match
+        raise click.UsageError("expected the name of a check; `priomon check list` shows all")
+    return f"/v1/checks/{quote(name, safe='', errors='replace')}"
+
+
+def _format_check(row: Json) -> str:
+    """Describe a check in several lines, with one for each machine that probes it."""
+    heading = f"{_format_name(row)}: {row['target'] or row['kind']}"
+    if row["every_seconds"]:
+        heading += f", every {format_duration(row['every_seconds'])}"
+    state = row["state"]
+    if (row["since_seconds"] or 0) >= 1:
+        state += f" for {format_duration(row['since_seconds'])}"
+    lines = [heading, f"{state}: {row['reason']}" if row["reason"] else state]
+    if row["results"]:
+        lines += [f"  {line}" for line in _format_results(row["results"]).splitlines()]
+    if row["certificate_expires"] is not None:
+        seconds = row["certificate_expires"] - time.time()
+        time_left = format_duration(abs(seconds))
+        expiry = f"expires in {time_left}" if seconds > 0 else f"expired {time_left} ago"
+        lines.append(f"the certificate {expiry}")
+    uptimes = [
+        f"{_format_uptime(row['uptime'][key])} over {period}"
+        for key, period in UPTIME_PERIODS.items()
+        if row["uptime"][key] is not None
+    ]
+    if uptimes:
+        lines.append(f"uptime: {', '.join(uptimes)}")
+    return "\n".join(lines)
+
+
+def _format_results(results: Sequence[Json]) -> str:
+    return format_columns(
+        [
+            (
+                result["node"] + (f" ({result['location']})" if result["location"] else ""),
+                result["state"],
+                _format_response_time(result["response_seconds"]),
+                result["reason"],
+            )
+            for result in results
+        ]
+    )
+
+
+def _format_name(row: Json) -> str:
+    return f"{row['name']} on {row['node']}" if row["node"] else str(row["name"])
+
+
+def _format_response_time(seconds: float | None) -> str:
+    if seconds is None:
+        return "-"
+    return f"{seconds * 1000:.0f} ms" if seconds < 1 else f"{format_number(seconds)} s"
+
+
+def _format_uptime(ratio: float | None) -> str:
+    """Format an uptime as a percentage. It is rounded down, so 100% means no downtime at all."""
+    return "-" if ratio is None else f"{int(ratio * 10_000 + 1e-9) / 100:g}%"

@@ -1,0 +1,183 @@
+"""The endpoints for checks. docs/http-api.md describes them."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Mapping
+from dataclasses import replace
+from itertools import count
+from typing import TYPE_CHECKING, Any, Protocol
+
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+
+from priomon_core.identity import truncate_utf8
+from priomon_node.checks.definitions import (
+    MAX_CHECKS,
+    MAX_NAME_BYTES,
+    CheckDefinition,
+    parse_definition,
+)
+from priomon_node.checks.views import CheckView
+from priomon_node.encrypted_table import MAX_RECORD_BYTES
+from priomon_node.machines import Json
+from priomon_node.network.tokens import Permission
+from priomon_node.settings.values import SettingsError, suggest_name, truncate_problems
+from priomon_node.web.endpoints import endpoint, read_json_body
+
+if TYPE_CHECKING:
+    from priomon_node.checks.service import CheckService
+
+# JSON escapes make text outside ASCII up to three times as long.
+MAX_DEFINITIONS_BYTES = 4 * MAX_CHECKS * MAX_RECORD_BYTES
+
+
+class Components(Protocol):
+    """The parts of a running agent that these endpoints use."""
+
+    checks: CheckService
+
+
+class ChecksApi:
+    """The request handlers for checks."""
+
+    def __init__(self, program: Components) -> None:
+        self._program = program
+
+    @property
+    def _service(self) -> CheckService:
+        return self._program.checks
+
+    @endpoint("GET /v1/checks")
+    def list_checks(self, request: Request) -> Json:
+        """Return the shared checks, the heartbeats and the machines' own checks."""
+        return {"checks": self._service.rows()}
+
+    @endpoint("GET /v1/checks/{name}")
+    def get_check(self, request: Request) -> Json:
+        """Return one check. With ?node=web-1, return that machine's own check of this name."""
+        return {"check": self._find_row(request)}
+
+    @endpoint("POST /v1/checks")
+    async def add_check(self, request: Request) -> Json:
+        """Add a check, and return its first results: {"target": "https://example.org/"}.
+
+        "name" and the other keys of a definition are optional. Changing an existing check needs
+        "replace": true.
+        """
+        fields = await read_json_body(request)
+        may_replace = _pop_flag(fields, "replace")
+        name = fields.pop("name", None)
+        definition = _parse(fields, None if name is None else str(name))
+        if name is None:
+            definition = replace(definition, name=self._choose_name(definition))
+        self._reject_heartbeat_name(definition.name)
+        catalog = self._service.catalog
+        if catalog.definitions.get(definition.name, definition) != definition and not may_replace:
+            raise HTTPException(
+                409,
+                f"a different check named {definition.name} exists; choose another name, "
+                "or change it with `priomon check add --replace`",
+            )
+        catalog.put(definition)
+        if definition.paused:
+            return {"check": self._service.row(definition.name)}
+        return {"check": await self._service.first_results(definition.name)}
+
+    @endpoint("DELETE /v1/checks/{name}")
+    def remove_check(self, request: Request) -> Json:
+        """Remove a shared check."""
+        name = self._find_shared_row(request)["name"]
+        self._service.catalog.remove(name)
+        return {"removed": name}
+
+    @endpoint("POST /v1/checks/{name}/pause")
+    async def pause_check(self, request: Request) -> Json:
+        """Pause a shared check, or resume it with {"paused": false}."""
+        paused = _pop_flag(await read_json_body(request), "paused", default=True)
+        name = self._find_shared_row(request)["name"]
+        self._service.catalog.set_paused(name, paused)
+        return {"check": self._find_row(request)}
+
+    @endpoint("GET /v1/check-definitions")
+    def export_definitions(self, request: Request) -> Json:
+        """Return the definitions of the shared checks, without their passwords."""
+        if request.auth is not Permission.COMMAND:  # a URL's query may hold a token
+            raise HTTPException(403, "exporting checks needs the admin password or an admin token")
+        definitions = {
+            name: check.to_fields() | {"target": check.target.without_password}
+            for name, check in self._service.catalog.definitions.items()
+        }
+        return {"checks": definitions}
+
+    @endpoint("POST /v1/check-definitions")
+    async def apply_definitions(self, request: Request) -> Json:
+        """Add and change several checks: {"checks": {NAME: DEFINITION}}.
+
+        "prune": true removes all other shared checks, and "dry_run": true changes nothing.
+        """
+        body = await read_json_body(request, MAX_DEFINITIONS_BYTES)
+        prune, dry_run = _pop_flag(body, "prune"), _pop_flag(body, "dry_run")
+        checks = body.pop("checks", None)
+        if body or not isinstance(checks, dict):
+            expected = '{"checks": {NAME: DEFINITION}, "prune": false, "dry_run": false}'
+            raise HTTPException(400, f"expected {expected}")
+        definitions = []
+        for name, fields in checks.items():
+            keys = fields if isinstance(fields, dict) else {"target": fields}
+            definitions.append(_parse(keys, name, context=f"{name}: "))
+        self._reject_heartbeat_name(*checks)
+        return self._service.catalog.apply(definitions, prune, dry_run)._asdict()
+
+    def _find_row(self, request: Request) -> CheckView:
+        """Return the check in the request's path, preferring a shared one. Raises a 404."""
+        name, node = request.path_params["name"], request.query_params.get("node")
+        rows = [row for row in self._service.rows() if node in (None, row["node"])]
+        if matching := [row for row in rows if row["name"] == name]:
+            return min(matching, key=lambda row: row["node"] or "")
+        suggestion = suggest_name(name, [row["name"] for row in rows])
+        hint = f"did you mean {suggestion}?" if suggestion else "`priomon check list` shows all"
+        raise HTTPException(404, f"there is no check named {name!r}; {hint}")
+
+    def _find_shared_row(self, request: Request) -> CheckView:
+        row = self._find_row(request)
+        if row["node"] is not None:
+            problem = f"{row['name']} is defined in the settings file of {row['node']}"
+            raise HTTPException(409, f"{problem}; change it there, then run `priomon reload`")
+        return row
+
+    def _choose_name(self, definition: CheckDefinition) -> str:
+        """Return the name of the check that has the same target, or else an unused name."""
+        target = definition.target.without_password
+        for name, existing in self._service.catalog.definitions.items():
+            if existing.target.without_password == target and name.startswith(definition.name):
+                return name
+        taken = {row["name"] for row in self._service.rows() if row["node"] is None}
+        return _unused_name(definition.name, taken)
+
+    def _reject_heartbeat_name(self, *names: str) -> None:
+        for row in self._service.rows():
+            if row["kind"] == "heartbeat" and row["name"] in names:
+                problem = f"a heartbeat is named {row['name']}"
+                raise HTTPException(409, f"{problem}; give the check another name")
+
+
+def _unused_name(stem: str, taken: Container[str]) -> str:
+    """Return `stem`, or else the first of STEM-2, STEM-3 and so on that is not taken."""
+    if stem not in taken:
+        return stem
+    short_stem = truncate_utf8(stem, MAX_NAME_BYTES - len("-999"))
+    return next(name for number in count(2) if (name := f"{short_stem}-{number}") not in taken)
+
+
+def _parse(fields: Mapping[str, Any], name: str | None, context: str = "") -> CheckDefinition:
+    try:
+        return parse_definition(fields, name)
+    except SettingsError as error:
+        raise HTTPException(400, context + "; ".join(truncate_problems(error.problems))) from None
+
+
+def _pop_flag(body: Json, key: str, default: bool = False) -> bool:
+    value = body.pop(key, default)
+    if not isinstance(value, bool):
+        raise HTTPException(400, f"{key}: expected true or false")
+    return value

@@ -1,0 +1,111 @@
+"""Tests for parsing and formatting the definitions of shared checks."""
+
+import pytest
+
+from priomon_node.checks.definitions import parse_definition, read_definitions_file
+from priomon_node.probes.target import HttpOptions
+from priomon_node.settings.values import SettingsError
+
+URL = "https://shop.test/"
+
+
+def test_all_fields_survive_a_round_trip():
+    fields = {
+        "target": "https://me:secret@shop.test/?a=b",
+        "every": "2m",
+        "timeout": "30s",
+        "slow": "1500ms",
+        "status": [200, 401],
+        "contains": "Warenkorb für Sie",
+        "follow_redirects": False,
+        "verify_tls": False,
+        "nodes": ["web-*", "location=office"],
+        "probes": 5,
+        "paused": True,
+    }
+    check = parse_definition(fields, "shop")
+    assert (check.every_seconds, check.timeout_seconds, check.slow_seconds) == (120, 30, 1.5)
+    assert check.options == HttpOptions((200, 401), "Warenkorb für Sie", False, False)
+    assert check.to_fields() == fields
+    assert "secret" not in repr(check)
+
+
+def test_defaults_are_left_out():
+    check = parse_definition({"target": URL, "every": 60, "slow": None, "verify_tls": True})
+    assert check.to_fields() == {"target": URL}
+
+
+@pytest.mark.parametrize(
+    ("target", "name"),
+    [
+        ("https://me:secret@shop.test/a", "shop.test"),
+        ("http://nas:5000", "nas-5000"),
+        ("db:443", "db-443"),
+        ("2001:db8::1", "2001-db8-1"),
+        ("::", "ping"),
+        ("tls:mail.test:993", "tls-mail.test-993"),
+        ("dns:shop.test?type=MX", "dns-shop.test-mx"),
+        (f"https://{'ü' * 40}.test", "ü" * 31),
+    ],
+)
+def test_check_without_a_name_is_named_after_its_target(target, name):
+    assert parse_definition({"target": target}).name == name
+
+
+@pytest.mark.parametrize(
+    ("fields", "problem"),
+    [
+        ({"target": None}, "expected a target"),
+        ({"target": "nas"}, "say how to check nas: https://nas, nas:PORT, ping:nas"),
+        ({"target": "systemctl is-active nginx"}, "shared checks never run commands"),
+        ({"target": ["sh", "-c", "true"]}, "expected one value"),
+        ({"target": "file:///etc/passwd"}, "expected an address"),
+        ({"target": "dns:shop.test?type=AXFR"}, "expected one of the record types A, AAAA"),
+        ({"every": "9s"}, "every: expected 10s to 1d, found 9s"),
+        ({"every": "often"}, "every: expected a time such as"),
+        ({"every": "9" * 400}, "every: expected 10s to 1d"),
+        ({"timeout": "61s"}, "timeout: expected 100ms to 1m"),
+        ({"every": "10s", "timeout": "20s"}, "at most the interval of 10s, found 20s"),
+        ({"slow": "10s"}, "slow: expected less than the timeout of 10s"),
+        ({"probes": 6}, "probes: expected 1 to 5 machines"),
+        ({"contains": "a\nb"}, "contains: expected one line of printable text"),
+        ({"nodes": {"a": "b"}}, "nodes: expected one value"),
+        ({"target": "db:5432", "status": 200}, "status: can be used only with a URL"),
+        ({"contain": "a"}, "did you mean contains"),
+        ({"command": "true"}, "there is no such key; expected one of target, every"),
+    ],
+)
+def test_invalid_definition_is_rejected(fields, problem):
+    with pytest.raises(SettingsError, match=problem):
+        parse_definition({"target": URL} | fields)
+
+
+@pytest.mark.parametrize("name", ["", "my shop", "a/b", "-a", "a*", "a" * 64])
+def test_invalid_name_is_rejected(name):
+    with pytest.raises(SettingsError, match="name: expected up to 63 bytes"):
+        parse_definition({"target": URL}, name)
+
+
+def test_file_may_give_a_target_alone(tmp_path):
+    (tmp_path / "checks.yaml").write_text("checks:\n  db: db:5432\n  shop: {target: " + URL + "}")
+    checks = read_definitions_file(tmp_path / "checks.yaml")
+    assert [(check.name, check.kind) for check in checks] == [("db", "tcp"), ("shop", "http")]
+
+
+def test_all_mistakes_in_a_file_are_reported_with_their_lines(tmp_path):
+    file = tmp_path / "checks.yaml"
+    file.write_text("checks:\n  a:\n    target: db:1\n    every: 1s\n  b: {every: 1m}\nc: db:1\n")
+    with pytest.raises(SettingsError) as caught:
+        read_definitions_file(file)
+    assert caught.value.problems == (
+        f"{file}:6: expected only the key checks at the top, found c",
+        f"{file}:4: a: every: expected 10s to 1d, found 1s",
+        f"{file}:5: b: expected a target, such as https://example.org/",
+    )
+
+
+@pytest.mark.parametrize("text", ["", "checks:", "checks: [db:5432]"])
+def test_file_without_a_mapping_of_checks_is_rejected(tmp_path, text):
+    (tmp_path / "checks.yaml").write_text(text)
+    with pytest.raises(SettingsError, match="expected checks by name"):
+        read_definitions_file(tmp_path / "checks.yaml")

@@ -1,0 +1,96 @@
+"""Tests for `priomon check`, against a cluster in virtual time."""
+
+import json
+
+import pytest
+
+from priomon_node import client
+from priomon_node.probes.result import Cause
+from tests.support.agent_server import run
+from tests.support.checking_cluster import CheckingCluster
+from tests.support.checks_api import ChecksClient
+
+URL = "https://shop.example/"
+
+
+@pytest.fixture
+def cluster(virtual_loop, monkeypatch):
+    cluster = CheckingCluster(virtual_loop)
+    cluster.start("n0", "n1")
+    cluster.internet.add_site("shop.example")
+    cluster.wait(3)
+    monkeypatch.setattr(client, "Client", lambda *_, **__: ChecksClient(cluster))
+    return cluster
+
+
+def check(*arguments, given=None):
+    result = run("check", *arguments, given=given)
+    assert result.exit_code == 0, result.output
+    return result.stdout
+
+
+def states():
+    return {row["name"]: row["state"] for row in json.loads(check("--json"))["checks"]}
+
+
+def test_add_shows_what_each_machine_saw(cluster):
+    cluster.internet.sites["shop.example"].failures_by_machine["n1"] = Cause.STATUS
+    lines = check("add", URL, "--name", "shop", "--every", "30s").splitlines()
+    assert lines[0] == f"added shop: {URL}, every 30 s"
+    assert [" ".join(line.split()) for line in lines[2:4]] == ["n0 up 100 ms", "n1 down - HTTP 502"]
+    assert check("show", "shop").splitlines()[2:4] == lines[2:4]
+
+
+def test_check_is_listed_paused_resumed_and_removed(cluster):
+    assert "there are no checks" in check()
+    check("add", "-", "--name", "shop", given=f"{URL}\n")
+    header, row = check("list").splitlines()
+    assert header.split()[:2] == ["NAME", "STATE"]
+    assert row.split()[:4] == ["shop", "up", "100", "ms"]
+    check("pause", "shop")
+    assert states() == {"shop": "paused"}
+    check("resume", "shop")
+    cluster.wait(3)
+    assert states() == {"shop": "up"}
+    assert check("remove", "shop") == "removed shop\n"
+    assert states() == {}
+
+
+def test_exported_file_restores_all_options_and_keeps_the_password(cluster, tmp_path):
+    options = "--every 5m --timeout 20s --slow 500ms --status 200 --status 401 --probes 2 "
+    options += "--no-follow-redirects --no-verify-tls --nodes n* --name 1.10"
+    check("add", "https://me:secret@shop.example/?a=b#c", "--contains", "no: ü #", *options.split())
+    before = dict(cluster.any_service.catalog.definitions)
+    file = tmp_path / "checks.yaml"
+    file.write_text(check("export"), "utf-8")
+    assert "https://me:***@shop.example/?a=b#c" in file.read_text("utf-8")
+    assert check("apply", str(file)) == "1 unchanged\n"
+
+    check("pause", "1.10")
+    check("add", URL, "--name", "extra")
+    planned = check("apply", str(file), "--prune", "--dry-run")
+    assert planned == "would change 1.10\nwould remove extra\n"
+    assert check("apply", str(file), "--prune") == "changed 1.10\nremoved extra\n"
+    assert cluster.any_service.catalog.definitions == before
+
+
+def test_export_of_no_checks_can_be_applied(cluster, tmp_path):
+    (tmp_path / "checks.yaml").write_text(check("export"))
+    assert check("apply", str(tmp_path / "checks.yaml")).endswith("lists no checks\n")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "problem"),
+    [
+        (["add", "nas"], "say how to check nas"),
+        (["add", URL, "--every", "1s"], "every: expected 10s to 1d"),
+        (["show", "shop"], "there is no check named 'shop'"),
+        (["remove", URL], "expected the name of a check"),
+        (["apply", "missing.yaml"], "missing.yaml: cannot be read"),
+        ([URL], "priomon check add TARGET"),
+    ],
+)
+def test_mistake_gives_a_clear_error(cluster, arguments, problem):
+    result = run("check", *arguments)
+    assert result.exit_code in (1, 2)
+    assert problem in result.stderr

@@ -1,0 +1,84 @@
+"""Tests for the endpoints for checks. tests/node/cli/test_check.py uses them too."""
+
+import pytest
+
+from priomon_node.checks.views import check_view
+from tests.support.checking_cluster import CheckingCluster
+from tests.support.checks_api import ChecksClient
+
+URL = "https://shop.example/"
+
+
+@pytest.fixture
+def cluster(virtual_loop):
+    cluster = CheckingCluster(virtual_loop)
+    cluster.start("n0")
+    cluster.internet.add_site("shop.example")
+    return cluster
+
+
+@pytest.fixture
+def api(cluster):
+    return ChecksClient(cluster)
+
+
+def add(api, target=URL, **fields):
+    status, response = api.call("POST", "/v1/checks", {"target": target, **fields})
+    return response["check"]["name"] if status == 200 else status
+
+
+def test_added_check_is_saved_and_returned_with_its_first_result(api):
+    status, response = api.call("POST", "/v1/checks", {"target": URL})
+    assert (status, response["check"]["state"], api.commits) == (200, "up", 1)
+    assert [result["node"] for result in response["check"]["results"]] == ["n0"]
+    assert api.call("GET", "/v1/checks/shop.example")[1]["check"]["target"] == URL
+
+
+def test_unnamed_check_is_added_once_per_target(api):
+    targets = [URL, f"{URL}cart", f"{URL}help", URL, f"{URL}cart"]
+    suffixes = ["", "-2", "-3", "", "-2"]
+    assert [add(api, target) for target in targets] == [f"shop.example{end}" for end in suffixes]
+
+
+def test_existing_check_is_changed_only_on_request(api):
+    assert add(api, name="shop") == add(api, name="shop") == "shop"
+    assert add(api, name="shop", every="5m") == 409
+    assert add(api, name="shop", every="5m", replace=True) == "shop"
+    assert api.call("GET", "/v1/checks/shop")[1]["check"]["every_seconds"] == 300
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "problem"),
+    [
+        ("/v1/checks", {}, "expected a target"),
+        ("/v1/checks", {"target": URL, "every": 1}, "every: expected 10s to 1d"),
+        ("/v1/checks", {"target": URL, "name": ["a"]}, "name: expected"),
+        ("/v1/checks", {"target": URL, "replace": "no"}, "replace: expected true or false"),
+        ("/v1/checks", {"target": "https://\ud800"}, "target: expected one line"),
+        ("/v1/check-definitions", {"checks": []}, 'expected {"checks"'),
+        ("/v1/check-definitions", {"checks": {}, "dryrun": True}, 'expected {"checks"'),
+        ("/v1/check-definitions", {"checks": {"a": URL, "b": 7}}, "b: target: "),
+    ],
+)
+def test_invalid_request_is_explained_and_changes_nothing(api, path, body, problem):
+    status, response = api.call("POST", path, body)
+    assert (status, response["error"][: len(problem)]) == (400, problem)
+    assert api.call("GET", "/v1/checks") == (200, {"checks": []})
+
+
+def test_check_of_a_machine_is_listed_but_cannot_be_changed(cluster, api):
+    rows = [check_view("blog", "http", "", "up") | {"node": node} for node in ("a", "b")]
+    cluster.any_service.row_sources.append(lambda: rows)
+    assert api.call("GET", "/v1/checks/blog?node=b")[1]["check"]["node"] == "b"
+    for method, path in (("DELETE", "/v1/checks/blog"), ("POST", "/v1/checks/blog/pause")):
+        status, response = api.call(method, path)
+        assert status == 409
+        assert "blog is defined in the settings file of a" in response["error"]
+    assert add(api, name="blog") == "blog"
+    assert api.call("DELETE", "/v1/checks/blog") == (200, {"removed": "blog"})
+
+
+def test_check_cannot_have_the_name_of_a_heartbeat(cluster, api):
+    cluster.any_service.row_sources.append(lambda: [check_view("backup", "heartbeat", "", "up")])
+    assert add(api, name="backup") == 409
+    assert api.call("POST", "/v1/check-definitions", {"checks": {"backup": URL}})[0] == 409

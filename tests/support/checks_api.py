@@ -1,0 +1,46 @@
+"""Calls the HTTP API of an agent in a `CheckingCluster`, in virtual time."""
+
+from types import SimpleNamespace
+
+from priomon_node.client import ClientError
+from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.web.api import create_app
+from priomon_node.web.streams import EventSource
+from tests.support.app_client import call_app
+
+
+class ChecksClient:
+    """A stand-in for `Client`. The tokens are "admin" and "reader".
+
+    `commits` counts how often the agent was asked to save its configuration.
+    """
+
+    def __init__(self, cluster, name="n0"):
+        self.commits = 0
+        self._cluster = cluster
+        tokens = Tokens()
+        tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
+        program = SimpleNamespace(
+            agent=cluster.agents[name],
+            checks=cluster.services[name],
+            shared_state=SimpleNamespace(commit=self._commit),
+        )
+        self._app = create_app(program, tokens, EventSource(), lambda: None)
+
+    async def _commit(self):
+        self.commits += 1
+
+    def call(self, method, path, body=None, token="admin"):
+        """Return the status and the parsed JSON body of the response."""
+        if method == "POST" and body is None:
+            body = {}
+        return self._cluster.loop.run_until_complete(call_app(self._app, method, path, body, token))
+
+    def request(self, method, path, _field, body=None, _timeout=None):
+        status, response = self.call(method, path, body)
+        if status != 200:
+            raise ClientError(response["error"])
+        return response
+
+    def close(self):
+        pass
