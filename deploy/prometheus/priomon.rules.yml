@@ -20,6 +20,14 @@ groups:
         expr: max by (node) (priomon_node_network_bytes_per_second and on (instance, node) instance_node:priomon_node_age_seconds:newest)
       - record: node:priomon_node_storage_ratio:newest
         expr: max by (node) (priomon_node_storage_ratio and on (instance, node) instance_node:priomon_node_age_seconds:newest)
+      - record: node_item:priomon_health_problem:newest
+        expr: max by (node, kind, name, state, accepted, preexisting) (priomon_health_problem and on (instance, node) instance_node:priomon_node_age_seconds:newest)
+
+  # One series per check. The label node is set only for a check in a machine's own settings.
+  - name: priomon-checks
+    rules:
+      - record: check:priomon_check_up:max
+        expr: max by (check, node) (priomon_check_up unless on (instance) priomon_agent_cut_off == 1)
 
   - name: priomon
     rules:
@@ -97,3 +105,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Memory of {{ $labels.node }} is {{ $value | humanizePercentage }} full."
+      - alert: PrioMonCheckDown
+        expr: check:priomon_check_up:max == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.check }}{{ with $labels.node }} on {{ . }}{{ end }} is down."
+          description: The check failed, or the heartbeat is late or reported a failure. `priomon check list` gives the reason.
+      - alert: PrioMonCertificateExpiring
+        expr: min by (check, node) (priomon_check_certificate_expiry_timestamp_seconds) - time() < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.check }} has less than a day left."
+          description: Even six-day certificates are normally renewed before this. For longer ones, raise the threshold.
+      - alert: PrioMonHealthProblem
+        expr: max by (node, kind, name, state) (node_item:priomon_health_problem:newest{state!="unknown", accepted="false", preexisting="false"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.name }} on {{ $labels.node }}: {{ $labels.state }}."
+          description: "`priomon show {{ $labels.node }}` gives the reason."

@@ -15,11 +15,14 @@ from random import Random
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from priomon_core.cluster.acceptances import accept
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address
 from priomon_core.wire import cluster_tag
+from priomon_node.checks.views import CheckView
 from priomon_node.measure.samples import this_machine
 from priomon_node.web import prometheus
+from tests.support.sample_status import PROBLEMS, publish_status, sample_check
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 ROOT = Path(__file__).parents[2]
@@ -43,6 +46,7 @@ class Scrapes:
         self.cluster = cluster
         self.targets = targets
         self.mute: set[str] = set()
+        self.checks: list[CheckView] = []
         self.count = 0
         self._series: dict[str, list[str]] = {}
         self._questions: list[dict[str, object]] = []
@@ -63,7 +67,7 @@ class Scrapes:
 
     def _scrape(self, target: str) -> None:
         agent = self.cluster.agents[target]
-        page = prometheus.render_metrics(agent, agent.counters, this_machine())
+        page = prometheus.render_metrics(agent, agent.counters, this_machine(), self.checks)
         for family in text_string_to_metric_families(page):
             for sample in family.samples:
                 self._store(sample.name, target, sample.labels, sample.value)
@@ -226,6 +230,31 @@ def test_each_alert_fires_and_resolves(cluster: VirtualCluster, tmp_path: Path) 
     cluster.cut = lambda source, target: False
     scrapes.take(5)
     scrapes.expect(minutes=1)
+    scrapes.check(tmp_path)
+
+
+def test_failing_checks_and_health_problems_fire_alerts(
+    cluster: VirtualCluster, tmp_path: Path
+) -> None:
+    cluster.start("n0", "n1")
+    scrapes = Scrapes(cluster, "n0")
+    scrapes.checks = [  # promtool's clock starts at 0
+        sample_check("shop", "db:5432", "down", certificate_expires=30 * 86_400),
+        sample_check("shop", "db:5432", "down", node="n1"),
+        sample_check("blog", "db:5432", "warning", certificate_expires=3600),
+        sample_check("old", "db:5432", "paused", results=[]),
+    ]
+    agent = cluster.agents["n0"]
+    publish_status(cluster.agents["n1"], "n1")
+    accept(agent.node.stores.config, "n1", PROBLEMS[1], agent.now_ns())
+    scrapes.take(2)
+    scrapes.expect(
+        'PrioMonCheckDown{check="shop"}',
+        'PrioMonCheckDown{check="shop",node="n1"}',
+        'PrioMonCertificateExpiring{check="blog"}',
+        'PrioMonHealthProblem{node="n1",kind="md",name="md0",state="failing"}',
+        minutes=2,
+    )
     scrapes.check(tmp_path)
 
 

@@ -27,6 +27,7 @@ from priomon_node.measure.samples import this_machine
 from priomon_node.settings.agent import OTHER_VARIABLES, PREFIX, READERS, load
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 from priomon_node.web import prometheus
+from tests.support.sample_status import publish_status, sample_check
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 ROOT = Path(__file__).parents[2]
@@ -315,7 +316,9 @@ def scraped() -> str:
     cluster.wait(1)
     loop.close()
     agent = cluster.agents["n0"]
-    return prometheus.render_metrics(agent, agent.counters, this_machine())
+    publish_status(agent, "n0")
+    checks = [sample_check("shop", "db:5432", node="n0")]
+    return prometheus.render_metrics(agent, agent.counters, this_machine(), checks)
 
 
 def rules() -> list[dict[str, Any]]:

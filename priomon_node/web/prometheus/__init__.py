@@ -1,6 +1,9 @@
 """Exports what an agent knows in the Prometheus text format.
 
     priomon_node_*      every node, labelled node="a"
+    priomon_facts_*     every node's operating system, processor, memory and boot time
+    priomon_health_*    every node's containers, units, arrays and disks
+    priomon_check_*     checks and heartbeats
     priomon_line_*      nodes that limit their sending rate because of a slow network link
     priomon_machine_*   the exact values of this agent's machine
     priomon_agent_*     this agent
@@ -12,11 +15,12 @@ that were renamed are also exported under their old names, at the end.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING
 
 from priomon_node import machines
+from priomon_node.web.prometheus.checks import check_families
 from priomon_node.web.prometheus.nodes import discovery_targets, line_families, node_families
 from priomon_node.web.prometheus.old_names import deprecated_families
 from priomon_node.web.prometheus.own_agent import agent_families, counter_families, machine_families
@@ -25,18 +29,27 @@ from priomon_node.web.prometheus.text_format import CONTENT_TYPE, Family, format
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
+    from priomon_node.checks.views import CheckView
     from priomon_node.measure.samples import Machine as LocalMachine
 
 __all__ = ["CONTENT_TYPE", "discovery_targets", "render_chunks", "render_metrics"]
 
 
-def render_metrics(agent: Agent, counters: Mapping[str, int], machine: LocalMachine) -> str:
+def render_metrics(
+    agent: Agent,
+    counters: Mapping[str, int],
+    machine: LocalMachine,
+    checks: Sequence[CheckView] = (),
+) -> str:
     """Return the body of /metrics."""
-    return "".join(render_chunks(agent, counters, machine))
+    return "".join(render_chunks(agent, counters, machine, checks))
 
 
 def render_chunks(
-    agent: Agent, counters: Mapping[str, int], machine: LocalMachine
+    agent: Agent,
+    counters: Mapping[str, int],
+    machine: LocalMachine,
+    checks: Sequence[CheckView] = (),
 ) -> Iterator[str]:
     """Yield the body of /metrics one metric family at a time, so the caller can pause in between.
 
@@ -46,6 +59,7 @@ def render_chunks(
     current: dict[str, Family] = {}
     for family in chain(
         node_families(agent, metrics),
+        check_families(checks),
         line_families(agent),
         machine_families(machine),
         agent_families(agent),

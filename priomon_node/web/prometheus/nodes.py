@@ -10,6 +10,7 @@ from priomon_node import machines
 from priomon_node.machines import Json, Machine
 from priomon_node.settings.series import NODE_FAMILIES, UNITS, family_name, sanitize_name
 from priomon_node.slow_lines import slow_lines
+from priomon_node.web.prometheus.status import fact_families, health_families
 from priomon_node.web.prometheus.text_format import Family, Series, gauge
 
 if TYPE_CHECKING:
@@ -94,6 +95,10 @@ def node_families(agent: Agent, metrics: Sequence[Metric]) -> Iterator[Family]:
         if name not in exported:
             exported.add(name)
             yield _metric_family(name, metric, live)
+
+    live_names = [machine.name for machine in live]
+    yield from fact_families(agent, live_names)
+    yield from health_families(agent, live_names)
 
 
 def _info_labels(node: Json) -> dict[str, str]:

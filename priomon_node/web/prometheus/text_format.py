@@ -27,6 +27,14 @@ def gauge(name: str, help_text: str, series: Iterable[Series]) -> Family:
     return Family(name, "gauge", help_text, [*series])
 
 
+def optional_gauge(
+    name: str, help_text: str, series: Iterable[tuple[Mapping[str, str], float | None]]
+) -> Family:
+    """Return a gauge without the series whose value is None."""
+    known = ((labels, float(value)) for labels, value in series if value is not None)
+    return gauge(name, help_text, known)
+
+
 def counter(name: str, help_text: str, series: Iterable[Series]) -> Family:
     return Family(name, "counter", help_text, [*series])
 

@@ -1,0 +1,83 @@
+"""The series of every live node's facts and health.
+
+Their names do not start with priomon_node_, where they could collide with custom metrics.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
+
+from priomon_core.cluster.acceptances import is_accepted
+from priomon_core.shared.facts import Facts, read_facts
+from priomon_core.shared.health import State, read_health
+from priomon_node.web.prometheus.text_format import Family, Series, gauge, optional_gauge
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+
+INFO_FIELDS = ("os", "kernel", "architecture", "container", "processor")
+# Maps each numeric fact to its metric name and help text.
+FACT_FAMILIES = {
+    "cores": ("priomon_facts_cores", "The number of CPU cores of a node."),
+    "memory_bytes": ("priomon_facts_memory_bytes", "The total memory of a node."),
+    "boot_unix_seconds": (
+        "priomon_facts_boot_time_seconds",
+        "The Unix time at which a node's machine booted.",
+    ),
+    "reboot_pending": (
+        "priomon_facts_reboot_pending",
+        "Whether a node's machine needs a reboot to finish an update.",
+    ),
+}
+
+
+def fact_families(agent: Agent, names: Iterable[str]) -> Iterator[Family]:
+    """Yield the families priomon_facts_* for the nodes with these names."""
+    known: dict[str, Facts] = {}
+    for name in names:
+        if facts := read_facts(agent.node.stores.status, name):
+            known[name] = facts
+
+    yield gauge(
+        "priomon_facts_info",
+        "The operating system, kernel and processor of a node.",
+        (({"node": name} | _info_labels(facts), 1) for name, facts in known.items()),
+    )
+    for field, (family, help_text) in FACT_FAMILIES.items():
+        series = (({"node": name}, getattr(facts, field)) for name, facts in known.items())
+        yield optional_gauge(family, help_text, series)
+
+
+def _info_labels(facts: Facts) -> dict[str, str]:
+    return {field: getattr(facts, field) or "" for field in INFO_FIELDS}
+
+
+def health_families(agent: Agent, names: Iterable[str]) -> Iterator[Family]:
+    """Yield the families priomon_health_* for the nodes with these names."""
+    stores = agent.node.stores
+    now = agent.now_ns()
+    counts: list[Series] = []
+    problems: list[Series] = []
+    for name in names:
+        health = read_health(stores.status, name)
+        if health is None:
+            continue
+        for kind, by_state in health.counts.items():
+            for state in State:
+                labels = {"node": name, "kind": kind, "state": state.value}
+                counts.append((labels, getattr(by_state, state)))
+        for item in health.problems:
+            labels = {"node": name, "kind": item.kind, "name": item.name, "state": item.state.value}
+            labels["accepted"] = str(is_accepted(stores.config, name, item, now)).lower()
+            labels["preexisting"] = str(item.preexisting).lower()
+            problems.append((labels, 1))
+
+    yield gauge(
+        "priomon_health_items",
+        "Containers, units, arrays and disks of a node, by state: ok, warning, failing or unknown.",
+        counts,
+    )
+    yield gauge(
+        "priomon_health_problem", "A container, unit, array or disk that is not ok.", problems
+    )
