@@ -14,16 +14,42 @@ TYPE_CHECKING = False  # importing `typing` would delay installing the Ctrl-C ha
 if TYPE_CHECKING:
     from priomon_core.errors import PriomonError
     from priomon_node.cluster import Event, Node, NoMatchError, events, nodes, pick
+    from priomon_node.cluster_status import (
+        Check,
+        CheckResult,
+        Facts,
+        Health,
+        HealthItem,
+        checks,
+        facts,
+        health,
+    )
 
-__all__ = ["Event", "NoMatchError", "Node", "PriomonError", "events", "nodes", "pick"]
+__all__ = [
+    "Check",
+    "CheckResult",
+    "Event",
+    "Facts",
+    "Health",
+    "HealthItem",
+    "NoMatchError",
+    "Node",
+    "PriomonError",
+    "checks",
+    "events",
+    "facts",
+    "health",
+    "nodes",
+    "pick",
+]
 
 
 def __getattr__(name: str) -> object:
     """Import the library on first use, so that the command line starts without it."""
     if name in __all__:
-        from priomon_node import cluster
+        from priomon_node import cluster, cluster_status
 
-        return getattr(cluster, name)
+        return getattr(cluster if hasattr(cluster, name) else cluster_status, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
