@@ -83,6 +83,7 @@ class Client:
     ) -> None:
         self.url = url.rstrip("/")
         self.ca_file = ca_file
+        self._arguments = url, token, ca_file, any_name, local_token
         parts = urlsplit(self.url)
         self._path, host = parts.path, parts.hostname or ""
         context = _tls_context(ca_file, any_name) if parts.scheme == "https" else None
@@ -146,6 +147,10 @@ class Client:
             f"the agent at {self.url} ended the stream: it is stopping, the token was revoked, "
             "or this reader was too slow"
         )
+
+    def clone(self) -> Client:
+        """Return a client with its own connection, for slow requests that must not delay others."""
+        return Client(*self._arguments)
 
     def close(self) -> None:
         """Close the connection, unless another thread is using it. The next request reopens it."""

@@ -212,9 +212,14 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
     - `status_dropped`: how many status entries, such as file systems, exceed the machine's quota.
     - `facts`, `health` and `busiest`: see machine_status.py.
     """
+    return [*iterate_nodes(agent, name)]
+
+
+def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
+    """Yield the entries of `describe_nodes` one at a time, so the caller can pause in between."""
     now = agent.now_ns()
-    nodes = []
-    for machine in collect_machines(agent).values():
+    members = collect_machines(agent).values()
+    for machine in sorted(members, key=lambda machine: (machine.name, machine.generation)):
         if name is not None and machine.name != name:
             continue
         node = describe_machine(agent, machine, now)
@@ -224,8 +229,7 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
         node["filesystems"] = [_describe_filesystem(each) for each in machine.filesystems]
         node["status_dropped"] = agent.node.stores.status.dropped(machine.name)
         node |= describe_status(agent.node.stores, machine.name, machine.is_live, now)
-        nodes.append(node)
-    return sorted(nodes, key=lambda node: (node["name"], node["generation"]))
+        yield node
 
 
 def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
@@ -556,6 +560,8 @@ def _severities(
     is_cut_off = _is_cut_off(notices)
     worst_notice: dict[str, str] = {}
     for notice in notices:
+        if "check" in notice:  # a failing check says nothing about the machine that runs it
+            continue
         if worst_notice.get(notice["node"]) != "bad":
             worst_notice[notice["node"]] = notice["severity"]
 

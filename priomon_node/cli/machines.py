@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
 import click
@@ -22,12 +23,21 @@ from priomon_node.cli.common import (
     print_result,
 )
 from priomon_node.cluster import choose_node, describe_address, host_of
+from priomon_node.display.checks import natural_check_width, render_checks
+from priomon_node.display.status import (
+    describe_capacity,
+    render_busiest,
+    render_facts,
+    render_health,
+)
 from priomon_node.display.table import format_reading, with_listed_metrics
+from priomon_node.display.text import BOLD, Line, line_formatter
 
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
 
 QUERY_MARGIN_SECONDS = 5.0  # added to a query's deadline to get the HTTP timeout
+DETAILS_TIMEOUT_SECONDS = 15.0  # the agent may have to ask another machine
 READING_COLUMNS = ("metric", "value", "between", "age")
 
 
@@ -85,19 +95,67 @@ def _release(node: Json) -> str:
 @click.argument("node", required=False, shell_complete=complete_machine_name)
 @agent_options
 def show(agent: Client, node: str | None, as_json: bool) -> None:
-    """Show a machine's values with their error bounds.
+    """Show a machine's values, facts, health and busiest processes.
 
-    Without NODE, it shows all machines.
+    Without NODE, it shows the values of all machines, their health problems, and all checks.
 
     The true value lies in the range under "between", unless a newer update is still on its way.
     """
     path = f"/v1/nodes/{quote(node, safe='')}" if node else "/v1/nodes"
     machines = agent.request("GET", path, "nodes")["nodes"]
+    if as_json:
+        click.echo(json.dumps(machines))
+        return
+
     rows = [("node", *READING_COLUMNS)]
     for machine in machines:
         for metric, reading in machine["metrics"].items():
-            rows.append((machine["name"], *_reading_cells(metric, reading)))
-    print_result(as_json, machines, format_columns(rows))
+            value, *others = _reading_cells(metric, reading)[1:]
+            if reading["value"] is not None:
+                value = f"{value} {describe_capacity(metric, machine.get('facts'))}".rstrip()
+            rows.append((machine["name"], metric, value, *others))
+    click.echo(format_columns(rows))
+
+    if node or len(machines) == 1:
+        sections = _machine_sections(agent, machines[-1])
+    else:
+        sections = _health_problem_sections(machines)
+    if not node:
+        sections.append(_check_section(agent))
+    format_line = line_formatter(os.environ, sys.stdout.encoding, sys.stdout.isatty())
+    for section in filter(None, sections):
+        click.echo("\n".join(["", *map(format_line, section)]))
+
+
+def _machine_sections(agent: Client, machine: Json) -> list[list[Line]]:
+    """Return a machine's facts, health and busiest processes. Agents before 0.3.0 have none."""
+    busiest = _get_if_supported(agent, f"/v1/busiest/{quote(machine['name'], safe='')}", "busiest")
+    facts = render_facts(machine.get("facts"))
+    return [facts, render_health(machine.get("health")), render_busiest(busiest)]
+
+
+def _health_problem_sections(machines: list[Json]) -> list[list[Line]]:
+    """Return the health of each machine that has items that are not ok."""
+    return [
+        [[(machine["name"], BOLD)], *render_health(machine["health"])]
+        for machine in machines
+        if machine.get("health") and machine["health"]["items"]
+    ]
+
+
+def _check_section(agent: Client) -> list[Line]:
+    checks = _get_if_supported(agent, "/v1/checks", "checks")
+    return render_checks(checks, natural_check_width(checks)) if checks else []
+
+
+def _get_if_supported(agent: Client, path: str, field: str) -> Any:
+    """Return a field of the response, or None if the agent's release lacks the endpoint."""
+    from priomon_node.client import ReleaseError  # slow to import, and `--help` does not need it
+
+    try:
+        return agent.request("GET", path, field, timeout=DETAILS_TIMEOUT_SECONDS)[field]
+    except ReleaseError:
+        return None
 
 
 @click.command(epilog=examples("priomon why web-3", "priomon why web-3 --json | jq .accusers"))

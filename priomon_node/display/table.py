@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from priomon_core.formatting import format_duration, format_number, format_quantity
 from priomon_core.metrics import CHECK_UNIT
+from priomon_node.display.checks import natural_check_width, render_checks
 from priomon_node.display.text import (
     BAD,
     BOLD,
@@ -72,6 +73,8 @@ class View:
     opened: bool = False
     """Whether only the selected machine is shown."""
     help: bool = False
+    first_check: int | None = None
+    """The index of the check at the top of the screen of checks, or None on other screens."""
 
 
 class Table(NamedTuple):
@@ -355,12 +358,14 @@ def _leading_sentences(text: str, columns: int) -> str:
 
 
 def render_page(overview: Json, columns: int = 0) -> list[Line]:
-    """Render all notices and machines without scrolling. With 0 `columns`, nothing is truncated."""
+    """Render all notices, checks and machines. With 0 `columns`, nothing is truncated."""
     nodes = overview["nodes"]
     notices = overview["notices"]
     width = content_width(columns)
     if not columns:
         width = max(natural_width(overview), content_width(MIN_PAGE_COLUMNS))
     lines = render_summary(overview, notices, width, 4 * len(notices), whole=True)
+    if checks := overview.get("checks"):  # agents before 0.3.0 have none
+        lines += [*render_checks(checks, width if columns else natural_check_width(checks)), []]
     lines += render_table(overview, nodes, View(), width, max(len(nodes), 1)).lines
     return [[(MARGIN, PLAIN), *line] for line in lines]

@@ -14,6 +14,8 @@ from priomon_node.display.table import (
     visible_nodes,
 )
 
+CHECKS_PER_PAGE = 3  # this many fit on a screen of 24 lines
+
 
 def handle_key(key: str, view: View, overview: Json, page: int) -> View:
     """Return the view after a key press. Page Up and Page Down move by `page` machines."""
@@ -21,6 +23,9 @@ def handle_key(key: str, view: View, overview: Json, page: int) -> View:
         return replace(view, help=False)
     if view.typing and (len(key) == 1 or key in ("enter", "escape", "backspace")):
         return _edit_filter(key, view)
+    check_count = len(overview.get("checks", ()))
+    if view.first_check is not None and check_count:
+        return _handle_checks_key(key, view, view.first_check, check_count)
 
     nodes = visible_nodes(overview, view)
     index = selected_index(nodes, view)
@@ -48,9 +53,28 @@ def handle_key(key: str, view: View, overview: Json, page: int) -> View:
             return replace(view, filter="", selected=None)
         case "/" if len(overview["nodes"]) > 1:
             return replace(view, typing=True, opened=False)
+        case "c" if check_count:
+            return replace(view, first_check=0)
         case "?":
             return replace(view, help=True)
     return view
+
+
+def _handle_checks_key(key: str, view: View, first: int, count: int) -> View:
+    """Handle a key on the screen of checks, where `first` of `count` checks is at the top."""
+    moves = {
+        "up": -1,
+        "down": 1,
+        "page up": -CHECKS_PER_PAGE,
+        "page down": CHECKS_PER_PAGE,
+        "home": -count,
+        "end": count,
+    }
+    if key in moves:
+        return replace(view, first_check=min(max(first + moves[key], 0), count - 1))
+    if key in ("escape", "c"):
+        return replace(view, first_check=None)
+    return replace(view, help=key == "?")
 
 
 def _cycle_order(view: View, overview: Json, step: int) -> View:

@@ -1,9 +1,9 @@
 """Renders the screen of `priomon top` as a pure function of the data, the UI state and the size.
 
-The screen shows a one-line cluster status, the current problems, the table of machines and the key
-bindings. If there is room below the table, it also shows the selected machine: one panel per metric
-with the value, error bound, age and history, followed by text about the machine's state, recent
-events and file systems.
+The screen shows a one-line cluster status, the current problems, the first checks, the table of
+machines and the key bindings. If there is room below the table, it also shows the selected machine:
+one panel per metric with the value, error bound, age and history, followed by text about the
+machine's health, busiest processes, facts, state, recent events and file systems.
 """
 
 from __future__ import annotations
@@ -19,6 +19,13 @@ from priomon_core.formatting import format_duration, format_quantity
 from priomon_core.metrics import CHECK_UNIT
 from priomon_node.client import Json
 from priomon_node.cluster import describe_address
+from priomon_node.display.checks import render_check, render_checks
+from priomon_node.display.status import (
+    describe_capacity,
+    render_busiest,
+    render_facts,
+    render_health,
+)
 from priomon_node.display.table import (
     GUTTER,
     MARGIN,
@@ -61,6 +68,7 @@ PANEL_TEXT_ROWS = 4  # all of a panel's rows except its chart, including the bla
 MIN_CHART_ROWS = 2
 MAX_CHART_ROWS = 8
 MIN_TRAFFIC_SCALE = 1e5  # B/s; on a smaller scale an idle machine would look busy
+MIN_ROWS_FOR_CHECKS = 16  # a smaller screen has them only under the key c
 DETAIL_ROWS = 16  # screen rows needed below the table to show the selected machine
 
 KEYS = (
@@ -75,6 +83,7 @@ KEYS_FILTERED = (("↑↓", "select"), ("Enter", "open"), ("Esc", "all machines"
 KEYS_TYPING = (("Enter", "done"), ("Esc", "all machines"))
 KEYS_OPENED = (("Esc", "all machines"), ("↑↓", "next machine"), ("?", "help"), ("q", "quit"))
 KEYS_ALONE = (("?", "help"), ("q", "quit"))
+KEYS_CHECKS = (("Esc", "machines"), ("↑↓", "scroll"), ("?", "help"), ("q", "quit"))
 
 HELP = """\
 ↑↓ Page Up Page Down   select a machine
@@ -82,12 +91,15 @@ Enter                  show its values, last hour and state
 Esc                    go back, or clear the filter
 ←→                     sort by problems, name or a metric
 /                      filter machines by name or tag
+c                      show all checks, and what each machine saw
 q Ctrl-C               quit
 
 ━━━━━━━━────           usage; the thin part is the error bound
 ✗                      down, or has a critical alert
 !                      needs attention
 ?                      not responding at the moment
+✓✓✗                    the result of a check on each machine that runs it
+▂▂▅▇                   a check's days; a taller bar means more downtime
 age                    time since the latest sample
 """
 
@@ -130,16 +142,25 @@ def render_frame(snapshot: Snapshot, view: View, columns: int, rows: int) -> Fra
         lines += [justify([(text, PLAIN)], [], width) for text in HELP.splitlines()]
         return Frame(_fill_screen(lines, _render_keys([("any key", "back")], width), rows))
 
+    if view.first_check is not None and overview.get("checks"):
+        return _render_check_screen(snapshot, view.first_check, width, rows)
+
     opened = opened_node(overview, view)
     if opened is not None:
-        notices = [notice for notice in overview["notices"] if notice["node"] == opened["name"]]
-        lines = _render_top(snapshot, notices, width, rows, whole=True)
+        keys: Keys = KEYS_OPENED
+        if len(overview["nodes"]) > 1:
+            notices = [notice for notice in overview["notices"] if notice["node"] == opened["name"]]
+            lines = _render_top(snapshot, notices, width, rows, whole=True)
+        else:
+            lines = _render_top(snapshot, overview["notices"], width, rows, whole=True)
+            lines += _render_first_checks(overview, width, rows)
+            keys = _with_checks_key(KEYS_ALONE, overview)
         lines += _render_details(snapshot, opened, width, rows - len(lines) - 2)
-        keys = KEYS_OPENED if len(overview["nodes"]) > 1 else KEYS_ALONE
         return Frame(_fill_screen(lines, _render_keys(keys, width), rows), opened)
 
     nodes = visible_nodes(overview, view)
     lines = _render_top(snapshot, overview["notices"], width, rows)
+    lines += _render_first_checks(overview, width, rows)
     table_rows = max(rows - len(lines) - 3, 1)  # leaves the header, a blank line and the footer
     table = render_table(overview, nodes, view, width, table_rows)
     lines += table.lines
@@ -149,6 +170,32 @@ def render_frame(snapshot: Snapshot, view: View, columns: int, rows: int) -> Fra
         lines += [[], *_render_details(snapshot, detailed, width, table_rows - len(nodes) - 1)]
     footer = _render_footer(overview, len(nodes), table.shown, view, width)
     return Frame(_fill_screen(lines, footer, rows), detailed)
+
+
+def _render_first_checks(overview: Json, width: int, rows: int) -> list[Line]:
+    """Render as many checks as fit in a fifth of the screen. Problems come first."""
+    checks = overview.get("checks")  # agents before 0.3.0 have none
+    if not checks or rows < MIN_ROWS_FOR_CHECKS:
+        return []
+    return [*render_checks(checks, width, rows // 5), []]
+
+
+def _render_check_screen(snapshot: Snapshot, first: int, width: int, rows: int) -> Frame:
+    """Render the checks from the index `first` on, with what each machine saw."""
+    checks = snapshot.overview["checks"]
+    first = min(first, len(checks) - 1)  # checks may have been removed
+    lines = _render_top(snapshot, [], width, rows)
+    for check in checks[first : first + rows]:
+        lines += [*render_check(check, width), []]
+    footer = _render_keys(KEYS_CHECKS, width, f"{first + 1} of {len(checks)}")
+    return Frame(_fill_screen(lines, footer, rows))
+
+
+def _with_checks_key(keys: Keys, overview: Json) -> Keys:
+    """Add the key for the screen of checks before those for help and quit, if there are checks."""
+    if not overview.get("checks"):
+        return keys
+    return (*keys[:-2], ("c", "checks"), *keys[-2:])
 
 
 def _fill_screen(lines: Sequence[Line], footer: Line, rows: int) -> list[Line]:
@@ -169,7 +216,7 @@ def _render_top(
 
 def _render_footer(overview: Json, match_count: int, shown: range, view: View, width: int) -> Line:
     """Render the filter, the available keys, and the scroll position."""
-    keys: Keys = KEYS
+    keys = _with_checks_key(KEYS, overview)
     matches = f"{match_count} of {len(overview['nodes'])} machines"
     if view.typing:
         keys = ((f"/{view.filter}_", matches), *KEYS_TYPING)
@@ -233,7 +280,7 @@ def render_machine(snapshot: Snapshot, node: Json, columns: int, rows: int) -> l
     free_rows = rows - len(compact)
     panel_rows = ceil(len(with_panel) / per_row)
     max_notes = max(free_rows - panel_rows * (PANEL_TEXT_ROWS + MIN_CHART_ROWS), 0)
-    notes = [justify([(note, DIM)], [], columns) for note in _notes(snapshot)[:max_notes]]
+    notes = [justify(note, [], columns) for note in _notes(snapshot, node)[:max_notes]]
     chart_rows = 0
     if details.history.seconds:
         rows_per_panel = (free_rows - len(notes)) // max(panel_rows, 1)
@@ -291,6 +338,7 @@ def _render_value(
     """Render a panel's first two lines: the value and its age, then its bar and error range."""
     unit = metric["unit"]
     timing = details.readings.get(metric["name"], {})
+    capacity = ""
     caption = ""
     bar = ""
     if reading is None:
@@ -300,6 +348,7 @@ def _render_value(
     else:
         value, low, high = reading
         text = format_reading(value, unit)
+        capacity = describe_capacity(metric["name"], details.facts)
         if low != high and unit != CHECK_UNIT:
             caption = f"{format_quantity(low, unit)} to {format_quantity(high, unit)}"
         if unit == "%":
@@ -309,7 +358,7 @@ def _render_value(
     if timing.get("age_seconds") is not None:
         age = [(f"{format_duration(timing['age_seconds'])} ago", DIM)]
     return [
-        justify([(metric["name"], BOLD), (f"  {text}", style)], age, columns),
+        justify([(metric["name"], BOLD), (f"  {text} ", style), (capacity, DIM)], age, columns),
         justify([(bar, style)], [(caption, DIM)], columns),
     ]
 
@@ -336,14 +385,23 @@ def _render_history(history: RecentHistory, metric: Json, columns: int, rows: in
     return [*([(line, DIM)] for line in chart), caption]
 
 
-def _notes(snapshot: Snapshot) -> list[str]:
-    """Return text lines about the selected machine's state, recent events and file systems."""
+def _notes(snapshot: Snapshot, node: Json) -> list[Line]:
+    """Return the text below a machine's panels. A small screen has room only for its start."""
     details = snapshot.details
-    notes = [*details.explanation]
+    texts = []
     for event in reversed(details.history.events):
         age = snapshot.overview["unix_seconds"] - event["unix_seconds"]
-        notes.append(f"{format_duration(age)} ago: {event['text']}")
+        texts.append(f"{format_duration(age)} ago: {event['text']}")
     for disk in details.disks:
         usage = f"{disk['used_bytes'] / 1e9:.1f} of {disk['size_bytes'] / 1e9:.1f} GB"
-        notes.append(f"{disk['path']}  {disk['percent']:.0f}% full, {usage}")
-    return notes
+        texts.append(f"{disk['path']}  {disk['percent']:.0f}% full, {usage}")
+    others: list[Line] = [[(text, DIM)] for text in texts]
+    explanation: list[Line] = [[(text, DIM)] for text in details.explanation]
+    status = [
+        *render_health(details.health),
+        *render_busiest(details.busiest),
+        *render_facts(details.facts),
+    ]
+    if node["state"] in ("alive", None):
+        return [*status, *explanation, *others]
+    return [*explanation, *status, *others]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from threading import Event, Thread
 from typing import Protocol
@@ -17,6 +18,7 @@ from priomon_node.client import Client, ClientError, Json, UnreachableError
 POLL_SECONDS = 1.0
 HISTORY_SECONDS = 3600
 HISTORY_CACHE_SECONDS = 10.0
+BUSIEST_CACHE_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +45,10 @@ class Details:
     history: RecentHistory = field(default_factory=RecentHistory)
     disks: Sequence[Json] = ()
     """The file systems, as in the `storage` field of `priomon_node.machines.describe_capacity`."""
+    facts: Json | None = None
+    health: Json | None = None
+    busiest: Json | None = None
+    """Like `facts` and `health`, in the format of `priomon_node.machine_status`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,12 +121,46 @@ class Poller:
             self._on_update()
 
 
+class BusiestFetcher:
+    """Fetches a machine's busiest processes in a thread of its own.
+
+    The agent asks the machine for them, which takes seconds if that machine is unreachable. The
+    rest of the screen must keep updating meanwhile.
+    """
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._thread: Thread | None = None
+        self._fetched: tuple[str, Json | None] = ("", None)  # a machine's name and its lists
+        self._fetched_at = 0.0
+
+    def latest(self, name: str) -> Json | None:
+        """Return the lists last fetched for a machine, if any. Start a refresh if one is due."""
+        fetched_name, busiest = self._fetched
+        is_stale = time.monotonic() - self._fetched_at > BUSIEST_CACHE_SECONDS
+        is_idle = self._thread is None or not self._thread.is_alive()
+        if is_idle and (is_stale or fetched_name != name):
+            self._thread = Thread(target=self._fetch, args=(name,), name="busiest", daemon=True)
+            self._thread.start()
+        return busiest if fetched_name == name else None
+
+    def _fetch(self, name: str) -> None:
+        busiest = None
+        # The poller reports an unreachable agent, and agents before 0.3.0 lack this endpoint.
+        with suppress(ClientError), closing(self._client.clone()) as client:
+            path = f"/v1/busiest/{quote(name, safe='')}"
+            busiest = client.request("GET", path, "busiest")["busiest"]
+        self._fetched = name, busiest
+        self._fetched_at = time.monotonic()
+
+
 class AgentSource:
     """A source that queries an agent over HTTP."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
         self._history = RecentHistory()
+        self._busiest = BusiestFetcher(client)
         self._history_key: tuple[str, int] | None = None
         self._history_fetched_at = 0.0
 
@@ -144,7 +184,16 @@ class AgentSource:
         disks = ()
         if node["self"]:
             disks = self._get_optional("/v1/status", "machine")["machine"]["storage"]
-        return Details(name, node["metrics"], explanation, self._history, disks)
+        return Details(
+            name,
+            node["metrics"],
+            explanation,
+            self._history,
+            disks,
+            node.get("facts"),  # agents before 0.3.0 have neither
+            node.get("health"),
+            self._busiest.latest(name) or node.get("busiest"),
+        )
 
     def _fetch_history(self, segment: str, points: int) -> RecentHistory:
         path = f"/v1/history/{segment}?seconds={HISTORY_SECONDS}&points={points}"

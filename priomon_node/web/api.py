@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from inspect import isawaitable
+from itertools import islice
 from math import ceil
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -48,6 +49,7 @@ from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.endpoints import ROUTES, endpoint, read_json_body
+from priomon_node.web.overview import Overview
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
 from priomon_node.web.streams import EventSource, Stream, event_stream, live_updates
@@ -70,6 +72,7 @@ MAX_QUERY_SECONDS = 60.0
 MAX_HISTORY_SECONDS = 100 * 365 * DAY_SECONDS
 MAX_POINTS = 2000
 MAX_PORT = 65_535
+NODES_PER_BATCH = 100
 
 # Exceptions whose message is meant for the client, and the HTTP status of each.
 ERROR_STATUSES: dict[type[Exception], int] = {
@@ -139,7 +142,7 @@ class Api:
         self._events = events
         self._leave = leave
         self._is_leaving = False
-        self._tracker = machines.OverviewTracker()
+        self._tracker = Overview()
         self._resource_usage = ResourceUsage()
 
     @property
@@ -197,7 +200,7 @@ class Api:
     ) -> tuple[int, Json]:
         program = self._program
         revision, changes = self._tracker.changes_since(
-            revision, self._agent, _notices(program), program.alerts.exempt
+            revision, self._agent, _notices(program), program.alerts.exempt, program.checks.rows()
         )
         return revision, changes | {
             "version": __version__,
@@ -209,9 +212,14 @@ class Api:
         }
 
     @endpoint("GET /v1/nodes")
-    def list_nodes(self, request: Request) -> Json:
+    async def list_nodes(self, request: Request) -> Response:
         """Return all machines, with the value, age and error bound of each metric."""
-        return {"nodes": machines.describe_nodes(self._agent)}
+        nodes = machines.iterate_nodes(self._agent)
+        parts = []
+        while batch := [*islice(nodes, NODES_PER_BATCH)]:
+            parts.append(JSONResponse(batch).body[1:-1])  # without the list's brackets
+            await asyncio.sleep(0)  # let the event loop answer probes during a long list
+        return Response(b'{"nodes":[%b]}' % b",".join(parts), media_type="application/json")
 
     @endpoint("GET /v1/nodes/{name:machine}")
     def get_node(self, request: Request) -> Json:
@@ -337,8 +345,9 @@ class Api:
             "data_spent": program.data_usage.spent_bytes,
             "data_budget": program.data_usage.budget,
         }
+        machine, checks = program.samples.machine, program.checks.rows()
         chunks = []
-        for chunk in prometheus.render_chunks(self._agent, counters, program.samples.machine):
+        for chunk in prometheus.render_chunks(self._agent, counters, machine, checks):
             chunks.append(chunk)
             await asyncio.sleep(0)  # let the event loop answer probes during a long export
         return PlainTextResponse("".join(chunks), headers={"content-type": prometheus.CONTENT_TYPE})
@@ -547,7 +556,10 @@ def _notices(program: Components) -> list[Json]:
 
 
 def _overview(program: Components) -> Json:
-    return machines.build_overview(program.agent, _notices(program), program.alerts.exempt)
+    _, overview = Overview().changes_since(
+        0, program.agent, _notices(program), program.alerts.exempt, program.checks.rows()
+    )
+    return overview
 
 
 def _wrap_handler(

@@ -11,6 +11,7 @@ from typing import Any
 from click.testing import CliRunner, Result
 
 from priomon_core.identity import Address
+from priomon_node.checks.views import CheckView
 from priomon_node.cli import main
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web.api import create_app
@@ -47,6 +48,7 @@ class Service:
         token: str | None,
         certificate: Certificate | None = None,
         channels: Sequence[str] = (),
+        checks: Sequence[CheckView] = (),
     ) -> None:
         self.left = threading.Event()
         self.url = ""
@@ -55,6 +57,7 @@ class Service:
         self._token = token
         self._certificate = certificate
         self._channels = channels
+        self._checks = checks
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()))
 
     async def _serve(self) -> None:
@@ -62,10 +65,10 @@ class Service:
         tokens = Tokens()
         if self._token is not None:
             tokens.permissions, tokens.trusts_localhost = {self._token: Permission.COMMAND}, False
+        program = fake_program(self._agent, *self._channels)
+        program.checks.row_sources.append(lambda: self._checks)
         await serve(
-            create_app(
-                fake_program(self._agent, *self._channels), tokens, BriefEvents(), self.left.set
-            ),
+            create_app(program, tokens, BriefEvents(), self.left.set),
             "127.0.0.1",
             0,
             self._stop,

@@ -3,6 +3,7 @@
     python -m tests.support.demo_cluster 20 --http 127.0.0.1:7950
 
 It has six hours of history, a machine that died six minutes ago, and a disk that is filling up.
+Options add checks, and a machine with health problems.
 """
 
 from __future__ import annotations
@@ -32,12 +33,16 @@ from priomon_core.metrics import (
     TEMPERATURE,
     Metric,
 )
+from priomon_core.shared.busiest import Consumer
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
+from priomon_core.shared.health import HealthItem
+from priomon_core.shared.health import State as HealthState
 from priomon_core.shared.status import StatusStore
 from priomon_node.logs import Log
 from priomon_node.run import Program, run
 from priomon_node.settings.agent import load
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
+from tests.support.sample_status import MARKUP, publish_status, sample_checks
 
 if TYPE_CHECKING:
     from starlette.routing import Route
@@ -163,6 +168,9 @@ class DemoCluster:
         self._program = program
         self.agent: Any = program.agent
         self.history = program.history
+        # The peers' addresses are made up, so nothing may be sent to them.
+        self.agent.send = lambda payload, peer: len(payload)
+        program.peer_client.url_of = lambda identity: None
         random, names = Random(11), [*FLEET][:count]
         names += [
             f"{('edge', 'shop', 'rack', 'sensor')[i % 4]}-{i // 4 + 1}"
@@ -240,11 +248,20 @@ class DemoCluster:
         theirs.table = status.table
         publish_filesystems(theirs, FULL_DISKS, self.agent.now_ns())
 
-    async def run(self, full_disks=False) -> None:
+    def add_checks(self, with_failure):
+        """List sample checks, which no machine probes."""
+        rows = [row for row in sample_checks() if with_failure or row["state"] == "up"]
+        self._program.checks.row_sources.append(lambda: rows)
+
+    async def run(self, full_disks=False, health=False) -> None:
         """Generate the history, then update all machines every second."""
         if self.history is not None:
             self.replay_history(self.history)
             self._program.alerts.set_local_rules([replace(rule, wait=0.0) for rule in RULES])
+        if health:
+            publish_status(self.agent, "nas")
+            unhealthy = HealthItem("container", MARKUP, HealthState.FAILING, "is unhealthy")
+            publish_status(self.agent, "web-1", [unhealthy], [Consumer("process", MARKUP, 9, 1e9)])
         while True:
             for machine in self.machines.values():
                 machine.advance(1.0)
@@ -266,7 +283,16 @@ class DemoCluster:
     "--restless", is_flag=True, help="All machines publish every second, and there is no history."
 )
 @click.option("--full-disks", is_flag=True, help="Two file systems of web-4 are full.")
-def main(count: int, restless: bool, full_disks: bool, **serving: str | None) -> None:
+@click.option("--health", is_flag=True, help="nas and web-1 report facts and health problems.")
+@click.option("--checks", type=click.Choice(["up", "down"]), help="With down, one check fails.")
+def main(
+    count: int,
+    restless: bool,
+    full_disks: bool,
+    health: bool,
+    checks: str | None,
+    **serving: str | None,
+) -> None:
     """Run the agent. Its gossip period is an hour, so it never probes the fake peers."""
     with TemporaryDirectory() as folder:
         given = {
@@ -281,7 +307,10 @@ def main(count: int, restless: bool, full_disks: bool, **serving: str | None) ->
         tasks: set[asyncio.Task[None]] = set()
 
         def extend(program: Program) -> Sequence[Route]:
-            tasks.add(asyncio.ensure_future(DemoCluster(program, count, restless).run(full_disks)))
+            cluster = DemoCluster(program, count, restless)
+            if checks:
+                cluster.add_checks(with_failure=checks == "down")
+            tasks.add(asyncio.ensure_future(cluster.run(full_disks, health)))
             return ()
 
         asyncio.run(run(settings, {}, Log("text", "warning"), extend=extend))

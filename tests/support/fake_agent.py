@@ -24,12 +24,14 @@ from priomon_core.shared.stores import Stores
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
+from priomon_node.checks.service import CheckService
 from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.errors import DatagramErrors
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
+from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.shared_state import SharedState
@@ -127,8 +129,10 @@ def fake_program(agent: Any, *channels: str) -> Any:
     messenger = Dispatcher(
         agent, alerts, [Channel.parse(channel) for channel in channels], cast(Log, log), str
     )
+    keyring = Keyring((Key(b"k" * 32),))
     return SimpleNamespace(
-        shared=SharedConfig(agent, alerts, messenger, lambda: Keyring((Key(b"k" * 32),))),
+        shared=SharedConfig(agent, alerts, messenger, lambda: keyring),
+        checks=CheckService(agent, alerts, lambda: keyring, NetworkPolicy()),
         agent=agent,
         samples=SimpleNamespace(machine=MACHINE, missing={}, checks={}),
         alerts=alerts,

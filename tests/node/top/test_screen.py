@@ -11,8 +11,10 @@ from hypothesis import strategies as st
 
 from priomon_node.display.table import View, render_page
 from priomon_node.display.text import BAD, WARN, display_width, line_formatter, plain_text
+from priomon_node.top.keys import handle_key
 from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import Details, RecentHistory, Snapshot
+from tests.support.sample_status import sample_checks
 
 Make = Callable[[int], dict[str, Any]]
 
@@ -184,3 +186,34 @@ def test_formatter_escapes_control_characters() -> None:
         == line_formatter({}, "utf-8", terminal=False)([("web\x1b[2J\n!", "")])
         == "web?[2J?!"
     )
+
+
+def test_first_checks_are_shown_above_the_machines(make_overview: Make) -> None:
+    overview = make_overview(12) | {"checks": sample_checks() * 2}
+    lines = render(Snapshot(overview))
+    assert [line.split()[:2] for line in lines[4:11]] == [
+        ["check", "state"],
+        ["✗", "shop"],
+        ["blog", "up"],
+        ["router", "up"],
+        ["and", "5"],
+        [],
+        ["name", "cpu"],
+    ]
+    assert "c checks" in lines[-1]
+    assert "nightly-backup" in "\n".join(map(plain_text, render_page(overview)))
+
+
+def test_key_c_opens_the_screen_of_checks(make_overview: Make) -> None:
+    overview = make_overview(12) | {"checks": sample_checks()}
+    view = handle_key("c", START, overview, 10)
+    assert "✗ mail (frankfurt)  down: HTTP 502" in "\n".join(render(Snapshot(overview), view))
+    view = handle_key("end", view, overview, 10)
+    assert render(Snapshot(overview), view)[2].startswith(" ✓ nightly-backup  up: last ran 3 h ago")
+    assert handle_key("escape", view, overview, 10) == START
+
+
+def test_screen_without_checks_does_not_mention_them(make_overview: Make) -> None:
+    overview = make_overview(12) | {"checks": []}
+    assert handle_key("c", START, overview, 10) == START
+    assert "check" not in "\n".join(render(Snapshot(overview), View(first_check=3)))

@@ -3,19 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from threading import Event
 from typing import Any, cast
 
-from priomon_node.client import Client
+from priomon_node.client import Client, ReleaseError
 from priomon_node.display.table import View
 from priomon_node.display.text import plain_text
+from priomon_node.machine_status import describe_status
 from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import AgentSource, Snapshot
+from tests.support.fake_agent import FakeAgent
+from tests.support.sample_status import publish_status
+from tests.support.waiting import WAIT_SECONDS, until
 
 
 class HistoryOnlyClient:
     """A client whose agent has a history, but no other details."""
 
+    def clone(self) -> HistoryOnlyClient:
+        return self
+
+    def close(self) -> None:
+        pass
+
     def request(self, method: str, path: str, field: str) -> dict[str, Any]:
+        if path.startswith("/v1/busiest/"):
+            raise ReleaseError(path)
         if not path.startswith("/v1/history/"):
             return {"nodes": [{"metrics": {}, "self": False}]}
         return {
@@ -38,3 +51,31 @@ def test_chart_caption_shows_the_peak_and_not_the_highest_mean(
     )
     (line,) = [line for line in map(plain_text, page.lines) if "max" in line]
     assert "max 97%" in line
+
+
+def test_screen_keeps_updating_while_the_busiest_processes_are_fetched(make_overview) -> None:
+    agent = FakeAgent()
+    publish_status(agent, "web-1")
+    status = describe_status(agent.stores, "web-1", is_live=True, now=agent.now)
+    responds = Event()
+
+    class SlowClient(HistoryOnlyClient):
+        def request(self, method, path, field):
+            if not path.startswith("/v1/busiest/"):
+                return {"nodes": [{"metrics": {}, "self": False, **status, "busiest": None}]}
+            assert responds.wait(WAIT_SECONDS)
+            return {"busiest": status["busiest"]}
+
+    def render():
+        snapshot = Snapshot(make_overview(12), source.details("web-1", 3))
+        view = View(opened=True, selected=("web-1", "10.0.0.1:7946"))
+        return "\n".join(map(plain_text, render_frame(snapshot, view, 100, 40).lines))
+
+    source = AgentSource(cast(Client, SlowClient()))
+    screen = render()
+    responds.set()
+    assert "cpu  1% of 4 cores" in screen
+    assert "✗ failing  md0 is degraded: 1 of 2 disks." in screen
+    assert "Reboot     pending" in screen
+    assert "By CPU" not in screen
+    until(lambda: "By CPU     jellyfin (container) 3.4%, smbd 1.9%" in render())

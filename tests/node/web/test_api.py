@@ -26,6 +26,7 @@ from priomon_node.web import server as http_server
 from priomon_node.web.api import create_app
 from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource
+from tests.support.app_client import call_app
 from tests.support.asgi_requests import ask, scope
 from tests.support.fake_agent import MACHINE, fake_program
 from tests.support.waiting import WAIT_SECONDS
@@ -563,3 +564,23 @@ def test_metrics_endpoint_yields_to_the_event_loop_between_metric_families(app):
 
     iterations = asyncio.run(count_iterations())
     assert iterations >= b"".join(bodies).count(b"# HELP") > 20
+
+
+def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) -> None:
+    monkeypatch.setattr("priomon_node.web.api.NODES_PER_BATCH", 2)
+    agent = still_agent()
+    for number in range(6):
+        agent.add_node(Identity(f"n{number}", 1, Address("10.0.0.9", number + 1)), 1, ((0, 1),))
+    app = create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
+
+    async def count_turns() -> tuple[int, Any]:
+        request = asyncio.ensure_future(call_app(app, "GET", "/v1/nodes"))
+        turns = 0
+        while not request.done():
+            turns += 1
+            await asyncio.sleep(0)
+        return turns, request.result()
+
+    turns, (status, body) = asyncio.run(count_turns())
+    assert (status, body) == (200, {"nodes": machines.describe_nodes(agent)})
+    assert turns > 4

@@ -38,6 +38,7 @@ def site(still_agent: New) -> Callable[[Tokens], App]:
         http=Address("0.0.0.0", 7947),
         stop=asyncio.Event(),
         slow_line_notices=SimpleNamespace(notices=list),
+        checks=SimpleNamespace(rows=list),
         alerts=SimpleNamespace(notices=list, exempt=()),
     )
     return lambda tokens: create_app(program, tokens, EventSource(), lambda: None)

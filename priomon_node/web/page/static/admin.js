@@ -1,6 +1,6 @@
 // The "Add a machine" section, and the footer's link for logging in or out.
 
-import { agentUrl, get, send } from "./api.js";
+import { agentUrl, isAdmin, send } from "./api.js";
 import { button, copyableCommand, loginLink, readOnlyAlternative } from "./controls.js";
 import { make, setText } from "./elements.js";
 
@@ -10,11 +10,10 @@ const INVITATION_HELP =
   "It works once; keep it secret until then.";
 
 export async function setUpAdmin(inviteSection, sessionSection) {
-  const isAdmin = (await get("v1/silences"))?.may_change;
   const actions = make("p", { role: "group", ariaLabel: "Invitation" });
   const errorLine = make("p", { role: "alert" });
   inviteSection.append(make("summary", { textContent: "Add a machine" }), actions, errorLine);
-  if (!isAdmin) {
+  if (!(await isAdmin())) {
     actions.append(...readOnlyAlternative("priomon invite"));
     sessionSection.append(loginLink());
     return;

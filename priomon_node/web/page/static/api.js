@@ -17,6 +17,11 @@ export async function get(path) {
   return response?.ok ? response.json().catch(() => null) : null;
 }
 
+// Return whether the user may make changes.
+export async function isAdmin() {
+  return Boolean((await get("v1/silences"))?.may_change);
+}
+
 // Send a change. Returns { result } on success and { error } otherwise.
 export async function send(path, body, method = "POST") {
   const options = {

@@ -19,17 +19,19 @@ export class MetricCard {
     this.metric = metric;
     this.heading = make("h2", { textContent: metricTitle(metric.name) });
     this.value = make("b");
+    this.capacity = make("span", { className: "capacity" });
     this.caption = make("span");
     this.bar = make("i", { className: "bar" });
     this.chartArea = make("div", { className: "chart", hidden: true });
     this.element = make("section", { className: "card" });
-    this.element.append(this.heading, this.value, this.caption, this.bar, this.chartArea);
+    this.element.append(this.heading, this.value, this.capacity, this.caption, this.bar, this.chartArea);
   }
 
   // Show the latest reading, which is [value, low, high] or null if the metric is not measured.
   // `severity` is that of an alert on this metric, or "". If the metric measures a `filesystem`, the
   // card shows its mount point and exact usage, so that it agrees with the list of file systems.
-  show(reading, age, severity, filesystem) {
+  // `capacity` is what 100% stands for, such as "16 GB", or "".
+  show(reading, age, severity, filesystem, capacity) {
     if (filesystem) setText(this.heading, `Storage: ${filesystem.path}`);
     if (this.element.dataset.severity !== severity) {
       this.element.dataset.severity = severity;
@@ -37,6 +39,7 @@ export class MetricCard {
     }
     this.bar.hidden = reading === null || this.metric.unit !== "%" || this.#chart !== null;
     if (!this.bar.hidden) fillBar(this.bar, reading);
+    setText(this.capacity, capacity && reading ? `of ${capacity}` : "");
 
     if (this.#showsPastValue) return;
     if (reading === null) {

@@ -17,6 +17,11 @@ export const machineHash = (name) => `#${new URLSearchParams({ machine: name })}
 
 export const machineLink = (name) => make("a", { textContent: name, href: machineHash(name) });
 
+// Return the URL fragment that opens a check or heartbeat. Only a machine's own checks have a `node`.
+export function checkHash({ name, node }) {
+  return `#${new URLSearchParams(node ? { check: name, node } : { check: name })}`;
+}
+
 // Return a command and a button that copies it.
 export function copyableCommand(text) {
   const code = make("code", { textContent: text });

@@ -31,6 +31,18 @@ export function formatQuantity(value, metric, compact = false) {
 // Format a percentage with the same precision as alerts do.
 export const formatPercent = (percent) => `${Math.round(percent * 10) / 10}%`;
 
+// Format an uptime from 0 to 1, or null. It is rounded down, so that 100% means no downtime at all.
+export function formatUptime(uptime) {
+  if ((uptime ?? null) === null) return "–";
+  return `${Math.floor(uptime * 1e4 + 1e-6) / 100}%`;
+}
+
+export function formatResponseTime(seconds) {
+  if (seconds === null) return "–";
+  if (seconds < 0.001) return "<1 ms";
+  return seconds < 0.9995 ? `${Math.round(seconds * 1000)} ms` : `${seconds.toFixed(1)} s`;
+}
+
 // Format the space used on a file system, such as "1.2 TB of 4 TB".
 export function formatUsage({ used_bytes: used, size_bytes: size }) {
   return `${formatBytes(used)} of ${formatBytes(size)}`;

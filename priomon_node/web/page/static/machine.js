@@ -1,11 +1,13 @@
-// The view of one machine: its metrics with their history, its file systems, its events, and the
-// last contacts with it.
+// The view of one machine: its health and facts, its metrics with their history, its busiest
+// processes, its file systems, its events, and the last contacts with it.
 
 import { get, pathSegment } from "./api.js";
+import { BusiestCard } from "./busiest.js";
 import { MetricCard } from "./card.js";
 import { loadChartLibrary } from "./charts.js";
 import { fillBar, make } from "./elements.js";
-import { formatDuration, formatPercent, formatTime, formatUsage } from "./format.js";
+import { formatBytes, formatDuration, formatPercent, formatTime, formatUsage } from "./format.js";
+import { HealthCard } from "./health.js";
 
 const REFRESH_MS = 10000;
 const CHART_POINTS = 240;
@@ -15,6 +17,14 @@ const SPAN_SECONDS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 };
 function filesystemOf(metricName, filesystems) {
   if (metricName === "storage") return [...filesystems].sort((a, b) => b.percent - a.percent)[0];
   return filesystems.find(({ metric }) => metric === metricName);
+}
+
+// Return what 100% of a metric stands for on this machine, or "" if that is unknown.
+function capacityOf(metricName, facts) {
+  const { cores, memory_bytes: memory } = facts ?? {};
+  if (metricName === "cpu" && cores) return cores === 1 ? "1 core" : `${cores} cores`;
+  if (metricName === "memory" && memory) return formatBytes(memory);
+  return "";
 }
 
 // Turn a response of /v1/why into sentences that explain the machine's state.
@@ -57,11 +67,13 @@ function drawList(card, heading, entries) {
 }
 
 export class MachineView {
+  #name = "";
   #key = ""; // the machine's name and the time span
   #lastRefresh = 0;
   #historySeconds = 0; // how much history exists; Infinity until that is known
   #cards = [];
   #filesystems = [];
+  #facts = null;
   #metricsWithHistory = new Set();
 
   constructor(element) {
@@ -70,13 +82,17 @@ export class MachineView {
       this.spanButtons.append(make("button", { type: "button", name: "span", textContent, value }));
     }
     const listCard = () => make("section", { className: "card", hidden: true });
+    this.healthCard = new HealthCard(() => (this.#lastRefresh = -Infinity));
+    this.factCard = Object.assign(listCard(), { id: "facts" });
+    this.busiestCard = new BusiestCard();
     this.filesystemCard = listCard();
     this.eventCard = listCard();
     this.contactCard = listCard();
     this.metricCards = make("div", { className: "cards" });
     this.listCards = make("div", { className: "cards" });
     this.listCards.append(this.filesystemCard, this.eventCard, this.contactCard);
-    element.append(this.spanButtons, this.metricCards, this.listCards);
+    this.topCards = make("div", { className: "cards" }, this.healthCard.element, this.factCard);
+    element.append(this.topCards, this.spanButtons, this.metricCards, this.listCards);
   }
 
   close() {
@@ -89,6 +105,12 @@ export class MachineView {
   show(node, { metrics, notices, has_history: hasHistory }, span) {
     const key = `${node.name} ${span}`;
     if (key !== this.#key) this.#open(key, metrics, hasHistory);
+    if (node.name !== this.#name) {
+      // Only the charts depend on the time span, so the other cards stay when that changes.
+      this.#name = node.name;
+      const cards = [...this.topCards.children, this.busiestCard.element, ...this.listCards.children];
+      for (const card of cards) card.hidden = true;
+    }
 
     const now = performance.now();
     const age = node.sampledAt === null ? "" : `${formatDuration((now - node.sampledAt) / 1000)} ago`;
@@ -100,12 +122,14 @@ export class MachineView {
       const { name } = card.metric;
       const reading = node.values[index];
       card.element.hidden = reading === null && !this.#metricsWithHistory.has(name);
-      card.show(reading, age, severities.get(name) ?? "", filesystemOf(name, this.#filesystems));
+      const filesystem = filesystemOf(name, this.#filesystems);
+      card.show(reading, age, severities.get(name) ?? "", filesystem, capacityOf(name, this.#facts));
     });
 
     if (now - this.#lastRefresh < REFRESH_MS) return;
     this.#lastRefresh = now;
     this.#refresh(node.name, hasHistory, span);
+    this.busiestCard.refresh(node.name);
   }
 
   #open(key, metrics, hasHistory) {
@@ -114,11 +138,12 @@ export class MachineView {
     this.#lastRefresh = -Infinity;
     this.#historySeconds = Infinity;
     this.#filesystems = [];
+    this.#facts = null;
     this.#metricsWithHistory = new Set();
     this.#cards = metrics.map((metric) => new MetricCard(metric));
     this.metricCards.replaceChildren(...this.#cards.map(({ element }) => element));
+    this.#cards.find(({ metric }) => metric.name === "memory")?.element.after(this.busiestCard.element);
     this.spanButtons.hidden = !hasHistory;
-    for (const card of this.listCards.children) card.hidden = true;
   }
 
   async #refresh(name, hasHistory, span) {
@@ -145,7 +170,15 @@ export class MachineView {
     const explanation = why ? explainState(why.why) : [];
     drawList(this.contactCard, "Last contact", explanation.map((text) => ({ text })));
 
-    this.#filesystems = details?.nodes.at(-1)?.filesystems ?? [];
+    if (details) this.#drawDetails(details.nodes.at(-1));
+  }
+
+  #drawDetails({ name, health, facts, filesystems: mounted }) {
+    this.healthCard.show(name, health);
+    this.#facts = facts;
+    drawList(this.factCard, "About this machine", facts?.rows ?? []);
+
+    this.#filesystems = mounted;
     const filesystems = this.#filesystems.map((filesystem) => ({
       label: filesystem.path,
       text: `${formatUsage(filesystem)} (${formatPercent(filesystem.percent)})`,

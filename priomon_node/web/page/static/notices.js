@@ -1,6 +1,6 @@
 // The list of current problems at the top of the page, and the tab icon that reflects them.
 
-import { button, machineHash } from "./controls.js";
+import { button, checkHash, machineHash } from "./controls.js";
 import { make, setText } from "./elements.js";
 import { formatDuration, formatTime } from "./format.js";
 
@@ -11,6 +11,13 @@ const ICONS = {
   warn: '<path d="M8 1l7 7-7 7-7-7z" fill="#d98300"/>',
   fine: '<circle cx="8" cy="8" r="5" fill="#8a97a5"/>',
 };
+
+// Return the URL fragment that opens the check or machine that a notice is about, or "" if it is
+// about neither, such as a location that has lost its internet connection.
+export function noticeHash({ check, node }) {
+  if (check) return checkHash(check);
+  return node ? machineHash(node) : "";
+}
 
 // Point the icon's <link> at the symbol for the worst severity among the notices.
 export function showIcon(link, notices) {
@@ -47,7 +54,9 @@ export class NoticeList {
     const [link, details, time, silenceButton] = item.children;
     const [firstSentence, ...otherSentences] = notice.text.split(/(?<=[.]) /);
     item.className = notice.severity;
-    link.href = machineHash(notice.node);
+    const hash = noticeHash(notice);
+    if (hash) link.href = hash;
+    else link.removeAttribute("href");
     setText(link, firstSentence);
     setText(details, otherSentences.join(" "));
 
@@ -55,7 +64,7 @@ export class NoticeList {
     setText(time, `for ${formatDuration(seconds)}`);
     time.title = `since ${formatTime(Date.now() / 1000 - seconds, seconds)}`;
 
-    silenceButton.hidden = NOT_ALERTS.includes(notice.rule);
+    silenceButton.hidden = !hash || NOT_ALERTS.includes(notice.rule);
     silenceButton.onclick = () => this.onSilence(notice);
     setText(silenceButton, notice.silenced ? "Silenced" : "Silence");
   }

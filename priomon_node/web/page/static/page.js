@@ -1,17 +1,20 @@
 // The entry point of the page. It keeps the state of the cluster and passes it to the sections.
 //
-// The URL fragment holds the view: the open machine, or the table's order and search. So every view
-// can be bookmarked.
+// The URL fragment holds the view: the open machine or check, or the table's order and search. So
+// every view can be bookmarked.
 
+import { AddCheckSection } from "./addcheck.js";
 import { setUpAdmin } from "./admin.js";
 import { AlertingSection } from "./alerting.js";
+import { CheckView, describeCheck } from "./check.js";
+import { CheckTable, checkKey, checkTitle } from "./checks.js";
 import { Connection } from "./connection.js";
-import { machineHash } from "./controls.js";
+import { checkHash } from "./controls.js";
 import { setText } from "./elements.js";
 import { formatBytes, formatDuration, formatTags } from "./format.js";
 import { MachineView } from "./machine.js";
 import { MachineTable } from "./machines.js";
-import { NoticeList, showIcon } from "./notices.js";
+import { NoticeList, noticeHash, showIcon } from "./notices.js";
 import { RemoveSection } from "./remove.js";
 import { SilenceSection, subjectOf } from "./silence.js";
 import { Timeline } from "./timeline.js";
@@ -24,31 +27,48 @@ const STATE_LABELS = { alive: "Alive", suspect: "Not responding", dead: "Down", 
 const $ = (id) => document.getElementById(id);
 const viewParameters = () => new URLSearchParams(location.hash.slice(1));
 const option = (name) => viewParameters().get(name) ?? DEFAULT_OPTIONS[name];
+const opensDetails = () => viewParameters().has("machine") || viewParameters().has("check");
 const hostOf = (address) => address.slice(0, address.lastIndexOf(":"));
 const isDown = (node) => node.state === "dead" || node.state === "left";
 
-const cluster = { nodes: new Map(), metrics: [], notices: [] };
+const cluster = { nodes: new Map(), checks: new Map(), metrics: [], notices: [] };
 let tableHash = ""; // the fragment of the last table view, to which the back link leads
+let showsDetails = opensDetails();
 let tablePosition = { focused: document.body, scroll: 0 };
 
 const table = new MachineTable($("machines"));
 const machineView = new MachineView($("one"));
+const checkTable = new CheckTable($("checks"));
+const checkView = new CheckView($("check"), () => (location.hash = tableHash));
 const timeline = new Timeline($("day"));
 const alerting = new AlertingSection($("alerting"));
 const silence = new SilenceSection($("silence"));
 const removal = new RemoveSection($("forget"), () => (location.hash = tableHash));
 const noticeList = new NoticeList($("notices"), $("more"), (notice) => {
-  silence.request(notice.node, subjectOf(notice));
-  location.hash = machineHash(notice.node);
+  silence.request(notice.node || notice.check.name, subjectOf(notice));
+  location.hash = noticeHash(notice);
   render();
 });
+new AddCheckSection($("add-check"), (check) => {
+  storeCheck(check); // the next update may not have arrived yet
+  location.hash = checkHash(check);
+});
+
+// Turn an age into a time, so that it keeps growing for entries that are not sent again.
+function toTime(secondsAgo) {
+  return secondsAgo === null ? null : performance.now() - secondsAgo * 1000;
+}
+
+function storeCheck(check) {
+  cluster.checks.set(checkKey(check), { ...check, stateChangedAt: toTime(check.since_seconds) });
+}
 
 function metricsKey(metrics) {
   return metrics.map(({ name, unit, listed }) => `${name} ${unit} ${listed}`).join();
 }
 
 // Merge an update from /v1/live into `cluster`.
-function onUpdate({ nodes, ...update }) {
+function onUpdate({ nodes, checks, changed_checks: changedChecks, ...update }) {
   if (cluster.version && cluster.version !== update.version) location.reload(); // after an upgrade
   if (update.metrics) {
     cluster.nodes.clear(); // only a full snapshot has metrics
@@ -57,15 +77,14 @@ function onUpdate({ nodes, ...update }) {
   }
   Object.assign(cluster, update);
 
-  // Turn ages into times, so that they keep growing for nodes that are not sent again.
-  const now = performance.now();
-  const toTime = (secondsAgo) => (secondsAgo === null ? null : now - secondsAgo * 1000);
   for (const node of nodes) {
     node.sampledAt = toTime(node.age_seconds);
     node.stateChangedAt = toTime(node.state_seconds);
     cluster.nodes.set(node.name, node);
   }
-  for (const notice of update.notices ?? []) notice.startedAt = now - notice.since_seconds * 1000;
+  for (const notice of update.notices ?? []) notice.startedAt = toTime(notice.since_seconds);
+  if (checks) cluster.checks.clear();
+  (checks ?? changedChecks ?? []).forEach(storeCheck);
 
   $("connection").hidden = true;
   document.body.classList.remove("lost");
@@ -95,39 +114,76 @@ function fallbackOrigins() {
 }
 
 function render() {
-  // A cluster of one has no table: its only machine is always open.
+  const parameters = viewParameters();
+  const wantedCheck = { name: parameters.get("check"), node: parameters.get("node") };
+  const check = cluster.checks.get(checkKey(wantedCheck));
+  // A cluster of one has no table of machines: its only machine is open on the front page.
   const isAlone = cluster.nodes.size === 1;
-  const selected = isAlone ? undefined : cluster.nodes.get(viewParameters().get("machine"));
-  const opened = isAlone ? [...cluster.nodes.values()][0] : selected;
+  const selected = isAlone ? undefined : cluster.nodes.get(parameters.get("machine"));
+  const opened = isAlone && !check ? [...cluster.nodes.values()][0] : selected;
+  const title = check ? checkTitle(check) : selected?.name;
+  const isFrontPage = title === undefined;
 
-  document.title = selected ? `${cluster.headline} · ${selected.name}` : cluster.headline;
+  document.title = isFrontPage ? cluster.headline : `${cluster.headline} · ${title}`;
   showIcon($("icon"), cluster.notices);
-  setText($("headline"), selected ? selected.name : cluster.headline);
+  setText($("headline"), title ?? cluster.headline);
   setText($("back"), cluster.headline);
   $("back").href = tableHash || "#";
 
-  $("back").hidden = !selected;
-  $("alone").hidden = !isAlone;
+  $("back").hidden = isFrontPage;
+  $("alone").hidden = !(isFrontPage && isAlone);
   $("tools").hidden = cluster.nodes.size <= MAX_MACHINES_WITHOUT_TOOLBAR && !tableHash;
-  for (const id of ["lead", "one"]) $(id).hidden = !opened;
-  for (const id of ["all", "exact"]) $(id).hidden = Boolean(opened);
-  for (const id of ["alerting", "invite"]) $(id).hidden = Boolean(selected);
+  $("lead").hidden = !opened && !check;
+  $("one").hidden = !opened;
+  $("check").hidden = !check;
+  $("checks").hidden = !isFrontPage || cluster.checks.size === 0;
+  for (const id of ["all", "exact"]) $(id).hidden = !isFrontPage || isAlone;
+  for (const id of ["alerting", "invite", "add-check"]) $(id).hidden = !isFrontPage;
 
-  const notices = cluster.notices.filter(({ node }) => !opened || node === opened.name);
-  noticeList.show(notices);
-  silence.show(opened?.name ?? "", notices);
+  renderNotices(check, selected, opened);
   removal.show(opened && isDown(opened) ? opened.name : "");
-  if (!selected) alerting.show();
+  if (isFrontPage) {
+    alerting.show();
+    renderChecks();
+  }
+  if (check) {
+    setText($("lead"), describeCheck(check));
+    checkView.show(check);
+  } else {
+    checkView.close();
+  }
   if (opened) {
     setText($("lead"), describeMachine(opened));
     machineView.show(opened, cluster, Number(option("span")));
   } else {
     machineView.close();
+  }
+  if (!$("all").hidden) {
     if (cluster.has_history) timeline.show();
     table.show(cluster);
     setText($("found"), describeSearchResult());
   }
   renderFooter();
+}
+
+// Show the notices and silences of the open check or machine. The front page has all notices.
+function renderNotices(check, selected, opened) {
+  if (check) {
+    const notices = cluster.notices.filter((each) => each.check && checkKey(each.check) === checkKey(check));
+    noticeList.show(notices);
+    silence.show(check.node || check.name, notices);
+    return;
+  }
+  const notices = cluster.notices.filter(({ node }) => node === opened?.name);
+  noticeList.show(selected ? notices : cluster.notices);
+  silence.show(opened?.name ?? "", notices);
+}
+
+function renderChecks() {
+  checkTable.show(cluster.checks);
+  // The field is below the checks. Without any, it is at the end of the page, out of the way.
+  const previous = cluster.checks.size ? $("checks") : $("alerting");
+  if (previous.nextElementSibling !== $("add-check")) previous.after($("add-check"));
 }
 
 function describeSearchResult() {
@@ -184,7 +240,7 @@ function applyHash() {
   for (const choice of document.querySelectorAll(".choice button")) {
     choice.ariaPressed = option(choice.name) === choice.value;
   }
-  if (!viewParameters().has("machine")) {
+  if (!opensDetails()) {
     tableHash = location.hash;
     if ($("find").value !== option("find")) $("find").value = option("find");
     $("machines").classList.toggle("tiles", option("view") === "tiles");
@@ -213,17 +269,17 @@ addEventListener("keydown", (event) => {
     event.preventDefault();
     $("find").focus();
   }
-  if (event.key === "Escape" && viewParameters().has("machine")) location.hash = tableHash;
+  if (event.key === "Escape" && opensDetails()) location.hash = tableHash;
 });
 
-// Opening a machine starts at the top. Going back restores the table's focus and scroll position.
+// Opening a machine or check starts at the top. Going back restores the focus and scroll position.
 addEventListener("hashchange", () => {
-  const opensMachine = viewParameters().has("machine");
-  if (opensMachine && !$("all").hidden) {
+  if (opensDetails() && !showsDetails) {
     tablePosition = { focused: document.activeElement, scroll: scrollY };
   }
+  showsDetails = opensDetails();
   applyHash();
-  const { focused, scroll } = opensMachine ? { focused: $("headline"), scroll: 0 } : tablePosition;
+  const { focused, scroll } = showsDetails ? { focused: $("headline"), scroll: 0 } : tablePosition;
   scrollTo(0, scroll);
   focused.focus({ preventScroll: true });
 });

@@ -1,7 +1,7 @@
 // The control that removes a dead or stopped machine from the cluster. Read-only users get the
 // equivalent command.
 
-import { get, pathSegment, send } from "./api.js";
+import { isAdmin, pathSegment, send } from "./api.js";
 import { button, readOnlyAlternative, shellQuote } from "./controls.js";
 import { make, setText } from "./elements.js";
 
@@ -34,9 +34,9 @@ export class RemoveSection {
 
   async #drawActions() {
     const name = this.#name;
-    const isAdmin = (await get("v1/silences"))?.may_change;
+    const mayRemove = await isAdmin();
     if (name !== this.#name) return;
-    const controls = isAdmin
+    const controls = mayRemove
       ? [button(`Remove ${name}`, () => this.#remove(name))]
       : readOnlyAlternative(`priomon forget ${shellQuote(name)}`);
     this.actions.replaceChildren(HELP, ...controls);

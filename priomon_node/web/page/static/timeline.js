@@ -1,7 +1,7 @@
 // The cluster's events of the last 24 hours, newest first, below the table of machines.
 
 import { get } from "./api.js";
-import { button, machineLink } from "./controls.js";
+import { button, checkHash, machineLink } from "./controls.js";
 import { make } from "./elements.js";
 import { formatRecentTime } from "./format.js";
 
@@ -9,7 +9,12 @@ const REFRESH_MS = 15000;
 const COLLAPSED_EVENTS = 8;
 const MAX_NAMES = 3; // per event
 
-function eventItem({ unix_seconds: time, nodes, text }) {
+// An event of machines has their names and the rest of a sentence. Others have a whole sentence.
+function describeEvent({ nodes, subject, text }) {
+  if (!nodes.length) {
+    if (!["check", "heartbeat"].includes(subject?.kind)) return make("span", { textContent: text });
+    return make("a", { className: "sentence", textContent: text, href: checkHash({ name: subject.name }) });
+  }
   const description = make("span");
   nodes.slice(0, MAX_NAMES).forEach((name, index) => {
     if (index > 0) description.append(index === nodes.length - 1 ? " and " : ", ");
@@ -17,7 +22,12 @@ function eventItem({ unix_seconds: time, nodes, text }) {
   });
   if (nodes.length > MAX_NAMES) description.append(` and ${nodes.length - MAX_NAMES} more`);
   description.append(` ${text}`);
-  return make("li", {}, make("time", { textContent: formatRecentTime(time) }), description);
+  return description;
+}
+
+function eventItem(event) {
+  const time = make("time", { textContent: formatRecentTime(event.unix_seconds) });
+  return make("li", {}, time, describeEvent(event));
 }
 
 export class Timeline {

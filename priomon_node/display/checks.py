@@ -1,0 +1,187 @@
+"""Renders checks and heartbeats as text, with the same words as the web page."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from math import floor
+from typing import Any, NamedTuple
+
+from priomon_core.formatting import format_duration
+from priomon_node.display.text import (
+    BAD,
+    DIM,
+    PLAIN,
+    WARN,
+    Line,
+    Span,
+    align_left,
+    align_right,
+    display_width,
+    justify,
+    truncate,
+    truncate_middle,
+)
+
+Json = dict[str, Any]
+
+# The symbol and style of each state. A row has a symbol only if it needs attention.
+MARKS = {
+    "down": ("✗", BAD),
+    "warning": ("!", WARN),
+    "unknown": ("?", DIM),
+    "up": ("✓", DIM),
+    "paused": ("-", DIM),
+}
+DAYS = 30
+MIN_FINE_UPTIME = 0.999  # about 90 s of downtime in a day
+MIN_WARN_UPTIME = 0.95
+MAX_NAME_COLUMNS = 32
+MIN_STATE_COLUMNS = 30  # other columns are dropped to keep this many
+INDENT = "  "  # also the gap between cells
+
+
+def check_title(check: Json) -> str:
+    """Return a check's name, and its machine if it is one of that machine's own checks."""
+    return f"{check['name']} on {check['node']}" if check["node"] else str(check["name"])
+
+
+def describe_state(check: Json) -> str:
+    """Describe a check or one machine's result, such as "down: HTTP 502"."""
+    return f"{check['state']}: {check['reason']}" if check["reason"] else str(check["state"])
+
+
+def format_uptime(uptime: float | None) -> str:
+    """Format an uptime from 0 to 1. It is rounded down, so that 100% means no downtime at all."""
+    if uptime is None:
+        return "-"
+    return f"{floor(round(uptime * 10_000, 6)) / 100:g}%"
+
+
+def format_response_time(seconds: float | None) -> str:
+    """Format a response time: <1 ms, 84 ms, 2.5 s."""
+    if seconds is None:
+        return "-"
+    if seconds < 0.001:
+        return "<1 ms"
+    return f"{seconds * 1000:.0f} ms" if seconds < 0.9995 else f"{seconds:.1f} s"
+
+
+def _render_results(check: Json) -> Line:
+    return [MARKS[result["state"]] for result in check["results"]]
+
+
+def _render_response(check: Json) -> Line:
+    return [(format_response_time(check["response_seconds"]), PLAIN)]
+
+
+def _render_days(check: Json) -> Line:
+    """Draw one bar per day. A day with downtime has a colour and a taller bar."""
+    bars: list[Span] = []
+    for uptime in check["days"][-DAYS:]:
+        if uptime is None:
+            bars.append((" ", PLAIN))
+        elif uptime >= MIN_FINE_UPTIME:
+            bars.append(("▂", DIM))
+        else:
+            bars.append(("▅", WARN) if uptime >= MIN_WARN_UPTIME else ("▇", BAD))
+    return bars
+
+
+def _uptime_renderer(period: str) -> Callable[[Json], Line]:
+    return lambda check: [(format_uptime(check["uptime"].get(period)), DIM)]
+
+
+class _Column(NamedTuple):
+    title: str
+    width: int
+    rank: int  # on a narrow screen, the columns with the highest ranks are dropped
+    render: Callable[[Json], Line]
+
+
+_COLUMNS = (
+    _Column("machines", 8, 2, _render_results),
+    _Column("response", 8, 0, _render_response),
+    _Column("daily uptime", DAYS, 5, _render_days),
+    _Column("1 day", 6, 3, _uptime_renderer("1d")),
+    _Column("30 days", 7, 1, _uptime_renderer("30d")),
+    _Column("90 days", 7, 4, _uptime_renderer("90d")),
+)
+
+
+def _columns_width(columns: Sequence[_Column]) -> int:
+    return sum(len(INDENT) + column.width for column in columns)
+
+
+def _name_width(checks: Sequence[Json]) -> int:
+    longest = max(display_width(check_title(check)) for check in checks)
+    return min(max(longest, len("check")), MAX_NAME_COLUMNS)
+
+
+def natural_check_width(checks: Sequence[Json]) -> int:
+    """Return the smallest width at which the table has all columns and complete reasons."""
+    states = max(display_width(describe_state(check)) for check in checks)
+    left = 2 * len(INDENT) + _name_width(checks) + max(states, MIN_STATE_COLUMNS)
+    return left + _columns_width(_COLUMNS)
+
+
+def render_checks(checks: Sequence[Json], width: int, rows: int | None = None) -> list[Line]:
+    """Render a header and one line per check. With `rows`, the last line counts what is omitted."""
+    shown = checks if rows is None or len(checks) <= rows else checks[: max(rows - 1, 1)]
+    name_width = min(_name_width(shown), width // 3)
+    available = width - 2 * len(INDENT) - name_width
+    columns = [*_COLUMNS]
+    while columns and available - _columns_width(columns) < MIN_STATE_COLUMNS:
+        columns.remove(max(columns, key=lambda column: column.rank))
+    state_width = available - _columns_width(columns)
+
+    titles = [align_left("check", name_width), align_left("state", state_width)]
+    titles += [align_right(column.title, column.width) for column in columns]
+    lines: list[Line] = [[(INDENT + INDENT.join(titles), DIM)]]
+    for check in shown:
+        mark, style = MARKS[check["state"]]
+        if check["state"] == "up":
+            mark, style = " ", PLAIN
+        name = align_left(truncate_middle(check_title(check), name_width), name_width)
+        state = align_left(truncate(describe_state(check), state_width), state_width)
+        line = [(f"{mark} {name}", style), (INDENT + state, DIM if style == DIM else PLAIN)]
+        for column in columns:
+            cell = column.render(check)[: column.width]
+            padding = column.width - sum(display_width(text) for text, _ in cell)
+            line += [(INDENT + " " * padding, PLAIN), *cell]
+        lines.append(line)
+    if len(shown) < len(checks):
+        lines.append([(f"{INDENT}and {len(checks) - len(shown)} more", DIM)])
+    return lines
+
+
+def render_check(check: Json, width: int) -> list[Line]:
+    """Render one check with its target, its uptime and what each machine saw."""
+    mark, style = MARKS[check["state"]]
+    age = []
+    if check["since_seconds"] is not None:
+        age = [(f"for {format_duration(check['since_seconds'])}", DIM)]
+    title = [(f"{mark} {check_title(check)}", style if style != DIM else PLAIN)]
+    lines = [justify([*title, (INDENT + describe_state(check), PLAIN)], age, width)]
+
+    target = check["target"]
+    if check["kind"] != "heartbeat" and check["every_seconds"]:
+        target += f", every {format_duration(check['every_seconds'])}"
+    lines.append(justify([(INDENT + target, DIM)], [], width))
+    if any(uptime is not None for uptime in check["uptime"].values()):
+        day, month, quarter = (format_uptime(check["uptime"][key]) for key in ("1d", "30d", "90d"))
+        uptime = f"uptime {day} in 1 day, {month} in 30 days, {quarter} in 90 days"
+        has_room = len(INDENT + uptime + INDENT) + DAYS <= width
+        bars = _render_days(check) if has_room else []
+        lines.append(justify([(INDENT + uptime, DIM)], bars, width))
+
+    sources = [_describe_source(result) for result in check["results"]]
+    source_width = max(map(display_width, sources), default=0)
+    for source, result in zip(sources, check["results"], strict=True):
+        text = f" {align_left(source, source_width)}{INDENT}{describe_state(result)}"
+        start = [(INDENT, PLAIN), MARKS[result["state"]], (text, PLAIN)]
+        lines.append(justify(start, _render_response(result), width))
+    return lines
+
+
+def _describe_source(result: Json) -> str:
+    return f"{result['node']} ({result['location']})" if result["location"] else str(result["node"])

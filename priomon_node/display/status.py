@@ -1,0 +1,80 @@
+"""Renders a machine's facts, health and busiest processes as text, like its web page.
+
+Each function takes the JSON of /v1/nodes or /v1/busiest, which is None if the machine reports none.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from priomon_core.formatting import format_quantity
+from priomon_node.display.text import BAD, BOLD, DIM, PLAIN, WARN, Line, align_left
+
+Json = dict[str, Any]
+
+MARKS = {"failing": ("✗", BAD), "warning": ("!", WARN), "unknown": ("?", DIM)}
+LABEL_COLUMNS = len("By memory  ")
+MAX_CONSUMERS = 5  # per metric
+
+
+def _labelled(label: str, text: str) -> Line:
+    return [(align_left(label, LABEL_COLUMNS), BOLD), (text, PLAIN)]
+
+
+def render_facts(facts: Json | None) -> list[Line]:
+    """Render one line per fact that is known."""
+    if facts is None:
+        return []
+    return [_labelled(row["label"], row["text"]) for row in facts["rows"]]
+
+
+def render_health(health: Json | None) -> list[Line]:
+    """Render the counts of a machine's items, and a line for each item that is not ok."""
+    if health is None or not health["summary"]:
+        return []
+    lines = [_labelled("Health", health["summary"])]
+    for item in health["items"]:
+        mark, style = MARKS[item["state"]]
+        state = align_left(f"{mark} {item['state']}", LABEL_COLUMNS)
+        line = [(state, DIM if item["accepted"] else style), (item["reason"], PLAIN)]
+        if item["note"]:
+            line.append((f" {item['note']}", DIM))
+        lines.append(line)
+    return lines
+
+
+def render_busiest(busiest: Json | None) -> list[Line]:
+    """Render the biggest consumers of CPU time and of memory, on one line each."""
+    if busiest is None:
+        return []
+    lines = []
+    for label, consumers, field, unit in (
+        ("By CPU", busiest["cpu"], "cpu_percent", "%"),
+        ("By memory", busiest["memory"], "memory_bytes", "B"),
+    ):
+        texts = [
+            f"{_consumer_name(consumer)} {format_quantity(consumer[field] or 0, unit)}"
+            for consumer in consumers[:MAX_CONSUMERS]
+        ]
+        if texts:
+            lines.append(_labelled(label, ", ".join(texts)))
+    if busiest["note"]:
+        lines.append(_labelled("" if lines else "Busiest", busiest["note"]))
+    return lines
+
+
+def _consumer_name(consumer: Json) -> str:
+    if consumer["kind"] == "process":
+        return str(consumer["name"])
+    return f"{consumer['name']} ({consumer['kind']})"
+
+
+def describe_capacity(metric: str, facts: Json | None) -> str:
+    """Return what 100% of a metric stands for, such as "of 16 GB", or "" if that is unknown."""
+    if facts is None:
+        return ""
+    if metric == "cpu" and facts["cores"]:
+        return "of 1 core" if facts["cores"] == 1 else f"of {facts['cores']:g} cores"
+    if metric == "memory" and facts["memory_bytes"]:
+        return f"of {format_quantity(facts['memory_bytes'], 'B')}"
+    return ""

@@ -1,0 +1,120 @@
+"""The overview that the page and `priomon top` show: the machines, and the checks.
+
+This adds the following to the overview of `priomon_node.machines.build_overview`:
+
+- `checks`: the rows of /v1/checks, problems first. A partial overview usually has `changed_checks`
+  instead, or neither if no check has changed.
+- `check` in each notice that is about a check or heartbeat: its {name, node}. Such a notice does
+  not count against a machine.
+- The number of failing checks, at the end of `headline`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from math import floor
+from typing import TYPE_CHECKING, NamedTuple
+
+from priomon_node.machines import Json, OverviewTracker
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+    from priomon_node.checks.views import CheckView
+
+CheckKey = tuple[str, str | None]  # the name, and the machine for one of its own checks
+
+STATE_ORDER = ("down", "warning", "unknown", "up", "paused")
+CHECK_SUBJECTS = ("check", "heartbeat")
+UPTIME_STEPS = 10_000  # uptime is shown in hundredths of a percent
+
+
+class _TrackedCheck(NamedTuple):
+    row: Json  # without its age
+    changed_in: int  # the revision in which the row last changed
+
+
+class Overview:
+    """Builds the overview, and tracks its changes for any number of readers."""
+
+    def __init__(self) -> None:
+        self._machines = OverviewTracker()
+        self._checks: dict[CheckKey, _TrackedCheck] = {}
+        self._removed_in = 0  # the last revision in which a check disappeared
+
+    def changes_since(
+        self,
+        revision: int,
+        agent: Agent,
+        notices: Sequence[Json],
+        exempt: Container[str],
+        checks: Sequence[CheckView],
+    ) -> tuple[int, Json]:
+        """Return the current revision, and the parts of the overview that changed after `revision`.
+
+        The overview is complete if `revision` is 0.
+        """
+        rows = {(check["name"], check["node"]): _round_uptime(check) for check in _sorted(checks)}
+        notices = [_link_to_check(notice, rows) for notice in notices]
+        current, overview = self._machines.changes_since(revision, agent, notices, exempt)
+        if summary := summarize_checks(checks):
+            overview["headline"] += f"; {summary}"
+
+        self._track(rows, current)
+        changed = [row for key, row in rows.items() if self._checks[key].changed_in > revision]
+        if revision == 0 or revision < self._removed_in:
+            overview["checks"] = [*rows.values()]
+        elif changed:
+            overview["changed_checks"] = changed
+        return current, overview
+
+    def _track(self, rows: dict[CheckKey, Json], revision: int) -> None:
+        if not self._checks.keys() <= rows.keys():
+            self._removed_in = revision
+        tracked = {}
+        for key, row in rows.items():
+            without_age = row | {"since_seconds": None}
+            entry = self._checks.get(key)
+            if entry is None or entry.row != without_age:
+                entry = _TrackedCheck(without_age, revision)
+            tracked[key] = entry
+        self._checks = tracked
+
+
+def summarize_checks(checks: Sequence[CheckView]) -> str:
+    """Count the checks that are down, or else those with a warning. Return "" if there are none."""
+    states = [check["state"] for check in checks]
+    if down := states.count("down"):
+        return "1 check is failing" if down == 1 else f"{down} checks are failing"
+    if warnings := states.count("warning"):
+        return "1 check has a warning" if warnings == 1 else f"{warnings} checks have warnings"
+    return ""
+
+
+def _sorted(checks: Sequence[CheckView]) -> list[CheckView]:
+    def order(check: CheckView) -> tuple[int, str, str]:
+        return STATE_ORDER.index(check["state"]), check["name"], check["node"] or ""
+
+    return sorted(checks, key=order)
+
+
+def _round_uptime(check: CheckView) -> Json:
+    """Round uptimes down to the precision that is shown, or a row would change every second."""
+
+    def round_down(uptime: float | None) -> float | None:
+        if uptime is None:
+            return None
+        return floor(round(uptime * UPTIME_STEPS, 6)) / UPTIME_STEPS
+
+    uptime = {period: round_down(value) for period, value in check["uptime"].items()}
+    return {**check, "uptime": uptime, "days": [round_down(day) for day in check["days"]]}
+
+
+def _link_to_check(notice: Json, checks: Container[CheckKey]) -> Json:
+    """Add the key `check` to a notice if it is about a check or heartbeat."""
+    node = notice["node"] or None
+    subject = notice.get("subject")
+    if subject and subject["kind"] in CHECK_SUBJECTS:
+        return notice | {"check": {"name": subject["name"], "node": node}}
+    if (notice.get("metric"), node) in checks:  # a machine's own check is also one of its metrics
+        return notice | {"check": {"name": notice["metric"], "node": node}}
+    return notice

@@ -1,0 +1,89 @@
+"""Checks and heartbeats, rendered as text."""
+
+import re
+
+import pytest
+
+from priomon_node.checks.views import check_view
+from priomon_node.display.checks import (
+    format_response_time,
+    format_uptime,
+    natural_check_width,
+    render_check,
+    render_checks,
+)
+from priomon_node.display.text import display_width, line_formatter, plain_text
+from tests.support.sample_status import sample_check, sample_checks
+
+
+def test_table_has_state_results_response_time_and_uptime():
+    checks = sample_checks()
+    lines = map(plain_text, render_checks(checks, natural_check_width(checks)))
+    header, shop, _, router, backup = (re.split(r" {2,}", line.strip()) for line in lines)
+    assert header[:4] == ["check", "state", "machines", "response"]
+    assert shop[:4] == ["✗ shop", "down: HTTP 502 (seen from 3 of 3 machines)", "✗✗✗", "-"]
+    assert shop[4:] == ["▂" * 17 + "▅▇" + "▂" * 10 + "▅", "99.72%", "99.72%", "99.9%"]
+    assert router == ["router", "up", "✓✓✓", "2 ms", "▂" * 30, "100%", "100%", "100%"]
+    assert backup[:3] == ["nightly-backup", "up: last ran 3 h ago", "-"]
+
+
+def test_narrow_table_drops_columns_and_counts_omitted_checks():
+    assert [*map(plain_text, render_checks(sample_checks(), 60, rows=3))] == [
+        "  check  state                             response  30 days",
+        "✗ shop   down: HTTP 502 (seen from 3 of …         -   99.72%",
+        "  blog   up                                   84 ms   99.98%",
+        "  and 2 more",
+    ]
+
+
+def test_single_check_lists_what_each_machine_saw():
+    assert [*map(plain_text, render_check(sample_checks()[1], 64))] == [
+        "✓ blog  up                                             for 4 min",
+        "  https://blog.example/, every 60 s",
+        "  uptime 100% in 1 day, 99.98% in 30 days, 99.99% in 90 days",
+        "  ✓ gateway (office)  up                                   63 ms",
+        "  ✓ mail (frankfurt)  up                                   84 ms",
+        "  ✓ garden-pi (home)  up                                  105 ms",
+    ]
+
+
+@pytest.mark.parametrize("width", [38, 60, 78, 98, 200])
+def test_lines_fit_the_screen(width):
+    checks = [
+        sample_check(
+            "店" * 21, "https://shop.example/" + "x" * 300, "down", "y" * 300, node="a" * 60
+        ),
+        check_view("new", "tcp", "db:5432", "unknown"),
+    ]
+    lines = render_checks(checks, width)
+    for check in checks:
+        lines += render_check(check, width)
+    assert max(display_width(plain_text(line)) for line in lines) <= width
+
+
+def test_escape_sequences_do_not_reach_the_terminal():
+    text = "\x1b]0;title\x07\n"
+    check = sample_check(text, text, "down", text, node=text)
+    format_line = line_formatter({}, "utf-8")
+    for line in [*render_checks([check], 200), *render_check(check, 200)]:
+        assert not any(part in format_line(line) for part in ("\x1b]", "\x07", "\n"))
+
+
+def test_ascii_terminal_gets_only_ascii():
+    format_line = line_formatter({}, "ascii", terminal=False)
+    assert all(format_line(line).isascii() for line in render_checks(sample_checks(), 200))
+
+
+@pytest.mark.parametrize(
+    ("uptime", "text"),
+    [(None, "-"), (0.0, "0%"), (0.29, "29%"), (0.9972, "99.72%"), (0.99999, "99.99%"), (1, "100%")],
+)
+def test_uptime_is_rounded_down(uptime, text):
+    assert format_uptime(uptime) == text
+
+
+@pytest.mark.parametrize(
+    ("seconds", "text"), [(None, "-"), (0.0004, "<1 ms"), (0.084, "84 ms"), (0.9999, "1.0 s")]
+)
+def test_response_time_has_a_suitable_unit(seconds, text):
+    assert format_response_time(seconds) == text
