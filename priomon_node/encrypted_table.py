@@ -77,6 +77,11 @@ class EncryptedTable(Generic[Record]):
             self._records = {} if keyring is None else self._decrypt_records(keyring)
         return self._records
 
+    def has_record(self, name: str) -> bool:
+        """Return whether a record exists, even if it is incomplete or this agent cannot read it."""
+        self.read()
+        return self._key_for(name) in self._texts
+
     def put(self, name: str, fields: Mapping[str, Any]) -> None:
         """Add or replace a record. Raises `SettingError` or its subclass `StoreFullError`."""
         self.validate(name, fields)

@@ -85,7 +85,7 @@ async def restore_stores(agent: Agent, state: StateDirectory) -> None:
     if notes is None:
         return
     notes_time, _ = notes
-    files = [file for name, file in saved.items() if name != "status"]
+    files = [file for name, file in saved.items() if name not in ("status", "pings")]
     if any(file is None or file.unix_seconds < notes_time for file in files):
         restore_notes(agent, notes)
 

@@ -28,9 +28,13 @@ from priomon_node import data_usage
 from priomon_node.agent import Agent
 from priomon_node.alerts.older_agents import query_fullest_disk
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
+from priomon_node.checks.recording import CheckRecorder
 from priomon_node.checks.service import CheckService
+from priomon_node.checks.uptime import UPTIME_FILE
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
+from priomon_node.heartbeats.alerts import HeartbeatAlerts
+from priomon_node.heartbeats.service import HeartbeatService
 from priomon_node.logs import Log
 from priomon_node.measure.samples import Sampler
 from priomon_node.network import invitations
@@ -257,7 +261,7 @@ class Program:
             settings.notify,
             log,
             lambda: self.keyring,
-            self._page_url,
+            self.page_url,
             None if self.history is None else self.history.series,
             partial(query_fullest_disk, agent, self.samples.machine, self.peer_client),
         )
@@ -268,6 +272,15 @@ class Program:
         self.checks = CheckService(
             agent, self.alerts, lambda: self.keyring, NetworkPolicy(settings.check_networks)
         )
+        self.checks.uptime.restore(await self.state.read(UPTIME_FILE))
+        self.check_recorder = CheckRecorder(
+            agent, self.checks.rows, self._sees_majority, self.checks.uptime, self.history
+        )
+        self.heartbeats = HeartbeatService(agent, lambda: self.keyring, self._sees_majority)
+        self.alerts.sources.add(
+            HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
+        )
+        self.checks.row_sources.append(self.heartbeats.rows)
         self.shared_state = SharedState(agent, self.state)
         self.alerts.problem_sources += [
             self.shared_state.warnings,
@@ -275,10 +288,14 @@ class Program:
             self.supervisor.warnings,
             self.state.warnings,
             self.samples.warnings,
+            self.checks.uptime.warnings,
         ]
         if self.history is not None:
             self.history.start(agent)
             self.alerts.problem_sources.append(self.history.describe_problems)
+
+    def _sees_majority(self) -> bool:
+        return not self.alerts.outages.lacks_majority
 
     def _check_address(self, address: Address) -> None:
         """Raise `PriomonError` if the agent must not gossip at this address."""
@@ -294,7 +311,7 @@ class Program:
         self._check_address(address)
         return address
 
-    def _page_url(self) -> str:
+    def page_url(self) -> str:
         """Return the URL of this agent's web page, or "" if other machines cannot open it."""
         if self.http is None or is_loopback(self.http.host):
             return ""
@@ -344,6 +361,8 @@ class Program:
             "alerts": self.alerts.poll,
             "shared alerting": self.shared.poll,
             "shared checks": self.checks.poll,
+            "heartbeats": self.heartbeats.poll,
+            "uptime": self.check_recorder.poll,
             "own address": self.address_tracker.poll,
         }
 
@@ -354,6 +373,7 @@ class Program:
             self.invitations.saved_file,
             self.data_usage.saved_file,
             self.alerting.state_file,
+            self.checks.uptime.saved_file,
             SavedFile(DISKS, lambda: {"disks": self.samples.machine.storage.expected}),
         ]
 
@@ -364,8 +384,7 @@ class Program:
         agent = self.agent
         if agent.last_round is None:
             return  # a stopped agent receives no messages, so its view of the cluster is stale
-        has_majority = not self.alerts.outages.lacks_majority
-        agent.registry.update(agent.now_ns(), int(time.time()), has_majority)
+        agent.registry.update(agent.now_ns(), int(time.time()), self._sees_majority())
         remove_previous_name(agent, self.previous_name)
         self.previous_name = agent.identity.name
         if agent.node.outbox:

@@ -44,7 +44,9 @@ class SharedState:
         self._state = state
         self._stores = stores = agent.node.stores
         self._publish_at = 0
+        self._pings = [store_file(agent, stores.pings)]
         self._edited_by_users = [
+            *self._pings,
             store_file(agent, stores.config),
             store_file(agent, stores.members),
         ]
@@ -53,6 +55,10 @@ class SharedState:
     async def commit(self) -> str | None:
         """Save changes made by users. Return None on success, or else an error message."""
         return await self._state.commit(self._edited_by_users)
+
+    async def commit_pings(self) -> str | None:
+        """Save the pings of heartbeats. Return None on success, or else an error message."""
+        return await self._state.commit(self._pings)
 
     async def save_incidents(self) -> None:
         """Save incidents within a second, so that a power cut does not repeat notifications."""

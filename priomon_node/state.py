@@ -4,10 +4,11 @@
     peers.json        addresses of known nodes, for finding the cluster without a seed
     invitations.json  the codes with which machines may join
     members.json      the machines that belong to the cluster, whether they are running or not
-    store-NAME.json   a copy of each shared store: config, members, incidents, status and custom
+    store-NAME.json   a copy of each shared store, such as config, members or incidents
     notes.json        the shared state of releases before 0.3.0; imported, but never changed
     data.json         how much of the data budget has been used this month
     alerts.json       pending and firing alerts, and notifications that still have to be retried
+    uptime.json       how long each check was up and down, by hour and by day
     disks.json        mount points, so that a disk that is missing after a reboot is noticed
 
 Each file is described by a `Stored` and has a version, so that later releases can read it. Files
@@ -306,7 +307,7 @@ NOTES = Stored("notes.json", _parse_notes, (unchanged,))
 DISKS = Stored("disks.json", _parse_disks, (unchanged,))
 STORES = {
     name: Stored(f"store-{name}.json", _parse_store, (unchanged,), durable=name != "status")
-    for name in ("config", "incidents", "members", "custom", "status")
+    for name in ("config", "incidents", "members", "custom", "status", "pings")
 }
 # This file is in the configuration directory, next to the key; see default_paths.py.
 CLUSTER = Stored("cluster.json", _parse_cluster, (unchanged,))

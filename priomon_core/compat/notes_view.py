@@ -24,7 +24,9 @@ class NotesView(NoteTable):
     def __init__(self, stores: Stores, bridge: NotesBridge) -> None:
         self.bridge = bridge
         self.stores = stores
-        self._viewed = [store for store in stores.all if store is not stores.status.table]
+        self._viewed = [
+            store for store in stores.all if store not in (stores.status.table, stores.pings)
+        ]
         self._now = 0  # of the last round
 
     def __len__(self) -> int:

@@ -105,6 +105,19 @@ class CustomStore(Store):
     capacity = 1024
 
 
+class PingStore(Store):
+    """The latest pings of scheduled jobs, at most three entries for each heartbeat."""
+
+    name = "pings"
+    quota = 4096
+    capacity = 2 * quota
+    full_message = "the cluster has no room for the pings of more heartbeats"
+
+    def can_evict(self, entry: Entry) -> bool:
+        """Only tombstones are evicted."""
+        return not entry.text
+
+
 class Usage(NamedTuple):
     """The fill level of a store.
 
@@ -138,6 +151,7 @@ class Stores(Receiver):
         self.members = MemberStore(self._writer)
         self.custom = CustomStore(self._writer)
         self.status = StatusStore(self._writer, lambda: replica.values.identity(replica.own).name)
+        self.pings = PingStore(self._writer)
         self.all = (
             self.config,
             self.leases,
@@ -145,6 +159,7 @@ class Stores(Receiver):
             self.members,
             self.custom,
             self.status.table,
+            self.pings,
         )
         """Every store, at the position that is its number on the wire."""
         self.peers = PeerSampler(replica, locate, random)

@@ -6,7 +6,7 @@ import time
 from collections.abc import Container, Iterable, Mapping, Sequence
 from urllib.parse import urlencode
 
-from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINE, AlertDetails, Incident, Subject
+from priomon_core.cluster.incidents import CUT_OFF, DOWN, AlertDetails, Incident, Subject
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_node.alerts import wording
@@ -60,10 +60,11 @@ def _worst_first(part: Part) -> tuple[bool, int, str, str]:
 
 
 def _subject_url(page_url: str, part: Part) -> str:
-    target = {"machine": part["node"]}
-    if not part["node"] and "subject" in part and part["subject"]["kind"] != MACHINE:
-        target = {"check": part["subject"]["name"]}
-    return f"{page_url}/#{urlencode(target)}"
+    if part["node"]:
+        return f"{page_url}/#{urlencode({'machine': part['node']})}"
+    if "subject" in part and part["subject"]["kind"] in ("check", "heartbeat"):
+        return f"{page_url}/#{urlencode({'check': part['subject']['name']})}"
+    return page_url
 
 
 def _title(parts: Sequence[Part]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 
@@ -19,6 +20,7 @@ from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.checks.local import local_check_rows
 from priomon_node.checks.probing import run_probe
 from priomon_node.checks.scheduler import Scheduler
+from priomon_node.checks.uptime import UptimeLog
 from priomon_node.checks.verdicts import VerdictTable
 from priomon_node.checks.views import CheckState, CheckView, ResultState, ResultView, check_view
 from priomon_node.network.keys import Keyring
@@ -57,6 +59,7 @@ class CheckService:
         self.catalog = CheckCatalog(agent, keyring)
         self.row_sources: list[Callable[[], Iterable[CheckView]]] = []
         """Callbacks that return the rows of other kinds of checks, such as heartbeats."""
+        self.uptime = UptimeLog()
         self._agent = agent
         self._evaluator = evaluator
         self._table = VerdictTable(agent)
@@ -153,12 +156,13 @@ class CheckService:
         rows += local_check_rows(self._evaluator.machines.values(), self._agent.node.stores.status)
         for source in self.row_sources:
             rows += source()
-        return rows
+        return [self.uptime.fill(row, time.time()) for row in rows]
 
     def row(self, name: str) -> CheckView:
         """Return the row of a shared check. Raises `UnknownCheckError`."""
         _, verdicts = self._read()
-        return self._describe(self.catalog.get(name), verdicts.get(name))
+        row = self._describe(self.catalog.get(name), verdicts.get(name))
+        return self.uptime.fill(row, time.time())
 
     async def first_results(self, name: str) -> CheckView:
         """Return the row of a new or changed check once all its machines have probed it.

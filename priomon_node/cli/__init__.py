@@ -36,6 +36,7 @@ SECTIONS: dict[str, Section] = {
         "history": "priomon_node.cli.history:history",
         "alerts": "priomon_node.cli.alerts:alerts",
         "check": "priomon_node.cli.check:check",
+        "heartbeat": "priomon_node.cli.heartbeat:heartbeat",
     },
     "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from functools import wraps
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import click
@@ -27,6 +27,9 @@ from priomon_node.network.tokens import (
     find_token,
 )
 from priomon_node.settings.values import RawValue, parse_duration
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client
 
 COMPLETION_TIMEOUT_SECONDS = 1.0
 
@@ -48,36 +51,65 @@ class Duration(click.ParamType):  # type: ignore[type-arg]
         return seconds
 
 
-def agent_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options for connecting to an agent. The command gets a `Client` and `as_json`."""
-
-    @click.option(
+_CONNECTION_OPTIONS = (
+    click.option(
         "--url",
-        default=lambda: local_agent_url(os.environ),
+        default="",
         envvar="PRIOMON_URL",
         show_default=DEFAULT_URL,
         show_envvar=True,
         help="The agent's URL.",
-    )
-    @click.option(
+    ),
+    click.option(
         "--token-file",
         type=click.Path(path_type=Path),
         envvar=TOKEN_VARIABLES,
         show_envvar=True,
         help="A file with a token for the agent.",
-    )
-    @click.option(
+    ),
+    click.option(
         "--key-file",
         type=click.Path(path_type=Path),
         help="The cluster's key file, instead of a token. It is usually found automatically.",
-    )
-    @click.option(
+    ),
+    click.option(
         "--ca-file",
         type=click.Path(path_type=Path),
         envvar="PRIOMON_CA_FILE",
         show_envvar=True,
         help="The agent's certificate or its CA's, if the system does not trust it.",
-    )
+    ),
+)
+
+
+def connection_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options whose values `open_client` takes."""
+    for option in reversed(_CONNECTION_OPTIONS):
+        command = option(command)
+    return command
+
+
+def open_client(
+    url: str, token_file: Path | None, key_file: Path | None, ca_file: Path | None
+) -> Client:
+    """Return a client for the agent at `url`, or for this machine's if that is empty.
+
+    Raises `click.UsageError` or `PriomonError`.
+    """
+    from priomon_node.client import Client
+
+    url = url or local_agent_url(os.environ)
+    parts = urlsplit(url)
+    if parts.scheme not in ("http", "https") or not parts.netloc:
+        raise click.UsageError(f"--url {url}: expected something like {DEFAULT_URL}")
+    token, local_token = _credentials(token_file, key_file)
+    return Client(url, token, ca_file, local_token=local_token)
+
+
+def agent_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options for connecting to an agent. The command gets a `Client` and `as_json`."""
+
+    @connection_options
     @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
     @wraps(command)
     def with_client(
@@ -87,13 +119,7 @@ def agent_options(command: Callable[..., None]) -> Callable[..., None]:
         ca_file: Path | None,
         **arguments: Any,
     ) -> None:
-        from priomon_node.client import Client
-
-        parts = urlsplit(url)
-        if parts.scheme not in ("http", "https") or not parts.netloc:
-            raise click.UsageError(f"--url {url}: expected something like {DEFAULT_URL}")
-        token, local_token = _credentials(token_file, key_file)
-        with closing(Client(url, token, ca_file, local_token=local_token)) as client:
+        with closing(open_client(url, token_file, key_file, ca_file)) as client:
             command(client, **arguments)
 
     return with_client

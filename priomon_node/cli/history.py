@@ -15,6 +15,7 @@ from urllib.parse import quote, urlencode
 
 import click
 
+from priomon_core.errors import PriomonError
 from priomon_core.formatting import (
     escape_spreadsheet,
     format_duration,
@@ -75,6 +76,7 @@ def _parse_at_option(_: click.Context, __: click.Parameter, text: str | None) ->
         "priomon history web-3",
         "priomon history web-3 --at 03:00",
         "priomon history web-3 --at 'yesterday 14:30' --last 15m",
+        "priomon history shop --last 7d",
         "priomon history --last 1d --csv > day.csv",
     )
 )
@@ -107,6 +109,7 @@ def history(
     """Show past events, or the past metrics of one machine.
 
     Every machine records the history of all others, so this also works for a machine that is down.
+    NODE can also be a check or heartbeat, to show its uptime, response times and outages.
     With --at alone, the period is centered on that time. With --at and --last, it ends there.
     """
     overview = agent.request("GET", "/v1/overview", "metrics")
@@ -134,29 +137,31 @@ def history(
         click.echo("\n".join([*lines, *_format_events(events), *_format_retention(oldest, now)]))
         return
 
-    metrics = [metric for metric in overview["metrics"] if only in (None, metric["name"])]
-    if not metrics:
-        names = ", ".join(metric["name"] for metric in overview["metrics"])
-        raise click.UsageError(f"--metric {only}: expected one of {names}")
-    query = {"seconds": seconds, "until": until, "points": MAX_POINTS}
+    query: Json = {"seconds": seconds, "until": until, "points": MAX_POINTS}
     if only:
         query["metric"] = only
+    machines = [each["name"] for each in overview["nodes"]]
+    check = None if node is None or node in machines else _fetch_check_chart(agent, node, query)
+    declared = overview["metrics"] if check is None else check["declared"]
+    metrics = [metric for metric in declared if only in (None, metric["name"])]
+    if not metrics:
+        names = ", ".join(metric["name"] for metric in declared)
+        raise click.UsageError(f"--metric {only}: expected one of {names}")
 
     if as_csv:
         writer = csv.writer(sys.stdout, lineterminator="\n")
         writer.writerow(["time", "node", *(metric["name"] for metric in metrics)])
-        nodes = [each["name"] for each in overview["nodes"]] if node is None else [node]
-        for name in nodes:
-            writer.writerows(_rows(_fetch_chart(agent, name, query), metrics))
-    elif node is None:
+        for name in machines if node is None else [node]:
+            writer.writerows(_rows(check or _fetch_chart(agent, name, query), metrics))
+        return
+    if node is None:
         raise click.UsageError(
-            f"--metric needs a machine, such as {overview['nodes'][0]['name']}, "
-            "or --csv for all machines"
+            f"--metric needs a machine, such as {machines[0]}, or --csv for all machines"
         )
-    elif as_json:
-        click.echo(json.dumps(_fetch_chart(agent, node, query)))
+    chart = check or _fetch_chart(agent, node, query)
+    if as_json:
+        click.echo(json.dumps(chart))
     else:
-        chart = _fetch_chart(agent, node, query)
         lines = list(_format_chart(chart, metrics, since, until, at or until))
         lines += _format_retention(chart.get("oldest_unix_seconds"), now)
         click.echo("\n".join(lines))
@@ -165,6 +170,15 @@ def history(
 def _fetch_chart(agent: Client, node: str, query: Json) -> Json:
     path = f"/v1/history/{quote(node, safe='')}?{urlencode(query)}"
     return agent.request("GET", path, "times", None, REQUEST_TIMEOUT_SECONDS)
+
+
+def _fetch_check_chart(agent: Client, name: str, query: Json) -> Json | None:
+    """Return the history of a check or heartbeat, or None if the name may be a former machine."""
+    path = f"/v1/checks/{quote(name, safe='')}/history?{urlencode(query)}"
+    try:
+        return agent.request("GET", path, "times", None, REQUEST_TIMEOUT_SECONDS)
+    except PriomonError:  # the request for the machine reports any error
+        return None
 
 
 def _fetch_events(

@@ -3,7 +3,7 @@
 Each node has an open track (a log of value changes, see blocks.py), which becomes a finished block
 every five minutes. A value lasts until the next one arrives, or until the node dies, leaves or
 stops publishing. A track has a fixed set of metrics, so a node that declares a new metric gets a
-new track.
+new track. Checks and heartbeats have tracks too, as if they were nodes.
 
 Machines without a hardware clock can start with a time that is wrong by hours. When the clock is
 corrected, the open tracks are shifted to the correct time.
@@ -12,7 +12,7 @@ corrected, the open tracks are shifted to the correct time.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from priomon_core.config import SECOND
 from priomon_core.filter import Change
@@ -43,6 +43,7 @@ class Recorder:
         self._clock = clock
         # The tracks of the current span, by node. Only a node's last track is still written.
         self._tracks: dict[str, list[NodeTrack]] = {}
+        self._subjects: set[str] = set()  # the keys in `_tracks` of current checks and heartbeats
         self._start = clock() // SPAN_NS * SPAN_NS
         self._clock_offset = clock() - agent.now_ns()
         self.clock_jumps = 0
@@ -74,6 +75,26 @@ class Recorder:
         if node in self._tracks:
             self._tracks[node][-1].end(self._current_tick())
 
+    def record_subjects(
+        self, metrics: Sequence[Metric], values: Mapping[str, Sequence[float | None]]
+    ) -> None:
+        """Record the current values of all checks and heartbeats, by their `subject_key`.
+
+        The values of those that are left out become unknown. Always pass the same `metrics`.
+        """
+        self.rotate()
+        for key in self._subjects - values.keys():
+            self.end(key)
+        self._subjects = set()
+        for key, current in values.items():
+            track = self._tracks.setdefault(key, [NodeTrack(metrics)])[-1]
+            if tuple(track.metrics) != tuple(metrics):
+                continue  # a machine has this name
+            self._subjects.add(key)
+            for channel, (metric, value) in enumerate(zip(metrics, current, strict=True)):
+                level = None if value is None else metric.level(value)
+                track.put(self._current_tick(), channel, level)
+
     def rotate(self) -> None:
         """Start new blocks with the current values if the five-minute span has ended."""
         now = self._clock()
@@ -94,11 +115,14 @@ class Recorder:
     def _begin_span(self, start: int) -> None:
         """Finish the open blocks, and start new ones for the span at `start` (Unix ns)."""
         previous = self._tracks
+        follows_directly = start == self._start + SPAN_NS  # not so after a suspend
         self._finish()
         self._start = start
         for node, tracks in previous.items():
             if (identity := self._identity_if_active(node)) is not None:
                 self._tracks[node] = [_continue_track(tracks[-1], identity.metrics, 0)]
+            elif node in self._subjects and follows_directly:
+                self._tracks[node] = [_continue_track(tracks[-1], tracks[-1].metrics, 0)]
 
     def _shift_tracks(self, jump: int) -> None:
         """Shift the timestamps of the open tracks after the clock has jumped by `jump` (ns).

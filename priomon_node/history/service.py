@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
+from priomon_core.metrics import Metric
 from priomon_node.agent import Agent
 from priomon_node.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.history.archive import ADVICE_BY_CODE, Archive, RepairedError
@@ -106,6 +107,13 @@ class History:
         self._recorder = Recorder(agent, self._clock)
         self._record_event(agent.identity.name, "started", UP.singular)
         self._log.listeners.append(self._on_report)
+
+    def record_subjects(
+        self, metrics: Sequence[Metric], values: Mapping[tuple[str, str], Sequence[float | None]]
+    ) -> None:
+        """Record the current values of all checks and heartbeats, by their kind and name."""
+        by_key = {subject_key(*subject): current for subject, current in values.items()}
+        self._recorder.record_subjects(metrics, by_key)
 
     async def run(self) -> None:
         """Write to disk periodically."""

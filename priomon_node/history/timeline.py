@@ -13,6 +13,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from hashlib import blake2b
 from typing import Any
 
 from priomon_core.identity import MAX_NAME_BYTES, truncate_utf8
@@ -46,7 +47,11 @@ PLURAL_TEXTS = {
 
 def subject_key(kind: str, name: str) -> str:
     """Return the name under which the history files a check or heartbeat, as if it were a node."""
-    return truncate_utf8(f"{kind}:{name}", MAX_NAME_BYTES)
+    key = f"{kind}:{name}"
+    if len(key.encode()) <= MAX_NAME_BYTES:  # peers accept no longer name
+        return key
+    suffix = "~" + blake2b(key.encode(), digest_size=3).hexdigest()
+    return truncate_utf8(key, MAX_NAME_BYTES - len(suffix)) + suffix
 
 
 def shorten(text: str) -> str:

@@ -33,7 +33,8 @@ from priomon_node.settings.values import is_loopback
 
 HEALTH_PATHS = ("/healthz", "/readyz")  # health checks send no token, and these reveal no secrets
 STATIC_PREFIX = "/static/"  # error pages need the style sheet too
-PUBLIC_PREFIXES = ("/login", STATIC_PREFIX)  # needed for logging in
+PING_PREFIX = "/ping/"  # the rest of the path is a heartbeat's token, which its handler checks
+PUBLIC_PREFIXES = ("/login", STATIC_PREFIX, PING_PREFIX)
 API_PREFIXES = ("/v1/", "/api/")  # cross-site navigation to these paths is rejected
 MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.py
 

@@ -34,9 +34,12 @@ from priomon_core.shared.store import StoreFullError
 from priomon_node import machines
 from priomon_node.alerts import views
 from priomon_node.alerts.silences import Silence, end_silence, start_silence
+from priomon_node.checks.recording import describe_metrics, subject_kind
 from priomon_node.data_usage import DataUsage, ResourceUsage
 from priomon_node.health import find_problems, stuck_reason
+from priomon_node.heartbeats.service import HeartbeatService, UnknownHeartbeatError
 from priomon_node.history.blocks import TIERS
+from priomon_node.history.timeline import subject_key
 from priomon_node.machines import Json
 from priomon_node.measure import AccessDenied
 from priomon_node.network.invitations import InvitationError, Invitations
@@ -49,6 +52,7 @@ from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.endpoints import ROUTES, endpoint, read_json_body
+from priomon_node.web.heartbeats import HeartbeatsApi
 from priomon_node.web.overview import Overview
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
@@ -77,6 +81,7 @@ NODES_PER_BATCH = 100
 # Exceptions whose message is meant for the client, and the HTTP status of each.
 ERROR_STATUSES: dict[type[Exception], int] = {
     SettingError: 400,
+    UnknownHeartbeatError: 404,
     StoreFullError: 409,
     MemberError: 409,
     QueryError: 409,
@@ -90,6 +95,7 @@ DURABLE_PATHS = (
     "/v1/nodes/",
     "/v1/checks",
     "/v1/check-definitions",
+    "/v1/heartbeats",
 )
 
 
@@ -100,6 +106,7 @@ class Components(Protocol):
     alerts: AlertEvaluator
     checks: CheckService
     data_usage: DataUsage
+    heartbeats: HeartbeatService
     history: History | None
     http: Address | None
     invitations: Invitations
@@ -113,6 +120,9 @@ class Components(Protocol):
     state: StateDirectory
     stop: asyncio.Event
     supervisor: Supervisor
+
+    def page_url(self) -> str:
+        """Return the URL of this agent's web page, or "" if other machines cannot open it."""
 
     def reload(self) -> list[str]:
         """Reload the settings, and return the errors that prevented it."""
@@ -299,18 +309,35 @@ class Api:
     @endpoint("GET /v1/history/{name:machine}")
     async def get_node_history(self, request: Request) -> Json:
         """Return a node's history: ?seconds=3600&until=UNIX&points=300&metric=cpu."""
+        result = await self._query_chart(request.path_params["name"], request)
+        # A removed machine still has a history, so the name is checked only if nothing was found.
+        if not result["metrics"] and not result["events"]:
+            self._require_known_name(request)
+        return result
+
+    @endpoint("GET /v1/checks/{name}/history")
+    async def get_check_history(self, request: Request) -> Json:
+        """Return the history of a shared check or a heartbeat, in the same form as a node's.
+
+        `declared` is added, with the name, unit and scale of each metric.
+        """
+        name = request.path_params["name"]
+        rows = self._program.checks.rows()
+        kinds = [subject_kind(row) for row in rows if (row["node"], row["name"]) == (None, name)]
+        for kind in kinds or ("check", "heartbeat"):  # a removed one still has a history
+            result = await self._query_chart(subject_key(kind, name), request)
+            if kinds or result["metrics"] or result["events"]:
+                return result | {"node": name, "declared": describe_metrics()}
+        raise HTTPException(404, f"there is no shared check or heartbeat named {name!r}")
+
+    async def _query_chart(self, key: str, request: Request) -> Json:
         history = self._history
         now = time.time()
         seconds = _number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS)
         until = _number_parameter(request, "until", now, now)
         points = ceil(_number_parameter(request, "points", 300, MAX_POINTS))
-        name = request.path_params["name"]
         metric = request.query_params.get("metric")
-        result = await history.query_node(name, until - seconds, until, points, metric)
-        # A removed machine still has a history, so the name is checked only if nothing was found.
-        if not result["metrics"] and not result["events"]:
-            self._require_known_name(request)
-        return result
+        return await history.query_node(key, until - seconds, until, points, metric)
 
     @endpoint("GET /v1/happened")
     async def list_past_events(self, request: Request) -> Json:
@@ -592,6 +619,7 @@ def create_app(
     features = [
         Api(program, tokens, events, leave),
         ChecksApi(program),
+        HeartbeatsApi(program),
     ]
     by_class = {type(feature).__name__: feature for feature in features}
     routes: list[BaseRoute] = []

@@ -18,6 +18,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_node.checks.recording import METRICS as CHECK_METRICS
 from priomon_node.history.archive import Archive, RepairedError
 from priomon_node.history.blocks import (
     EXACT,
@@ -29,7 +30,12 @@ from priomon_node.history.blocks import (
     read_segments,
 )
 from priomon_node.history.service import DISK_TIMEOUT_SECONDS, History
-from priomon_node.history.timeline import MAX_TEXT_LENGTH, build_timeline, remove_duplicates
+from priomon_node.history.timeline import (
+    MAX_TEXT_LENGTH,
+    build_timeline,
+    remove_duplicates,
+    subject_key,
+)
 from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
@@ -548,3 +554,30 @@ def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
         409,
         {"error": "this agent keeps no history; set `state_dir`, and set `history` to a size"},
     )
+
+
+def test_check_has_values_across_spans_and_events_without_a_machine(harness: Harness) -> None:
+    harness.history.record_subjects(CHECK_METRICS, {("check", "shop"): (100.0, 20.0)})
+    harness.wait(400)
+    harness.history.record_subjects(CHECK_METRICS, {("check", "shop"): (0.0, None)})
+    fields = {"name": "", "rule": "check_down", "subject": "shop", "subject_kind": "check"}
+    harness.report("alert fires", **fields, summary="shop is down")
+    harness.wait(100)
+    harness.history.record_subjects(CHECK_METRICS, {})  # the check was paused
+    harness.wait(100)
+    harness.close()
+    harness.restart()
+
+    chart = asyncio.run(harness.history.query_node("check:shop", START, START + 600, 6))
+    assert chart["metrics"]["uptime"]["mean"] == [100, 100, 100, 100, 0, None]
+    response_times = chart["metrics"]["response_time"]["mean"]
+    assert response_times == [pytest.approx(20, rel=0.02)] * 4 + [None] * 2
+    timeline = asyncio.run(harness.history.events(START, START + 600))["events"]
+    [entry] = [entry for entry in timeline if entry["kind"] == "check"]
+    assert (entry["nodes"], entry["text"]) == ([], "shop is down")
+    assert entry["subject"] == {"kind": "check", "name": "shop"}
+
+
+def test_long_names_of_checks_stay_distinct_and_fit_in_a_node_name() -> None:
+    keys = {subject_key("heartbeat", "x" * 62 + end) for end in "ab"}
+    assert len({Identity(key, 1, OTHER.address).name for key in keys}) == 2

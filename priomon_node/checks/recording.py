@@ -1,0 +1,76 @@
+"""Records the states of all checks in the uptime log and in the history."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from priomon_core.config import SECOND
+from priomon_core.metrics import Metric
+from priomon_node.alerts.sources import WARM_UP_NS
+from priomon_node.checks.uptime import IS_UP, UptimeLog
+from priomon_node.checks.views import CheckView
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+    from priomon_node.history.service import History
+
+INTERVAL_NS = 5 * SECOND
+# The series that the history has for each shared check and heartbeat.
+METRICS = (
+    Metric("uptime", "%", 0.1),
+    Metric("response_time", "ms", 1.1, scale="log", floor=0.1),
+)
+
+
+class CheckRecorder:
+    """Samples the `rows` of all checks, while `sees_majority` says that they can be trusted."""
+
+    def __init__(
+        self,
+        agent: Agent,
+        rows: Callable[[], Sequence[CheckView]],
+        sees_majority: Callable[[], bool],
+        uptime: UptimeLog,
+        history: History | None,
+    ) -> None:
+        self._agent = agent
+        self._rows = rows
+        self._sees_majority = sees_majority
+        self._uptime = uptime
+        self._history = history
+        self._due_at = agent.started_ns + WARM_UP_NS
+
+    def poll(self) -> None:
+        """Record the current states if that is due. Call this once a second."""
+        now = self._agent.now_ns()
+        if now < self._due_at:
+            return
+        self._due_at = now + INTERVAL_NS - SECOND // 2  # calls can be slightly early
+        is_current = self._agent.last_round is not None and self._sees_majority()
+        rows = self._rows() if is_current else ()
+        self._uptime.record(rows, now / SECOND, time.time())
+        if self._history is not None:
+            # A machine's own checks are metrics of that machine, which the history has already.
+            values = {
+                (subject_kind(row), row["name"]): _values(row)
+                for row in rows
+                if row["node"] is None and row["state"] in IS_UP
+            }
+            self._history.record_subjects(METRICS, values)
+
+
+def describe_metrics() -> list[dict[str, str]]:
+    """Return the name, unit and scale of each series in a check's history."""
+    return [{"name": metric.name, "unit": metric.unit, "scale": metric.scale} for metric in METRICS]
+
+
+def subject_kind(row: CheckView) -> str:
+    """Return the kind of subject that a row is in alerts and in the history."""
+    return "heartbeat" if row["kind"] == "heartbeat" else "check"
+
+
+def _values(row: CheckView) -> tuple[float, float | None]:
+    seconds = row["response_seconds"]
+    return 100.0 * IS_UP[row["state"]], None if seconds is None else 1000 * seconds

@@ -1,0 +1,103 @@
+"""The definition of a heartbeat, and its conversion from and to JSON fields."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from hashlib import blake2b
+from typing import Any
+
+from priomon_core.errors import SettingError
+from priomon_core.formatting import format_duration
+from priomon_node.checks.definitions import validate_name
+from priomon_node.heartbeats.schedule import Cron, Interval, Schedule, typical_interval
+from priomon_node.settings.values import RawValue, parse_duration
+
+KIND = "heartbeat"
+MAX_HEARTBEATS = 100
+TOKEN_BYTES = 16
+MIN_INTERVAL_SECONDS = 10
+MAX_SECONDS = 366 * 86_400  # for the interval and the grace period
+# The default grace period is a share of the interval, within these limits.
+DEFAULT_GRACE_SHARE = 0.1
+MIN_DEFAULT_GRACE_SECONDS = 60
+MAX_DEFAULT_GRACE_SECONDS = 3600
+REQUEST_KEYS = ("name", "every", "cron", "timezone", "grace")
+
+
+@dataclass(frozen=True)
+class Heartbeat:
+    """A job that is expected to ping on a schedule. It is late `grace_seconds` after a due time."""
+
+    name: str
+    schedule: Schedule
+    grace_seconds: float
+    token: str = field(repr=False)
+    """The secret in the ping URL. It is random, so it does not depend on the cluster's key."""
+    paused: bool = False
+
+    @cached_property
+    def id(self) -> str:
+        """The key of the job's pings. A new heartbeat with the same name gets a new one."""
+        return blake2b(self.token.encode(), digest_size=8).hexdigest()
+
+    def to_stored(self) -> dict[str, Any]:
+        """Return the fields for the configuration store, including the token."""
+        fields = {"grace": self.grace_seconds, "token": self.token, "paused": self.paused}
+        if isinstance(self.schedule, Interval):
+            return {"every": self.schedule.seconds, **fields}
+        return {"cron": self.schedule.expression, "timezone": self.schedule.timezone, **fields}
+
+    @classmethod
+    def from_stored(cls, name: str, fields: Mapping[str, Any]) -> Heartbeat:
+        """Parse the result of `to_stored`. Raises `ValueError`, `TypeError` or `LookupError`."""
+        schedule: Schedule
+        if "every" in fields:
+            schedule = Interval(float(fields["every"]))
+        else:
+            schedule = Cron(str(fields["cron"]), str(fields["timezone"]))
+        grace = float(fields["grace"])
+        return cls(name, schedule, grace, str(fields["token"]), bool(fields["paused"]))
+
+
+def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
+    """Return a heartbeat with a new token for a user's request. Raises `SettingError`.
+
+    A field that is None counts as missing.
+    """
+    given = {key: str(value) for key, value in fields.items() if value is not None}
+    for key in given:
+        if key not in REQUEST_KEYS:
+            raise SettingError(f"{key}: no such key; expected one of {', '.join(REQUEST_KEYS)}")
+    name = validate_name(given.get("name", ""))
+    schedule = _parse_schedule(given)
+    interval = typical_interval(schedule, unix_now)  # this also validates a cron expression
+    if "grace" in given:
+        grace = _parse_seconds("grace", given["grace"], minimum=1)
+    else:
+        grace = round(DEFAULT_GRACE_SHARE * interval)
+        grace = min(max(grace, MIN_DEFAULT_GRACE_SECONDS), MAX_DEFAULT_GRACE_SECONDS)
+    return Heartbeat(name, schedule, grace, secrets.token_hex(TOKEN_BYTES))
+
+
+def _parse_schedule(given: Mapping[str, str]) -> Schedule:
+    if ("every" in given) == ("cron" in given):
+        raise SettingError("expected either every, such as 1d, or cron, such as '0 3 * * *'")
+    if "cron" in given:
+        return Cron(" ".join(given["cron"].split()), given.get("timezone", "UTC"))
+    if "timezone" in given:
+        raise SettingError("timezone: only a cron schedule has a time zone")
+    return Interval(_parse_seconds("every", given["every"], MIN_INTERVAL_SECONDS))
+
+
+def _parse_seconds(key: str, text: str, minimum: float) -> float:
+    try:
+        seconds = parse_duration(RawValue(text, key))
+    except SettingError as error:
+        raise SettingError(f"{key}: {error}") from None
+    if not minimum <= seconds <= MAX_SECONDS:
+        limits = f"{format_duration(minimum)} to {format_duration(MAX_SECONDS)}"
+        raise SettingError(f"{key}: expected {limits}, found {text}")
+    return seconds

@@ -1,0 +1,97 @@
+"""Keeps the latest pings of each heartbeat in the replicated ping store.
+
+A heartbeat has up to three entries, each of which any agent may overwrite:
+
+    reset ID    the heartbeat was added, resumed or given a new schedule
+    start ID    the latest run began
+    end ID      the latest run ended; the text is "ok", "fail" or an exit code
+
+The entries contain no times. Their age is a duration that the store carries along, so the result is
+the same on machines whose clocks disagree.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from priomon_core.errors import SettingError
+from priomon_core.shared.store import Store
+
+START, SUCCESS, FAILURE = "start", "ok", "fail"
+MAX_EXIT_CODE = 255
+# An age loses up to a second on each hop, so ages this close do not show which ping came first.
+AGE_TOLERANCE_SECONDS = 5
+
+
+class Pings(NamedTuple):
+    """The latest pings of one job. Ages are in seconds, and None if there was no such ping."""
+
+    reset_age: int | None = None
+    end_age: int | None = None
+    outcome: str = ""  # of the latest run: `SUCCESS`, `FAILURE`, or an exit code other than 0
+    running_seconds: int | None = None  # the age of a start that no end has followed
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether the latest run failed."""
+        return self.outcome not in ("", SUCCESS)
+
+
+def parse_event(text: str) -> str:
+    """Return the event that the end of a ping URL stands for. Raises `SettingError`."""
+    if text in (START, FAILURE):
+        return text
+    if not text:
+        return SUCCESS
+    if text.isascii() and text.isdecimal() and len(text) <= 3 and int(text) <= MAX_EXIT_CODE:
+        return str(int(text)) if int(text) else SUCCESS
+    raise SettingError(f"expected start, fail or an exit code from 0 to {MAX_EXIT_CODE}")
+
+
+class PingLog:
+    """The pings in `store`, by the id of a heartbeat. `now` is the agent's time (ns)."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+
+    def read(self, job: str, now: int) -> Pings:
+        """Return the latest pings of a job."""
+        reset, start, end = (self._store.get(key, now) for key in _keys(job))
+        running_seconds = None
+        if start is not None:
+            # A quick job may ping two agents, whose clocks put the end before the start.
+            follows_end = end is None or (
+                start.version > end.version and start.age + AGE_TOLERANCE_SECONDS < end.age
+            )
+            if follows_end:
+                running_seconds = start.age
+        return Pings(
+            reset_age=None if reset is None else reset.age,
+            end_age=None if end is None else end.age,
+            outcome="" if end is None else end.text,
+            running_seconds=running_seconds,
+        )
+
+    def record(self, job: str, event: str, now: int) -> None:
+        """Record a ping. `event` is a result of `parse_event`."""
+        _, start_key, end_key = _keys(job)
+        self._store.put({start_key if event == START else end_key: event}, now, None)
+
+    def reset(self, job: str, now: int) -> None:
+        """Start waiting for the job's next ping from now."""
+        reset_key, _, _ = _keys(job)
+        self._store.put({reset_key: "reset"}, now, None)
+
+    def clear_problems(self, job: str, now: int) -> None:
+        """Forget a run that has failed or has not ended."""
+        _, start_key, end_key = _keys(job)
+        has_failed = self.read(job, now).has_failed
+        self._store.remove([start_key, end_key] if has_failed else [start_key], now)
+
+    def remove(self, job: str, now: int) -> None:
+        """Remove all entries of a job."""
+        self._store.remove(_keys(job), now)
+
+
+def _keys(job: str) -> tuple[str, str, str]:
+    return f"reset {job}", f"start {job}", f"end {job}"

@@ -1,0 +1,169 @@
+"""Manages the cluster's heartbeats on one agent, and accepts their pings."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from hmac import compare_digest
+from typing import Any
+
+from priomon_core.config import SECOND
+from priomon_core.errors import PriomonError, SettingError
+from priomon_node.agent import Agent
+from priomon_node.checks.views import CheckView, check_view
+from priomon_node.encrypted_table import EncryptedTable
+from priomon_node.heartbeats.definitions import KIND, MAX_HEARTBEATS, Heartbeat, parse_heartbeat
+from priomon_node.heartbeats.pings import PingLog, Pings
+from priomon_node.heartbeats.schedule import typical_interval
+from priomon_node.heartbeats.status import JobStatus, job_status
+from priomon_node.network.keys import Keyring
+from priomon_node.settings.values import suggest_name
+
+# Every ping is written to all disks of the cluster, so an agent limits them for each heartbeat.
+PING_BURST = 20
+PING_INTERVAL_SECONDS = 3  # after a burst
+# A heartbeat that has had no entry in the ping store for this long has lost them.
+LOST_PINGS_NS = 180 * SECOND
+
+
+class UnknownHeartbeatError(SettingError):
+    """There is no heartbeat with the given name."""
+
+
+class TooManyPingsError(PriomonError):
+    """A heartbeat has exceeded its rate limit."""
+
+
+class HeartbeatService:
+    """The heartbeats of the cluster.
+
+    `keyring` returns the cluster's keys, or None. `sees_majority` returns whether this agent can
+    reach most machines. A change spreads at once, but the caller has to save it to disk.
+    """
+
+    def __init__(
+        self, agent: Agent, keyring: Callable[[], Keyring | None], sees_majority: Callable[[], bool]
+    ) -> None:
+        self.sees_majority = sees_majority
+        self._agent = agent
+        self._table = EncryptedTable(agent, keyring, KIND, Heartbeat.from_stored, MAX_HEARTBEATS)
+        self._log = PingLog(agent.node.stores.pings)
+        self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
+        self._without_pings_since: dict[str, int] = {}  # ns, by id
+
+    # Definitions
+
+    @property
+    def heartbeats(self) -> Mapping[str, Heartbeat]:
+        """The heartbeats, sorted by name."""
+        return self._table.read()
+
+    def is_stored(self, name: str) -> bool:
+        """Return whether a heartbeat exists, even if this agent cannot read it."""
+        return self._table.has_record(name)
+
+    def get(self, name: str) -> Heartbeat:
+        """Return the heartbeat with this name. Raises `UnknownHeartbeatError`."""
+        if name in self.heartbeats:
+            return self.heartbeats[name]
+        advice = "`priomon heartbeat list` shows all heartbeats"
+        if suggestion := suggest_name(name, self.heartbeats):
+            advice = f"did you mean {suggestion}?"
+        raise UnknownHeartbeatError(f"there is no heartbeat named {name!r}; {advice}")
+
+    def find_by_token(self, token: str) -> Heartbeat | None:
+        """Return the heartbeat that has this token, or None."""
+        encoded = token.encode(errors="replace")
+        for heartbeat in self.heartbeats.values():
+            if compare_digest(heartbeat.token.encode(), encoded):
+                return heartbeat
+        return None
+
+    def put(self, fields: Mapping[str, Any]) -> Heartbeat:
+        """Add a heartbeat, or change one while keeping its token. Raises `SettingError`."""
+        heartbeat = parse_heartbeat(fields, time.time())
+        previous = self.heartbeats.get(heartbeat.name)
+        if previous is not None:
+            heartbeat = replace(heartbeat, token=previous.token, paused=previous.paused)
+        if heartbeat != previous:
+            self._table.put(heartbeat.name, heartbeat.to_stored())
+        if previous is None or previous.schedule != heartbeat.schedule:
+            self._log.reset(heartbeat.id, self._agent.now_ns())
+            self._agent.flush()
+        return heartbeat
+
+    def remove(self, name: str) -> None:
+        """Remove a heartbeat. Its URL stops working. Raises `UnknownHeartbeatError`."""
+        self._log.remove(self.get(name).id, self._agent.now_ns())
+        self._table.remove(name)
+
+    def set_paused(self, name: str, paused: bool) -> None:
+        """Pause a heartbeat, or resume it with a clean slate. Raises `SettingError`."""
+        heartbeat = self.get(name)
+        if heartbeat.paused == paused:
+            return
+        if not paused:
+            now = self._agent.now_ns()
+            self._log.clear_problems(heartbeat.id, now)
+            self._log.reset(heartbeat.id, now)
+        self._table.put(name, replace(heartbeat, paused=paused).to_stored())
+
+    def poll(self) -> None:
+        """Maintain the stored heartbeats. Call this about once a second."""
+        self._table.poll(self.sees_majority())
+        self._replace_lost_pings()
+
+    def _replace_lost_pings(self) -> None:
+        """Restart the wait for jobs whose entries no machine has. They could never become late."""
+        now = self._agent.now_ns()
+        previous, self._without_pings_since = self._without_pings_since, {}
+        if not self.sees_majority():
+            return
+        for heartbeat in self.heartbeats.values():
+            if self.pings(heartbeat) == Pings():
+                since = self._without_pings_since[heartbeat.id] = previous.get(heartbeat.id, now)
+                if now - since >= LOST_PINGS_NS:
+                    self._log.reset(heartbeat.id, now)
+
+    # Pings
+
+    def ping(self, heartbeat: Heartbeat, event: str) -> None:
+        """Record a result of `parse_event`, and send it to peers. Raises `TooManyPingsError`."""
+        now = self._agent.now_ns()
+        self._bucket_full_at = {job: at for job, at in self._bucket_full_at.items() if at > now}
+        full_at = self._bucket_full_at.get(heartbeat.id, now) + PING_INTERVAL_SECONDS * SECOND
+        if full_at > now + PING_BURST * PING_INTERVAL_SECONDS * SECOND:
+            raise TooManyPingsError(
+                f"a heartbeat may ping {PING_BURST} times at once and then every "
+                f"{PING_INTERVAL_SECONDS} s; this ping was not recorded"
+            )
+        self._bucket_full_at[heartbeat.id] = full_at
+        self._log.record(heartbeat.id, event, now)
+        self._agent.flush()
+
+    def pings(self, heartbeat: Heartbeat) -> Pings:
+        """Return a job's latest pings."""
+        return self._log.read(heartbeat.id, self._agent.now_ns())
+
+    def status(self, heartbeat: Heartbeat) -> JobStatus:
+        """Return a job's state according to the pings that this agent has."""
+        return job_status(heartbeat, self.pings(heartbeat), time.time())
+
+    # Views
+
+    def rows(self) -> list[CheckView]:
+        """Return the heartbeats' rows for `GET /v1/checks`."""
+        return [self.row(heartbeat) for heartbeat in self.heartbeats.values()]
+
+    def row(self, heartbeat: Heartbeat) -> CheckView:
+        """Return one heartbeat's row. Its `target` is the schedule."""
+        status = self.status(heartbeat)
+        if not heartbeat.paused and not self.sees_majority():
+            status = JobStatus("unknown", "this machine is cut off and may have missed pings")
+        row = check_view(heartbeat.name, KIND, str(heartbeat.schedule), status.state, status.reason)
+        row["since_seconds"] = status.since_seconds
+        with suppress(SettingError):  # the reason already says so
+            row["every_seconds"] = typical_interval(heartbeat.schedule, time.time())
+        return row

@@ -1,0 +1,65 @@
+"""Derives the state of a job from its heartbeat and its latest pings."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from priomon_core.errors import SettingError
+from priomon_core.formatting import format_duration
+from priomon_node.checks.views import CheckState
+from priomon_node.heartbeats.definitions import Heartbeat
+from priomon_node.heartbeats.pings import FAILURE, Pings
+
+
+class JobStatus(NamedTuple):
+    """The state of a job. A job can have failed and be late at the same time."""
+
+    state: CheckState
+    reason: str
+    since_seconds: float | None = None  # how long the job has been down
+    due_in_seconds: float | None = None  # negative if overdue; None if unknown or paused
+    lateness: str = ""  # why the job is late, such as "last ran 26 h ago"
+    failure: str = ""  # how the latest run failed, such as "failed with exit code 3"
+
+
+def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus:
+    """Return the state of a job.
+
+    A job is late once the grace period has passed since its next ping was due, or since it reported
+    a start. A job that has never reported is due one interval after it was added.
+    """
+    if heartbeat.paused:
+        return JobStatus("paused", "")
+    ages = [age for age in (pings.reset_age, pings.end_age) if age is not None]
+    if not ages:
+        return JobStatus("unknown", "this machine has not received the job's pings yet")
+    try:
+        due_in = heartbeat.schedule.next_due(unix_now - min(ages)) - unix_now
+    except SettingError as error:  # such as a time zone that only the other machines know
+        return JobStatus("unknown", f"this machine cannot use the schedule: {error}")
+
+    running = pings.running_seconds
+    if running is not None:
+        activity = f"started {_ago(running)} and has not finished"
+    elif pings.end_age is not None:
+        activity = f"last ran {_ago(pings.end_age)}"
+    else:
+        activity = "has never reported"
+    late_seconds = max(-due_in, running or 0) - heartbeat.grace_seconds
+    lateness = activity if late_seconds > 0 else ""
+
+    if pings.has_failed and pings.end_age is not None:
+        failure = "failed" if pings.outcome == FAILURE else f"failed with exit code {pings.outcome}"
+        reason = f"the last run {failure}"
+        return JobStatus("down", reason, pings.end_age, due_in, lateness, failure)
+    if lateness:
+        return JobStatus("down", f"late: {lateness}", late_seconds, due_in, lateness)
+    if running is not None:
+        activity = f"started {_ago(running)}"
+    elif pings.end_age is None:
+        activity = "waiting for the first ping"
+    return JobStatus("unknown" if pings.end_age is None else "up", activity, None, due_in)
+
+
+def _ago(seconds: float) -> str:
+    return f"{format_duration(seconds)} ago"

@@ -1,0 +1,100 @@
+"""Tests how the uptime of checks is counted and saved."""
+
+from datetime import datetime
+
+import pytest
+
+from priomon_node.checks import uptime as uptime_module
+from priomon_node.checks.uptime import DAYS, HOURS, UPTIME_FILE, UptimeLog
+from priomon_node.checks.views import check_view
+
+NOON = datetime(2026, 6, 1, 12).timestamp()
+DAY = 86_400
+
+
+def row(state, name="shop", node=None):
+    return check_view(name, "http", "", state) | {"node": node}
+
+
+class Harness:
+    def __init__(self):
+        self.log = UptimeLog()
+        self.seconds = 0
+
+    def spend(self, seconds, *rows):
+        """Record these rows every 10 s."""
+        for _ in range(seconds // 10):
+            self.log.record(rows, self.seconds, NOON + self.seconds)
+            self.seconds += 10
+
+    def read(self, **identity):
+        self.spend(70)  # the summaries are cached for a minute
+        return self.log.fill(row("up", **identity), NOON + self.seconds)
+
+    def restart(self):
+        text = UPTIME_FILE.write(self.log.saved_file.content())
+        self.log = UptimeLog()
+        self.log.restore(UPTIME_FILE.read(text.encode()))
+
+
+@pytest.fixture
+def harness():
+    return Harness()
+
+
+def test_only_time_up_or_down_is_counted(harness):
+    for seconds, state in [(200, "up"), (100, "warning"), (110, "down"), (500, "unknown")]:
+        harness.spend(seconds, row(state))
+    harness.spend(500, row("paused"))
+    assert harness.read()["uptime"] == {"1d": 0.75, "30d": 0.75, "90d": 0.75}
+
+
+def test_time_in_which_the_agent_was_suspended_or_stopped_is_left_out(harness):
+    harness.spend(60, row("down"))
+    harness.seconds += 3600
+    harness.spend(60, row("down"))
+    harness.restart()
+    harness.seconds += 3600
+    harness.spend(110, row("up"))
+    assert harness.read()["uptime"]["1d"] == 0.5
+
+
+def test_each_period_covers_only_its_own_days(harness):
+    for days, state in [(60, "down"), (29, "down"), (2, "up")]:
+        harness.spend(110, row(state))
+        harness.seconds += days * DAY
+    harness.spend(110, row("up"))
+    result = harness.read()
+    assert result["uptime"] == {"1d": 1.0, "30d": 1.0, "90d": 0.666667}
+    assert result["days"] == [None] * 27 + [1.0, None, 1.0]
+
+
+def test_own_checks_of_different_machines_are_separate(harness):
+    harness.spend(100, row("up", node="a"), row("down", node="b"))
+    uptimes = [harness.read(node=node)["uptime"]["1d"] for node in ("a", "b", None)]
+    assert uptimes == [1.0, 0.0, None]
+
+
+def test_record_of_a_check_has_a_fixed_size(harness):
+    for _ in range(200):
+        harness.spend(20, row("up"))
+        harness.seconds += DAY
+    [(_, _, hours, days)] = harness.log.saved_file.content()["checks"]
+    assert (len(hours), len(days)) == (HOURS, DAYS)
+
+
+def test_wrong_clock_does_not_erase_the_record(harness):
+    harness.spend(110, row("down"))
+    harness.seconds += 1000 * DAY
+    harness.spend(110, row("up"))
+    harness.seconds -= 1000 * DAY
+    assert harness.read()["uptime"]["90d"] == 0.0
+
+
+def test_removed_check_makes_room_and_the_limit_is_reported(harness, monkeypatch):
+    monkeypatch.setattr(uptime_module, "MAX_CHECKS", 2)
+    harness.spend(30, row("up", "old"))
+    harness.spend(30, *(row("up", name) for name in "abc"))
+    assert "leaves out 1 of" in next(harness.log.warnings())
+    uptimes = [harness.read(name=name)["uptime"]["1d"] for name in ("old", "a", "b", "c")]
+    assert uptimes == [None, 1.0, 1.0, None]

@@ -1,0 +1,258 @@
+"""Tests heartbeats in a virtual cluster, from the ping to the notification."""
+
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from priomon_core.shared.store import StoreFullError
+from priomon_node.heartbeats import service as service_module
+from priomon_node.heartbeats.alerts import HeartbeatAlerts
+from priomon_node.heartbeats.definitions import MAX_HEARTBEATS
+from priomon_node.heartbeats.service import PING_BURST, HeartbeatService
+from priomon_node.network.keys import Key, Keyring
+from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.web.api import create_app
+from priomon_node.web.streams import EventSource
+from tests.support.alerting import KEYRING
+from tests.support.alerting_site import NAMES, Site
+from tests.support.app_client import call_app
+
+NEW_KEY = Key(b"n" * 32)
+FAILED = "job failed with exit code 3"
+
+
+class HeartbeatSite(Site):
+    def __init__(self, loop):
+        super().__init__(loop)
+        self.services = {}
+        self.keyrings = dict.fromkeys((*NAMES, "n3"), KEYRING)
+        self.disk_error = None
+
+    def extend(self, name, alerting):
+        agent, evaluator = self.agents[name], alerting.evaluator
+        service = self.services[name] = HeartbeatService(
+            agent, lambda: self.keyrings[name], lambda: not evaluator.outages.lacks_majority
+        )
+        evaluator.sources.add(HeartbeatAlerts(service, agent.node.stores.replicator.catch_up))
+        return [service.poll]
+
+    def add(self, every="1h", grace="5s"):
+        self.job = self.services["n0"].put({"name": "job", "every": every, "grace": grace})
+        self.wait(1)
+
+    def request(self, method, path, body=None, token=None, node="n0"):
+        async def commit():
+            return self.disk_error
+
+        program = SimpleNamespace(
+            agent=self.agents[node],
+            heartbeats=self.services[node],
+            checks=SimpleNamespace(catalog=SimpleNamespace(definitions={"shop": None})),
+            shared_state=SimpleNamespace(commit=commit, commit_pings=commit),
+            page_url=lambda: "http://10.0.0.1:7947",
+        )
+        tokens = Tokens()
+        tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
+        tokens.trusts_localhost = False
+        app = create_app(program, tokens, EventSource(), lambda: None)
+        return self.loop.run_until_complete(call_app(app, method, path, body, token))
+
+    def ping(self, suffix="", node="n0"):
+        status, _ = self.request("GET", f"/ping/{self.job.token}{suffix}", node=node)
+        return status
+
+    def isolate(self, name):
+        address = self.agents[name].identity.address
+        self.cut = lambda source, target: address in (source, target)
+
+    def heal(self):
+        self.cut = lambda source, target: False
+
+    @property
+    def job_titles(self):
+        parts = [part for message in self.channels[0].messages for part in message["alerts"]]
+        return [part["title"] for part in parts if part["subject"]["kind"] == "heartbeat"]
+
+
+@pytest.fixture
+def site(virtual_loop, monkeypatch):
+    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
+    site = HeartbeatSite(virtual_loop)
+    site.start(*NAMES)
+    site.wait(12)
+    return site
+
+
+def test_job_that_never_reports_is_late_once_and_recovers_once(site):
+    site.add(every="100s")
+    site.wait(110)
+    assert site.titles == []
+    site.wait(15)
+    assert site.titles == ["job is late: it has never reported"]
+    site.restart_all()
+    site.wait(15)
+    assert site.ping(node="n2") == 200
+    site.wait(90)
+    assert site.titles[1:] == ["Resolved: job is no longer late"]
+
+
+def test_failure_is_sent_although_the_agent_that_took_the_ping_dies(site):
+    site.add()
+    assert site.ping("/3", node="n1") == 200
+    site.crash("n1")
+    site.wait(20)
+    assert site.job_titles == [FAILED]
+    site.ping("/start")  # a new run is no recovery yet
+    site.wait(2)
+    assert site.services["n2"].rows()[0]["state"] == "down"
+    site.ping("/0")
+    site.wait(70)
+    assert site.job_titles == [FAILED, "Resolved: job has run successfully"]
+
+
+def test_agent_that_missed_the_ping_fetches_it_before_it_alerts(site):
+    site.add(every="60s")
+    site.wait(55)
+    # Lose the push and every comparison until the job is late for the other agents.
+    deliver = site.agents["n0"].node.stores.replicator
+    deliver.receive, deliver.round = lambda *_: None, lambda now: None
+    site.isolate("n0")
+    site.ping()
+    site.heal()
+    site.wait(11)
+    assert site.services["n1"].rows()[0]["state"] == "down"
+    del deliver.receive
+    site.wait(25)
+    assert (site.services["n1"].rows()[0]["state"], site.titles) == ("up", [])
+
+
+def test_isolated_agent_raises_no_alert_and_tells_the_job_to_ping_another(site):
+    site.add(every="30s")
+    site.isolate("n2")
+    for _ in range(3):
+        site.ping()
+        site.wait(20)
+    assert site.services["n2"].rows()[0]["state"] == "unknown"
+    assert site.ping("/start", node="n2") == 503
+    site.ping()
+    site.heal()
+    site.wait(30)
+    assert site.job_titles == []
+
+
+def test_restarted_agent_with_old_pings_raises_no_alert(site):
+    site.add()
+    site.ping("/fail")
+    site.wait(0.1)
+    site.crash("n2")
+    site.ping()
+    site.start("n2")
+    site.wait(30)
+    assert site.job_titles == []
+
+
+@pytest.mark.parametrize(
+    ("method", "path", "title"),
+    [
+        ("POST", "/v1/heartbeats/job/pause", "Resolved: job was paused"),
+        ("DELETE", "/v1/heartbeats/job", "Resolved: job was removed"),
+    ],
+)
+def test_pausing_or_removing_resolves_the_alert(site, method, path, title):
+    site.add()
+    site.ping("/3")
+    site.wait(8)
+    assert site.request(method, path, {}, "admin")[0] == 200
+    site.wait(70)
+    assert site.titles == [FAILED, title]
+
+
+def test_unreadable_definition_is_not_taken_for_removed(site):
+    site.add()
+    site.ping("/3")
+    site.wait(8)
+    site.keyrings["n1"] = Keyring((NEW_KEY,))
+    site.wait(2)
+    states = site.alerting["n1"].evaluator.incident_states()
+    assert states["heartbeat_failed:heartbeat:job"] is None
+
+
+def test_resuming_forgets_failed_and_missed_runs(site):
+    site.add(every="10s")
+    service = site.services["n0"]
+    service.set_paused("job", True)
+    site.ping("/fail")
+    site.wait(20)
+    service.set_paused("job", False)
+    site.wait(5)
+    assert (service.rows()[0]["reason"], site.titles) == ("waiting for the first ping", [])
+
+
+def test_quick_job_that_pings_two_agents_is_not_left_running(site):
+    site.add()
+    site.ping("/0", node="n1")
+    site.ping("/start", node="n2")  # it arrives late, or gets a later time from its agent's clock
+    site.wait(8)
+    assert site.services["n0"].rows()[0]["state"] == "up"
+
+
+def test_url_survives_a_new_schedule_and_a_key_rotation(site):
+    site.add()
+    assert site.services["n1"].put({"name": "job", "cron": "@daily"}).token == site.job.token
+    for keys in ((*KEYRING.keys, NEW_KEY), (NEW_KEY, *KEYRING.keys), (NEW_KEY,)):
+        site.wait(2)
+        site.keyrings = dict.fromkeys(site.keyrings, Keyring(keys))
+    site.wait(2)
+    assert [site.ping(node=name) for name in NAMES] == [200] * 3
+
+
+def test_job_whose_pings_were_lost_can_still_become_late(site, monkeypatch):
+    monkeypatch.setattr(service_module, "LOST_PINGS_NS", 5 * 10**9)
+    site.add(every="10s")
+    agent = site.agents["n0"]
+    agent.node.stores.pings.remove([f"reset {site.job.id}"], agent.now_ns())
+    site.wait(45)
+    assert site.titles == ["job is late: it has never reported"]
+
+
+def test_token_is_shown_only_to_admins_and_allows_nothing_else(site):
+    site.add()
+    token = site.job.token
+    _, as_admin = site.request("GET", "/v1/heartbeats", token="admin")
+    assert as_admin["heartbeats"][0]["ping_url"] == f"http://10.0.0.1:7947/ping/{token}"
+    assert token not in str(site.request("GET", "/v1/heartbeats", token="reader"))
+    assert token not in str(site.agents["n1"].node.stores.snapshot(site.agents["n1"].now_ns()))
+    assert site.request("GET", "/v1/heartbeats", token=token)[0] == 401
+    assert site.request("POST", "/v1/heartbeats/job/ping", {}, "reader")[0] == 403
+    assert site.request("GET", f"/ping/{token}") == (200, {"ok": True})
+
+
+def test_ping_errors_have_their_own_status(site):
+    site.add()
+    assert site.request("GET", "/ping/wrong")[0] == 404
+    assert site.ping("/256") == 400
+    site.disk_error = "No space left on device"
+    assert site.ping() == 507
+    site.disk_error = None
+    assert [site.ping() for _ in range(PING_BURST)] == [200] * (PING_BURST - 1) + [429]
+    site.wait(4)
+    assert site.ping() == 200
+    site.start("n3")
+    assert site.request("GET", "/ping/wrong", node="n3")[0] == 503
+
+
+def test_name_of_a_check_and_unknown_names_are_refused(site):
+    site.add()
+    body = {"name": "shop", "every": "1d"}
+    assert site.request("POST", "/v1/heartbeats", body, "admin")[0] == 409
+    status, response = site.request("DELETE", "/v1/heartbeats/jobs", token="admin")
+    assert (status, response["error"].endswith("did you mean job?")) == (404, True)
+
+
+@pytest.mark.verify
+def test_number_of_heartbeats_is_limited(site):
+    for number in range(MAX_HEARTBEATS):
+        site.services["n0"].put({"name": f"job-{number}", "every": "1d"})
+    with pytest.raises(StoreFullError, match="at most 100 heartbeats"):
+        site.add()
