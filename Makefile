@@ -5,6 +5,8 @@
 # make test-plain     test the core as plain Python, and compiled with AddressSanitizer
 # make test-browser   test the web pages; needs chromium and chromedriver
 # make test-containers   test docker-compose.yml; needs a Docker engine and port 4000
+# make test-windows   test the simulator and the agent under Wine; see docs/platforms.md
+# make test-arm       test the agent on 32-bit ARM under QEMU
 # make packages       build a wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
 # make lint           run ruff and mypy
@@ -26,7 +28,7 @@ TYPED := $(shell find priomon_* -name '*.pxd')
 export UV_SYSTEM_CERTS = true
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test check verify test-plain test-browser test-containers packages test-packages lint compile clean
+.PHONY: help demo test check verify test-plain test-browser test-containers test-windows test-arm packages test-packages lint compile clean
 
 help:
 	@sed -n 's/^# \{0,1\}//p; /^$$/q' Makefile
@@ -56,6 +58,12 @@ test-plain: .venv/test.stamp
 
 test-browser test-containers: test-%: compile
 	$(PYTEST) -m $*
+
+# The emulated systems are kept in this folder for the next run.
+export EMULATED ?= $(CURDIR)/.venv/emulated
+test-windows test-arm: test-%: compile
+	PATH="$(CURDIR)/$(BIN):$$PATH" tests/platforms/prepare-$* "$(EMULATED)/$*"
+	$(PYTEST) -m $* tests/platforms
 
 packages: .venv/bin/python
 	rm -rf dist

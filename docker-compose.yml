@@ -5,6 +5,7 @@ services:
   # Creates the cluster's key and the agents' HTTP token on the first start.
   key:
     image: priomon
+    pull_policy: build  # an image of this name in a registry would be a stranger's
     build: .
     entrypoint: [sh, -c]
     command:
@@ -18,6 +19,7 @@ services:
 
   node:
     image: priomon
+    pull_policy: never
     entrypoint: [python, -m, priomon_lab]
     command: [agent]
     environment:
@@ -42,6 +44,7 @@ services:
   # Starts as root only to switch to the owner of ./results, so that this user owns the output.
   orchestrator:
     image: priomon
+    pull_policy: never
     entrypoint:
       - sh
       - -c

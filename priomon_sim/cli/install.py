@@ -76,6 +76,10 @@ def compile_() -> None:
 
     This takes a few minutes and needs a C compiler. The results of simulations stay the same.
     """
+    if sys.platform == "win32":  # the compiled modules use extensions of GCC and Clang
+        raise click.ClickException(
+            "the simulator cannot be compiled on Windows; it runs as plain Python, or use WSL"
+        )
     for library in ("Cython", "setuptools"):
         if PathFinder.find_spec(library) is None:
             raise click.ClickException(

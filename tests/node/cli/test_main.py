@@ -152,3 +152,14 @@ def test_help_describes_ten_commands_and_lists_the_others_by_name_only():
     assert described == [*COMMON_COMMANDS]
     assert len(described) == 10
     assert set(priomon.commands) - set(described) <= set(more.replace(",", "").split())
+
+
+@pytest.mark.parametrize(("library", "user"), [("numpy", "simulations"), ("h11", "the agent")])
+def test_missing_library_is_attributed_to_the_part_that_needs_it(
+    monkeypatch: pytest.MonkeyPatch, library: str, user: str
+) -> None:
+    def fail(_: str) -> None:
+        raise ModuleNotFoundError(name=library)
+
+    monkeypatch.setattr("priomon_node.cli.import_module", fail)
+    assert f"{library} is not installed; {user} need" in CliRunner().invoke(main, ["up"]).output

@@ -1,0 +1,85 @@
+"""The simulator on emulated Windows, as plain Python."""
+
+import csv
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from tests.support.emulated import ROOT, Machine, emulated_python
+
+pytestmark = pytest.mark.windows
+
+SCENARIO = "nodes: 6\nduration: 5 s\nworkload: {kind: synthetic}\n"
+# These describe the machine, or the drawing of the topology, which magnifies rounding errors.
+MACHINE_TABLES = ("run", "recording")
+LAYOUT_COLUMNS = ("x", "y")
+
+
+@pytest.fixture
+def windows(tmp_path):
+    return Machine("windows", tmp_path, emulated_python("windows"))
+
+
+def read_tables(database):
+    """Return the rows of each table, without the values that depend on the machine."""
+    with closing(sqlite3.connect(database)) as connection:
+        connection.row_factory = sqlite3.Row
+        names = connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall()
+        return {
+            name: [
+                {key: value for key, value in dict(row).items() if key not in LAYOUT_COLUMNS}
+                for row in connection.execute(f'SELECT * FROM "{name}"')
+            ]
+            for (name,) in names
+            if name not in MACHINE_TABLES
+        }
+
+
+def test_loss20_exports_the_same_rows_as_on_linux(windows, tmp_path):
+    linux = Machine("linux", tmp_path)
+    exports, tables = [], []
+    for machine in (linux, windows):
+        scenario = str(ROOT / "scenarios/loss20.yaml")
+        machine.priomon("sim", scenario, "--set", "nodes=100", "-o", "out", "--quiet")
+        assert "<svg" in (machine.folder / "out/report.html").read_text("utf-8")
+        machine.priomon("sim", "export", "out/loss20.db", "sample", "-o", "sample.csv")
+        with (machine.folder / "sample.csv").open(newline="") as file:
+            exports.append(list(csv.reader(file)))
+        tables.append(read_tables(machine.folder / "out/loss20.db"))
+
+    assert len(exports[0]) > 60
+    assert exports[1] == exports[0]
+    # The edges of histogram bins are powers, whose last digit depends on the C library.
+    for row, expected in zip(*(each.pop("distribution") for each in tables), strict=True):
+        assert row == pytest.approx(expected, rel=1e-14, abs=0)
+    assert tables[1] == tables[0]
+
+
+def test_sweep_runs_in_worker_processes(windows):
+    sweep = "sweep: {grid: {gossip.fanout: [1, 2]}, seeds: 1}\n"
+    (windows.folder / "many.yaml").write_text(SCENARIO + sweep)
+    windows.run("-m", "priomon_sim", "sweep", "many.yaml", "--jobs", "2", "-o", "out")
+    assert (windows.folder / "out/sweep.html").exists()
+    assert len(read_tables(windows.folder / "out/many.db")["point"]) == 2
+
+
+def test_tuning_finds_settings(windows):
+    (windows.folder / "one.yaml").write_text(SCENARIO)
+    options = (
+        "--goal",
+        "lag_p99 <= 5 s",
+        "--minimise",
+        "bytes",
+        "--trials",
+        "2",
+        "--seeds",
+        "1..1",
+    )
+    windows.run("-m", "priomon_sim", "tune", "one.yaml", *options, "-o", "out")
+    assert list((windows.folder / "out").glob("*.yaml"))
+
+
+def test_python_api_runs_a_scenario(windows):
+    program = "from priomon import sim; print(sim.run(nodes=6, duration='5 s').db['node'].count)"
+    assert windows.run("-c", program).split() == ["6"]
