@@ -28,7 +28,13 @@ NOUNS = {
     "btrfs": "btrfs file system",
     "disk": "disk",
 }
-CONTAINER_NAMES = {"docker": "Docker", "podman": "Podman", "lxc": "LXC", "kubernetes": "Kubernetes"}
+CONTAINER_NAMES = {
+    "docker": "Docker",
+    "podman": "Podman",
+    "lxc": "LXC",
+    "kubernetes": "Kubernetes",
+    "wsl": "WSL",
+}
 
 ACCEPTED_NOTE = "Accepted. It raises an alert again if it gets worse."
 PREEXISTING_NOTE = "It has been like this since PrioMon first checked it, so it raises no alert."
@@ -116,7 +122,9 @@ def _describe_item(item: HealthItem, accepted: bool) -> Json:
 
 
 def _in_display_order(counts: Mapping[str, Counts]) -> list[tuple[str, Counts]]:
-    return [(kind, counts[kind]) for kind in {**NOUNS, **counts} if kind in counts]
+    """Return the kinds that have items, with their counts."""
+    known_first = ((kind, counts.get(kind, Counts())) for kind in {**NOUNS, **counts})
+    return [(kind, each) for kind, each in known_first if each.ok or each.not_ok]
 
 
 def _summarize(health: Health) -> str:
@@ -132,17 +140,14 @@ def _summarize(health: Health) -> str:
 
 
 def _summarize_kind(noun: str, counts: Counts) -> str:
-    total = counts.ok + counts.not_ok - counts.sources
-    if total <= 0:
+    unknown = 0 if counts.is_partial else counts.unknown  # do not count a source as an item
+    total = counts.failing + counts.warning + unknown + counts.ok
+    if not total:
         return f"{noun}s not checked"
-    labels = {
-        "failing": counts.failing,
-        "with a warning": counts.warning,
-        "unknown": counts.unknown - counts.sources,
-    }
-    details = [f"{count:,} {label}" for label, count in labels.items() if count > 0]
-    if counts.sources:
-        details.append("others not checked")
+    labels = {"failing": counts.failing, "with a warning": counts.warning, "unknown": unknown}
+    details = [f"{count:,} {label}" for label, count in labels.items() if count]
+    if counts.is_partial:
+        details.append("there may be more")
     text = f"1 {noun}" if total == 1 else f"{total:,} {noun}s"
     return f"{text} ({', '.join(details)})" if details else text
 

@@ -35,6 +35,9 @@ from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
 from priomon_node.heartbeats.service import HeartbeatService
+from priomon_node.inspection.host import Host
+from priomon_node.inventory.publisher import HEALTH_FILE
+from priomon_node.inventory.service import Inventory
 from priomon_node.logs import Log
 from priomon_node.measure.samples import Sampler
 from priomon_node.network import invitations
@@ -282,6 +285,15 @@ class Program:
         )
         self.checks.row_sources.append(self.heartbeats.rows)
         self.shared_state = SharedState(agent, self.state)
+        self.inventory = Inventory(
+            agent,
+            settings,
+            Host(self._environment, self.samples.machine.root),
+            self.samples.machine,
+            self.alerts,
+            self.peer_client,
+            await self.state.read(HEALTH_FILE),
+        )
         self.alerts.problem_sources += [
             self.shared_state.warnings,
             self.warnings,
@@ -335,6 +347,7 @@ class Program:
             "forecasts": self.alerts.run_forecasts,
             "full disks": self.alerts.run_disk_queries,
             "messages": self.messenger.run,
+            **self.inventory.tasks(),
             "probes": self.checks.run,
             "watchdog": partial(
                 self.service_manager.feed_watchdog, lambda: stuck_reason(self.agent) is None
@@ -374,6 +387,7 @@ class Program:
             self.data_usage.saved_file,
             self.alerting.state_file,
             self.checks.uptime.saved_file,
+            self.inventory.health.state_file,
             SavedFile(DISKS, lambda: {"disks": self.samples.machine.storage.expected}),
         ]
 
@@ -447,6 +461,7 @@ class Program:
                 lambda new: self.checks.set_policy(NetworkPolicy(new.check_networks)),
                 ("check_networks",),
             ),
+            ReloadStep(self.inventory.configure, ("disable_health",)),
             ReloadStep(lambda _: self.tokens.load()),
         ]
         certificate = self.certificate

@@ -10,6 +10,7 @@
     alerts.json       pending and firing alerts, and notifications that still have to be retried
     uptime.json       how long each check was up and down, by hour and by day
     disks.json        mount points, so that a disk that is missing after a reboot is noticed
+    health.json       which units had failed at first sight, and the health collectors' counters
 
 Each file is described by a `Stored` and has a version, so that later releases can read it. Files
 are replaced atomically and are readable only by their owner. A damaged file is renamed, and a file

@@ -29,14 +29,10 @@ class Acceptance(NamedTuple):
         """The key in the configuration store."""
         return _key(self.machine, self.item)
 
-    def covers(self, item: HealthItem) -> bool:
-        """Return whether the item's current health is no worse than the accepted one."""
-        return (item.state.rank, item.magnitude) <= (self.item.state.rank, self.item.magnitude)
-
 
 def accept(config: Store, machine: str, item: HealthItem, now: int) -> None:
     """Accept the current health of an item. Raises `StoreFullError`."""
-    text = encode_json([item.state, item.predicate, item.magnitude])
+    text = encode_json([item.state, item.predicate, item.damage])
     config.put({_key(machine, item): text}, now, None)
 
 
@@ -49,7 +45,7 @@ def is_accepted(config: Store, machine: str, item: HealthItem, now: int) -> bool
     """Return whether a user has accepted an item's current health, or a worse one."""
     entry = config.get(_key(machine, item), now)
     acceptance = None if entry is None else _decode(entry.key, entry.text)
-    return acceptance is not None and acceptance.covers(item)
+    return acceptance is not None and not item.is_worse_than(acceptance.item)
 
 
 def list_acceptances(config: Store, now: int, machine: str | None = None) -> list[Acceptance]:
@@ -68,8 +64,8 @@ def _decode(key: str, text: str) -> Acceptance | None:
     """Parse an entry, or return None if it is invalid. Later releases may append fields."""
     try:
         machine, kind, name = key.removeprefix(PREFIX).split("\t")
-        state, predicate, magnitude, *_ = json.loads(text)
-        item = HealthItem(kind, name, State(state), decode_text(predicate), int(magnitude))
+        state, predicate, damage, *_ = json.loads(text)
+        item = HealthItem(kind, name, State(state), decode_text(predicate), int(damage))
     except DECODE_ERRORS:
         return None
     return Acceptance(machine, item)

@@ -27,9 +27,14 @@ from priomon_core.shared.status import (
 
 COUNTS_TOPIC = "health"
 ITEMS_TOPIC = "item"
+# These items raise no alerts. They have their own topic so that the alert rules need not read them:
+# in a large cluster, every machine may have some.
+PREEXISTING_TOPIC = "preexisting"
 COUNTS_IMPORTANCE = 100
 MAX_PREDICATE_BYTES = 200
 _COUNTS_KEY = "counts"
+
+ItemKey = tuple[str, str]  # kind and name
 
 
 class HealthItem(NamedTuple):
@@ -40,13 +45,13 @@ class HealthItem(NamedTuple):
     state: State
     predicate: str
     """The reason without its subject, such as "is degraded: 1 of 2 disks"."""
-    magnitude: int = 0
+    damage: int = 0
     """Grows when the item gets worse without changing its state, as when a second disk fails."""
     preexisting: bool = False
-    """Whether the item has been in this state since PrioMon first checked it."""
+    """Whether the item's problem is an old one, which must not raise a new alert."""
 
     @property
-    def key(self) -> tuple[str, str]:
+    def key(self) -> ItemKey:
         """The kind and the name, which identify the item on its machine."""
         return self.kind, self.name
 
@@ -55,19 +60,23 @@ class HealthItem(NamedTuple):
         """The reason as a sentence."""
         return f"{self.name} {self.predicate}."
 
+    def is_worse_than(self, other: HealthItem) -> bool:
+        """Return whether this has a worse state, or the same state and more damage."""
+        return (self.state.rank, self.damage) > (other.state.rank, other.damage)
+
 
 class Counts(NamedTuple):
     """The number of items of one kind in each state.
 
-    A source that cannot be read at all, such as a container engine, is one `unknown` item that
-    stands for any number of others. `sources` says how many of the unknown items are such sources.
+    `is_partial` means that there may be more items, because their source cannot be read. The
+    source, such as a container engine, then counts as one unknown item.
     """
 
     failing: int = 0
     warning: int = 0
     unknown: int = 0
     ok: int = 0
-    sources: int = 0
+    is_partial: bool = False
 
     @property
     def not_ok(self) -> int:
@@ -76,10 +85,10 @@ class Counts(NamedTuple):
 
 
 class Health(NamedTuple):
-    """The counts of a machine by kind, and the items that have entries by `HealthItem.key`."""
+    """The counts of a machine by kind, and the items that have entries."""
 
     counts: Mapping[str, Counts]
-    items: Mapping[tuple[str, str], HealthItem]
+    items: Mapping[ItemKey, HealthItem]
 
     @property
     def problems(self) -> list[HealthItem]:
@@ -95,7 +104,7 @@ class Health(NamedTuple):
         """Return whether an item of this kind that is not listed is certainly ok or gone."""
         counts = self.counts.get(kind, Counts())
         listed = sum(item.kind == kind for item in self.problems)
-        return not counts.sources and listed == counts.not_ok
+        return not counts.is_partial and listed == counts.not_ok
 
 
 def read_health(status: StatusStore, machine: str) -> Health | None:
@@ -103,16 +112,18 @@ def read_health(status: StatusStore, machine: str) -> Health | None:
     counts = status.get_parsed(machine, COUNTS_TOPIC, _decode_counts)
     if counts is None:
         return None
-    return Health(counts, read_items(status, machine))
+    preexisting = status.get_parsed(machine, PREEXISTING_TOPIC, _decode_items) or {}
+    items = {key: item._replace(preexisting=True) for key, item in preexisting.items()}
+    return Health(counts, {**items, **read_new_items(status, machine)})
 
 
-def read_items(status: StatusStore, machine: str) -> Mapping[tuple[str, str], HealthItem]:
-    """Return the listed items of a machine, by `HealthItem.key`."""
+def read_new_items(status: StatusStore, machine: str) -> Mapping[ItemKey, HealthItem]:
+    """Return the listed items of a machine, except for the preexisting ones."""
     return status.get_parsed(machine, ITEMS_TOPIC, _decode_items) or {}
 
 
-def machines_with_items(status: StatusStore) -> Collection[str]:
-    """Return the machines that list any items. In a healthy cluster there are none."""
+def machines_with_new_items(status: StatusStore) -> Collection[str]:
+    """Return the machines for which `read_new_items` has a result; in a healthy cluster, none."""
     return status.machines_with(ITEMS_TOPIC)
 
 
@@ -120,41 +131,38 @@ def publish_health(
     status: StatusStore, counts: Mapping[str, Counts], items: Iterable[HealthItem], now: int
 ) -> None:
     """Publish the health of the local machine. The names of items must be short and printable."""
-    entries = {}
+    topics: dict[str, dict[str, StatusItem]] = {ITEMS_TOPIC: {}, PREEXISTING_TOPIC: {}}
     for item in items:
         predicate = clean_text(item.predicate, MAX_PREDICATE_BYTES)
-        text = encode_json([item.state, predicate, item.magnitude, int(item.preexisting)])
-        entries[f"{item.kind} {item.name}"] = StatusItem(text, item.state.rank)
-    summary = StatusItem(encode_json(dict(sorted(counts.items()))), COUNTS_IMPORTANCE)
-    status.publish(COUNTS_TOPIC, {_COUNTS_KEY: summary}, now)
-    status.publish(ITEMS_TOPIC, entries, now)
+        text = encode_json([item.state, predicate, item.damage])
+        topic = PREEXISTING_TOPIC if item.preexisting else ITEMS_TOPIC
+        topics[topic][f"{item.kind} {item.name}"] = StatusItem(text, item.state.rank)
+    numbers = {kind: [*map(int, counts[kind])] for kind in sorted(counts)}
+    topics[COUNTS_TOPIC] = {_COUNTS_KEY: StatusItem(encode_json(numbers), COUNTS_IMPORTANCE)}
+    status.publish_topics(topics, now)
 
 
 def _decode_counts(texts: Mapping[str, str]) -> dict[str, Counts] | None:
     """Parse the published counts, or return None if they are invalid. Releases may append more."""
+    counts = {}
     try:
-        return {
-            decode_text(kind): Counts(*map(_decode_count, numbers[: len(Counts._fields)]))
-            for kind, numbers in json.loads(texts[_COUNTS_KEY]).items()
-        }
+        for kind, numbers in json.loads(texts[_COUNTS_KEY]).items():
+            failing, warning, unknown, ok, is_partial = map(_decode_count, numbers[:5])
+            counts[decode_text(kind)] = Counts(failing, warning, unknown, ok, bool(is_partial))
     except DECODE_ERRORS:
         return None
+    return counts
 
 
-def _decode_items(texts: Mapping[str, str]) -> dict[tuple[str, str], HealthItem]:
+def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
     """Parse the published items, and skip invalid ones. Later releases may append fields."""
     items = {}
     for key, text in texts.items():
         kind, _, name = decode_text(key).partition(" ")
         try:
-            state, predicate, magnitude, preexisting, *_ = json.loads(text)
+            state, predicate, damage, *_ = json.loads(text)
             items[kind, name] = HealthItem(
-                kind,
-                name,
-                State(state),
-                decode_text(predicate),
-                _decode_count(magnitude),
-                bool(preexisting),
+                kind, name, State(state), decode_text(predicate), _decode_count(damage)
             )
         except DECODE_ERRORS:
             continue

@@ -249,7 +249,11 @@ class StatusStore:
 
         Items that are invalid or over the quota are left out and counted.
         """
-        self._topics[topic] = dict(items)
+        self.publish_topics({topic: items}, now)
+
+    def publish_topics(self, topics: Mapping[str, Mapping[str, StatusItem]], now: int) -> None:
+        """Replace the items of several topics in one write."""
+        self._topics |= {topic: dict(items) for topic, items in topics.items()}
         self._reconcile(now)
 
     def reassert(self, now: int) -> None:

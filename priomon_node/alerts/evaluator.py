@@ -29,6 +29,7 @@ from priomon_core.cluster.outages import Outages
 from priomon_core.config import SECOND
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, CHECK_UNIT, STORAGE, Metric
+from priomon_core.shared.busiest import read_busiest
 from priomon_node.agent import Agent
 from priomon_node.alerts import wording
 from priomon_node.alerts.conditions import Conditions, Finding, incident_of
@@ -410,6 +411,9 @@ class AlertEvaluator:
                 event = "alert fires"
                 text = alert.text
                 summary = alert.summary
+                if consumers := self._describe_consumers(alert):
+                    text += f" Top consumers: {consumers}."
+                    summary += f"; top consumers: {consumers}"
             fields = {"name": alert.node, "rule": alert.rule.name}
             if alert.part is not None:
                 fields |= {"subject": alert.part.name, "subject_kind": alert.part.kind}
@@ -520,10 +524,19 @@ class AlertEvaluator:
         return sorted(notices, key=notice_order)
 
     def describe(self, alert: Alert) -> str:
-        """Return an alert's text, with the result of `query_disks` appended if there is one."""
+        """Return an alert's text, with the top consumers or the result of `query_disks`."""
+        if consumers := self._describe_consumers(alert):
+            return f"{alert.text} Top consumers: {consumers}."
         if not _is_about_unnamed_disk(alert):
             return alert.text
         return f"{alert.text} {self._disk_details.get(alert.node, '')}".rstrip()
+
+    def _describe_consumers(self, alert: Alert) -> str:
+        """Return the processes that the machine blames for a CPU or memory alert, or ""."""
+        if alert.state == "resolved":
+            return ""
+        busiest = read_busiest(self._agent.node.stores.status, alert.node)
+        return wording.describe_consumers(busiest, alert.rule.metric)
 
     # Background tasks
 

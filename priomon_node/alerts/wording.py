@@ -13,13 +13,21 @@ from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINE, Subject
 from priomon_core.description import abbreviate_metric
 from priomon_core.formatting import format_duration, format_names, format_quantity
 from priomon_core.messages import State
-from priomon_core.metrics import ABSENT, CHECK_UNIT, MEMORY, STORAGE, Metric
+from priomon_core.metrics import ABSENT, CHECK_UNIT, CPU, LOAD, MEMORY, STORAGE, SWAP, Metric
+from priomon_core.shared.busiest import Busiest
 from priomon_core.shared.filesystems import FileSystem
 from priomon_node.logs import NO_AGENT
 from priomon_node.machines import FULL_PERCENT, Machine, finite_value
 from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule
 
 FILLING_METRICS = (STORAGE.name, MEMORY.name)  # these are described as "full"
+# An alert on one of these metrics names the biggest consumers of the given resource.
+RESOURCE_BY_METRIC = {
+    CPU.name: CPU.name,
+    LOAD.name: CPU.name,
+    MEMORY.name: MEMORY.name,
+    SWAP.name: MEMORY.name,
+}
 MAX_NAMED_MACHINES = 4  # a cut-off alert gives only a count if more machines are unreachable
 
 
@@ -139,6 +147,17 @@ def describe_full_filesystem(filesystem: FileSystem) -> Statement:
         details = "It is running out of inodes."
     usage = format_quantity(filesystem.percent, "%")
     return Statement(filesystem.mount, f"is {usage} full", details)
+
+
+def describe_consumers(busiest: Busiest, metric: str) -> str:
+    """Return a phrase such as "postgres (3.1 GB) and container web (800 MB)", or "" if none."""
+    resource = RESOURCE_BY_METRIC.get(metric, "")
+    unit = "%" if resource == CPU.name else "B"
+    phrases = []
+    for consumer in busiest.get(resource, ()):
+        name = f"container {consumer.name}" if consumer.kind == "container" else consumer.name
+        phrases.append(f"{name} ({format_quantity(consumer.usage(resource), unit)})")
+    return format_names(phrases) if phrases else ""
 
 
 def describe_growth(

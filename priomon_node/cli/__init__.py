@@ -37,6 +37,7 @@ SECTIONS: dict[str, Section] = {
         "alerts": "priomon_node.cli.alerts:alerts",
         "check": "priomon_node.cli.check:check",
         "heartbeat": "priomon_node.cli.heartbeat:heartbeat",
+        "accept": "priomon_node.cli.accept:accept",
     },
     "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",

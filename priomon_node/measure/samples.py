@@ -14,6 +14,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Container, Coroutine, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache, lru_cache, partial
 from importlib import import_module
@@ -33,6 +34,7 @@ from priomon_node.measure import (
     AccessDenied,
     Collector,
     Value,
+    count_cores,
     find_virtualised_files,
     is_linux,
     system,
@@ -119,6 +121,19 @@ class Machine:
         if self._limits is None:
             return False, False
         return self._limits.limits_cpu, self._limits.limits_memory
+
+    @property
+    def root(self) -> Path:
+        """The root of the file system, which tests replace."""
+        return self._root
+
+    @property
+    def cores(self) -> float:
+        """The number of logical processors, or the container's limit, which may be a fraction."""
+        if self._limits is not None and self._limits.limits_cpu:
+            with suppress(OSError):
+                return round(self._limits.cpu().limit, 2)
+        return count_cores(self._root)
 
     @property
     def memory(self) -> system.MemoryUsage | None:

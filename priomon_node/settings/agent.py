@@ -53,7 +53,10 @@ OTHER_VARIABLES = (
 # Kubernetes sets these variables in every container if a service's name starts with "priomon".
 KUBERNETES = re.compile(r"PRIOMON_(\w+_)?(SERVICE_(HOST|PORT\w*)|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")
 
+HEALTH_SOURCES = ("container", "unit", "md", "zfs", "btrfs", "disk", "process")
+
 Parser = Callable[[RawValue], Any]
+_parse_health_source = values.one_of(*HEALTH_SOURCES, "all")
 
 
 def _setting(default: str, unit: str, parse: Parser, description: str, /, **options: Any) -> Any:
@@ -246,6 +249,13 @@ class AgentSettings:
         values.list_of(str),
         "Metrics that this node does not measure. It still shows them for other nodes.",
     )
+    disable_health: tuple[str, ...] = _setting(
+        "none",
+        "names",
+        values.list_of(lambda name: _parse_health_source(RawValue(name, "disable_health"))),
+        "Sources of health that this node does not check or share: container, unit, md, zfs, "
+        "btrfs, disk, process (the list of the busiest processes), or all.",
+    )
     alerts: tuple[Rule, ...] = _setting(
         ", ".join(rule.name for rule in BUILT_IN_RULES),
         "",
@@ -351,7 +361,8 @@ READERS: dict[str, Parser] = {
     setting.name: setting.metadata["read"] for setting in fields(AgentSettings)
 }
 FILE_ONLY = ("metrics", "alerts")  # mappings, which cannot be given as a flag or variable
-REPEATABLE = ("seeds", "disable", "notify", "tags")  # flags that may be given several times
+# The flags that may be given several times
+REPEATABLE = ("seeds", "disable", "disable_health", "notify", "tags")
 
 
 def load(

@@ -162,10 +162,23 @@ AWAY = "away"
 NOT_MEASURED = "not_measured"
 SAME_NAME = "same_name"
 ALARM = "alarm"
+CONTAINER_FAILING = "container_failing"
+UNIT_FAILING = "unit_failing"
+SERVICE_UNSTABLE = "service_unstable"
+ARRAY_DEGRADED = "array_degraded"
+DISK_DEFECTS = "disk_defects"
+HEALTH_UNKNOWN = "health_unknown"
 
 # The rules that alert sources evaluate, each with its condition in words. These are about the parts
 # of a machine, such as its containers.
-PART_RULES: dict[Rule, str] = {}
+PART_RULES: dict[Rule, str] = {
+    Rule(CONTAINER_FAILING): "a container is unhealthy, has crashed or is in a crash loop",
+    Rule(UNIT_FAILING): "a systemd unit has failed or is in a crash loop",
+    Rule(SERVICE_UNSTABLE, wait=5 * MINUTE): "a container or systemd unit has a warning",
+    Rule(ARRAY_DEGRADED, "critical"): "a RAID array, ZFS pool or btrfs file system is damaged",
+    Rule(DISK_DEFECTS, "critical"): "a disk's SMART data shows defects",
+    Rule(HEALTH_UNKNOWN, wait=15 * MINUTE): "containers, units or disks can no longer be checked",
+}
 
 # These are about subjects that belong to no machine, such as checks.
 CLUSTER_RULES: dict[Rule, str] = {

@@ -53,6 +53,7 @@ from priomon_node.web import prometheus
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.endpoints import ROUTES, endpoint, read_json_body
 from priomon_node.web.heartbeats import HeartbeatsApi
+from priomon_node.web.inventory import InventoryApi
 from priomon_node.web.overview import Overview
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
@@ -65,6 +66,7 @@ if TYPE_CHECKING:
     from priomon_node.alerts.shared_config import SharedConfig
     from priomon_node.checks.service import CheckService
     from priomon_node.history.service import History
+    from priomon_node.inventory.service import Inventory
     from priomon_node.measure.samples import Sampler
     from priomon_node.network.keys import Key
     from priomon_node.shared_state import SharedState
@@ -96,6 +98,7 @@ DURABLE_PATHS = (
     "/v1/checks",
     "/v1/check-definitions",
     "/v1/heartbeats",
+    "/v1/accepted",
 )
 
 
@@ -109,6 +112,7 @@ class Components(Protocol):
     heartbeats: HeartbeatService
     history: History | None
     http: Address | None
+    inventory: Inventory
     invitations: Invitations
     messenger: Dispatcher
     reload_warnings: list[str]
@@ -289,7 +293,10 @@ class Api:
 
     def _require_known_name(self, request: Request) -> str:
         """Return the machine's name in the request's path. Raises a 404 if it is unknown."""
-        name: str = request.path_params["name"]
+        return self.require_machine(request.path_params["name"])
+
+    def require_machine(self, name: str) -> str:
+        """Return `name`. Raises a 404 if no machine has it."""
         if name not in self._machine_names():
             raise self._unknown_node(name)
         return name
@@ -616,15 +623,18 @@ def create_app(
     extra_routes: Sequence[BaseRoute] = (),
 ) -> App:
     """Create an agent's ASGI application. `leave` starts its shutdown and returns immediately."""
+    api = Api(program, tokens, events, leave)
     features = [
-        Api(program, tokens, events, leave),
+        api,
         ChecksApi(program),
         HeartbeatsApi(program),
+        InventoryApi(program, api.require_machine),
     ]
     by_class = {type(feature).__name__: feature for feature in features}
     routes: list[BaseRoute] = []
     deprecated_routes = []
-    for method, path, name in ROUTES:
+    # The error for an unknown path lists all routes, and should start with the common ones.
+    for method, path, name in sorted(ROUTES, key=lambda route: not route[2].startswith("Api.")):
         class_name, _, method_name = name.partition(".")
         respond = getattr(by_class[class_name], method_name)
         handler = _wrap_handler(respond, program, path.startswith(DURABLE_PATHS))

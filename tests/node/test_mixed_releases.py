@@ -126,7 +126,11 @@ def release_environment(commit: str, folder: Path) -> dict[str, str]:
         unpack(commit, folder / commit)
     except (OSError, subprocess.CalledProcessError):
         pytest.skip(f"git does not have commit {commit} here; try: git fetch --unshallow")
-    return {"PYTHONPATH": str(folder / commit), "PYTHONSAFEPATH": "1"}
+    return {
+        "PYTHONPATH": str(folder / commit),
+        "PYTHONSAFEPATH": "1",
+        "PRIOMON_DISABLE_HEALTH": "",  # old releases lack this setting, and ignore empty variables
+    }
 
 
 @pytest.mark.verify

@@ -46,7 +46,8 @@ class Inside:
         self.said: list[tuple[str, dict[str, Any]]] = []
         self.transport: UdpTransport | None = None
         self._settings = AgentSettings(
-            **({"name": "inside", "bind": Address("127.0.0.1", 0), "http": None} | settings)
+            **({"name": "inside", "bind": Address("127.0.0.1", 0), "http": None} | settings),
+            disable_health=("all",),
         )
         self._environment = environment or {}
         self._changed = asyncio.Event()

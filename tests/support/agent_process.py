@@ -27,6 +27,8 @@ os.execv(sys.executable, [sys.executable, *sys.argv[1:]])
 """
 # The current environment without any of PrioMon's variables.
 UNCOMMON = {name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")}
+# Keeps an agent from inspecting, and alerting on, the test machine's containers, units and disks.
+NO_INSPECTION = {"PRIOMON_DISABLE_HEALTH": "all"}
 
 
 class Running:
@@ -54,7 +56,7 @@ class Running:
                 stdin=terminal,
                 stdout=log,
                 stderr=log,
-                env=UNCOMMON | (environment or {}),
+                env=UNCOMMON | NO_INSPECTION | (environment or {}),
             )
 
     @property

@@ -300,6 +300,7 @@ def main(
             "bind": "127.0.0.1:0",
             "period": "3600",
             "sample_every": "1",
+            "disable_health": "all",
             "log_level": "warning",
         }
         settings, _ = load(given | serving | ({} if restless else {"state_dir": folder}), {})

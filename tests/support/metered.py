@@ -59,6 +59,7 @@ class Fleet:
                 "-m",
                 "priomon_node",
                 "run",
+                "--disable-health=all",
                 "--config",
                 str(settings),
                 "--name",

@@ -41,6 +41,7 @@ class Machine:
             "CONFIGURATION_DIRECTORY": f"{folder / name}/config",
             "STATE_DIRECTORY": f"{folder / name}/state",
             "PRIOMON_NAME": name,
+            "PRIOMON_DISABLE_HEALTH": "all",
         }
         self._environment = clean | own | {"PATH": f"{program.parent}:{clean['PATH']}"}
 

@@ -104,6 +104,7 @@ class Soak:
             "-m",
             "priomon_node",
             "run",
+            "--disable-health=all",
             "--name",
             f"n{number:02}",
             "--key-file",

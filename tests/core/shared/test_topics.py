@@ -8,7 +8,7 @@ from priomon_core.shared.health import (
     Counts,
     HealthItem,
     State,
-    machines_with_items,
+    machines_with_new_items,
     publish_health,
     read_health,
 )
@@ -52,11 +52,18 @@ def test_health_survives_encoding_and_lists_its_machine_only_while_it_has_items(
     publish_health(status, {"md": Counts(warning=1, ok=2)}, [DEGRADED], 0)
     health = read_health(status, "nas")
     assert health == ({"md": Counts(warning=1, ok=2)}, {("md", "md0"): DEGRADED})
-    assert health.lists_all("md") and list(machines_with_items(status)) == ["nas"]
+    assert health.lists_all("md") and list(machines_with_new_items(status)) == ["nas"]
 
     publish_health(status, {"md": Counts(ok=3)}, [], 1)
     assert read_health(status, "nas").items == {}
-    assert not machines_with_items(status)
+    assert not machines_with_new_items(status)
+
+
+def test_preexisting_item_is_listed_but_hidden_from_the_alert_rules(status):
+    unit = HealthItem("unit", "old.service", State.FAILING, "has failed", preexisting=True)
+    publish_health(status, {"unit": Counts(failing=1)}, [unit], 0)
+    assert read_health(status, "nas").problems == [unit]
+    assert not machines_with_new_items(status)
 
 
 def test_item_over_the_quota_is_counted_as_omitted(status):
@@ -69,7 +76,7 @@ def test_item_over_the_quota_is_counted_as_omitted(status):
 
 def test_unreadable_source_may_hide_items(status):
     engine = HealthItem("container", "Docker", State.UNKNOWN, "cannot be read")
-    publish_health(status, {"container": Counts(unknown=1, sources=1)}, [engine], 0)
+    publish_health(status, {"container": Counts(unknown=1, is_partial=True)}, [engine], 0)
     assert not read_health(status, "nas").lists_all("container")
 
 

@@ -70,6 +70,7 @@ class Cluster:
             "DISK_PERCENT_FILE": str(self.folder / f"{name}.percent"),
             "PYTHONPATH": ":".join(map(str, paths)),
             "PYTHONSAFEPATH": "1",
+            "PRIOMON_DISABLE_HEALTH": "" if old else "all",
         }
 
     def fill_disk(self, name, percent):

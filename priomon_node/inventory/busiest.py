@@ -1,0 +1,191 @@
+"""Finds the processes, containers and services that use the most CPU time and memory.
+
+The lists change all the time, so they are not gossiped. They are measured on request, and fetched
+from other machines over HTTP. Only during a CPU or memory alert does a machine publish its top
+three, so that they reach the notification even through NAT.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from contextlib import suppress
+from functools import partial
+
+from priomon_core.config import SECOND
+from priomon_core.errors import PriomonError
+from priomon_core.shared.busiest import (
+    FIELD_BY_METRIC,
+    Busiest,
+    Consumer,
+    publish_busiest,
+    rank_consumers,
+    read_busiest,
+)
+from priomon_core.shared.status import DECODE_ERRORS, decode_text
+from priomon_node.agent import Agent
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.wording import RESOURCE_BY_METRIC
+from priomon_node.bounded_dict import BoundedDict
+from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.inspection import containers
+from priomon_node.inspection.host import Host
+from priomon_node.inspection.usage import PROCESS, Usage, UsageMeter
+from priomon_node.inventory.publisher import HealthPublisher
+from priomon_node.machine_status import ALERT_NOTE, Json, describe_busiest
+from priomon_node.network.peers import PeerClient
+
+MAX_LISTED = 10
+SAMPLE_SECONDS = 1.0  # between the two readings from which CPU usage is computed
+TIMEOUT_SECONDS = 4.0  # shorter than the timeout of the command line's client
+CACHE_NS = 5 * SECOND  # all requests for one machine within this time share one answer
+MAX_CACHED_MACHINES = 32
+MAX_PARALLEL_REQUESTS = 4
+
+ALERT_POLL_SECONDS = 5.0
+REFRESH_PENDING_NS = 60 * SECOND  # so that the notification has recent values
+REFRESH_FIRING_NS = 600 * SECOND
+
+DISABLED_NOTE = "This machine does not share its processes; see the setting disable_health."
+NO_PROCESSES_NOTE = (
+    "To see processes too, run `sudo priomon up --service --inspect` on this machine."
+)
+
+
+class BusiestProcesses:
+    """The biggest consumers of this machine, and on request those of any other."""
+
+    def __init__(
+        self,
+        agent: Agent,
+        host: Host,
+        health: HealthPublisher,
+        evaluator: AlertEvaluator,
+        client: PeerClient,
+    ) -> None:
+        self.is_enabled = True
+        self._agent = agent
+        self._host = host
+        self._health = health
+        self._evaluator = evaluator
+        self._client = client
+        self._worker = Worker()
+        self._measuring = asyncio.Lock()
+        self._request_slots = asyncio.Semaphore(MAX_PARALLEL_REQUESTS)
+        self._answers = BoundedDict[str, tuple[int, asyncio.Future[Json]]](MAX_CACHED_MACHINES)
+
+    # Measuring
+
+    async def _measure(self) -> list[Consumer]:
+        """Return the root service's last measurement, or else take one with the agent's rights."""
+        snapshot = self._health.snapshot
+        usages: list[Usage]
+        if snapshot and snapshot.from_service and snapshot.is_fresh(self._host.monotonic_time()):
+            usages = snapshot.busiest
+        else:
+            readings = self._health.inspector.readings.get(containers.KIND, {})
+            running = containers.running_containers(readings)
+            measure = partial(UsageMeter(self._host).measure, running)
+            async with self._measuring:
+                await self._worker.call(measure)
+                await asyncio.sleep(SAMPLE_SECONDS)
+                usages = await self._worker.call(measure)
+        return [Consumer(*usage) for usage in usages]
+
+    # Publishing during an alert
+
+    async def run(self) -> None:
+        """Publish the top three while this machine has a CPU or memory alert."""
+        shared: Mapping[str, str] | None = None
+        refresh_at = 0
+        while True:
+            await sleep_until_tick(ALERT_POLL_SECONDS)
+            states = self._alert_states() if self.is_enabled else {}
+            if states == shared and (not states or self._agent.now_ns() < refresh_at):
+                continue
+            with suppress(OSError):  # no thread can be started, perhaps for lack of memory
+                await self._publish(states.keys())
+            shared = states
+            interval = REFRESH_PENDING_NS if "pending" in states.values() else REFRESH_FIRING_NS
+            refresh_at = self._agent.now_ns() + interval
+
+    def _alert_states(self) -> dict[str, str]:
+        """Return "pending" or "firing" for each resource about which this machine has an alert."""
+        states: dict[str, str] = {}
+        own_name = self._agent.identity.name
+        for alert in self._evaluator.alerts.values():
+            resource = RESOURCE_BY_METRIC.get(alert.rule.metric)
+            is_active = alert.node == own_name and alert.state != "resolved"
+            if resource and is_active and states.get(resource) != "pending":
+                states[resource] = alert.state
+        return states
+
+    async def _publish(self, resources: Collection[str]) -> None:
+        ranked = rank_consumers(await self._measure(), MAX_LISTED) if resources else {}
+        busiest = {resource: ranked[resource] for resource in resources}
+        publish_busiest(self._agent.node.stores.status, busiest, self._agent.now_ns())
+
+    # Answering requests
+
+    async def describe(self, machine: str) -> Json:
+        """Return {cpu, memory, note} for any machine. `note` explains missing or old lists."""
+        now = self._agent.now_ns()
+        cached = self._answers.get(machine)
+        if cached is None or now - cached[0] >= CACHE_NS:
+            is_own = machine == self._agent.identity.name
+            fetch = self._describe_own if is_own else partial(self._ask, machine)
+            cached = now, asyncio.ensure_future(self._fetch_or_explain(machine, fetch))
+            self._answers[machine] = cached
+        return await asyncio.shield(cached[1])
+
+    async def _fetch_or_explain(self, machine: str, fetch: Callable[[], Awaitable[Json]]) -> Json:
+        try:
+            async with asyncio.timeout(TIMEOUT_SECONDS):
+                return await fetch()
+        except TimeoutError:
+            cause = f"there was no answer within {TIMEOUT_SECONDS:g} s"
+        except (PriomonError, OSError) as error:
+            cause = str(error).rstrip(".")
+        except DECODE_ERRORS:
+            cause = "its answer was not understood"
+        note = f"The current processes of {machine} are not available: {cause}."
+        if recorded := read_busiest(self._agent.node.stores.status, machine):
+            return describe_busiest(recorded, f"{ALERT_NOTE} {note}")
+        return describe_busiest({}, note)
+
+    async def _describe_own(self) -> Json:
+        if not self.is_enabled:
+            return describe_busiest({}, DISABLED_NOTE)
+        consumers = await self._measure()
+        sees_processes = any(consumer.kind == PROCESS for consumer in consumers)
+        note = "" if sees_processes else NO_PROCESSES_NOTE
+        return describe_busiest(rank_consumers(consumers, MAX_LISTED), note)
+
+    async def _ask(self, machine: str) -> Json:
+        """Fetch the lists from another machine's agent."""
+        identity = self._agent.replica.latest.current(machine)
+        member = self._evaluator.machines.get(machine)
+        if identity is None or member is None or not member.is_live:
+            raise PriomonError("it is not running")
+        url = self._client.url_of(identity)
+        if url is None:
+            raise PriomonError(
+                "it is behind NAT, or on the internet without HTTPS; open its own page instead"
+            )
+        async with self._request_slots:
+            response = await Worker().call(partial(self._client.get, url, "/v1/busiest", "busiest"))
+        if response["node"] != machine:  # such as a second agent on the same host
+            raise PriomonError(f"another machine answers at {url}")
+        answer = response["busiest"]
+        return describe_busiest(_decode_lists(answer), decode_text(answer["note"]))
+
+
+def _decode_lists(answer: Json) -> Busiest:
+    """Validate the lists in another agent's answer. Raises one of `DECODE_ERRORS`."""
+    return {
+        metric: [
+            Consumer.decode([entry[field] for field in Consumer._fields])
+            for entry in answer[metric][:MAX_LISTED]
+        ]
+        for metric in FIELD_BY_METRIC
+    }

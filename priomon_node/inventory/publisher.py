@@ -1,0 +1,163 @@
+"""Runs the health collectors in a thread, and publishes their results in the status store."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import partial
+from typing import Any, NamedTuple
+
+from priomon_core.cluster.acceptances import Acceptance, list_acceptances, revoke
+from priomon_core.config import SECOND
+from priomon_core.shared.health import Health, publish_health, read_health
+from priomon_node.agent import Agent
+from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.inspection.host import Host
+from priomon_node.inspection.inspector import Inspector
+from priomon_node.inspection.items import Item, Reading, make_item, unreadable
+from priomon_node.inspection.runner import SOURCES
+from priomon_node.inspection.snapshot import INTERVAL_SECONDS, MAX_AGE_SECONDS, Snapshot
+from priomon_node.inventory.tracker import Memory, Tracker
+from priomon_node.state import SavedFile
+from priomon_node.state_file import Stored, unchanged
+
+# By then the agent has received what it published before a restart, even without a state directory.
+START_DELAY_SECONDS = 10.0
+# Without the root service, the agent runs the collectors itself. That costs more CPU time.
+OWN_INTERVAL_SECONDS = 60.0
+# The number of healthy items and the progress of a rebuild can change in every run. Such changes
+# are published at most this often.
+MINOR_CHANGE_INTERVAL_NS = 600 * SECOND
+READINGS_SAVE_SECONDS = 3600
+
+
+class SavedHealth(NamedTuple):
+    """The content of health.json."""
+
+    memory: Memory = Memory()
+    readings: Mapping[str, Reading] = {}
+
+
+def _parse(content: Mapping[str, Any]) -> SavedHealth:
+    readings = {kind: dict(reading) for kind, reading in content["readings"].items()}
+    return SavedHealth(Memory.from_json(content), readings)
+
+
+HEALTH_FILE = Stored("health.json", _parse, (unchanged,))
+
+
+class HealthPublisher:
+    """Shares the health of the items on `host` whose kind is in `kinds`."""
+
+    def __init__(self, agent: Agent, host: Host, saved: SavedHealth | None) -> None:
+        memory, readings = saved or SavedHealth()
+        self.kinds: Collection[str] = ()
+        self.inspector = Inspector(host, readings)
+        self.snapshot: Snapshot | None = None
+        """The results of the last run."""
+        self.state_file = SavedFile(HEALTH_FILE, self._content, self._change_mark)
+        self._agent = agent
+        self._tracker = Tracker(memory)
+        self._worker = Worker()
+        self._service_kinds: set[str] = set()  # those in the root service's last report
+        self._last_change: tuple[int, Health] | None = None
+
+    async def run(self) -> None:
+        """Inspect the machine periodically."""
+        await asyncio.sleep(START_DELAY_SECONDS)
+        while True:
+            await self._inspect()
+            has_service = self.snapshot is not None and self.snapshot.from_service
+            await sleep_until_tick(INTERVAL_SECONDS if has_service else OWN_INTERVAL_SECONDS)
+
+    async def _inspect(self) -> None:
+        if not self.kinds:
+            if self._read_published() is not None:  # withdraw what was published earlier
+                self._update((), ())
+            return
+        inspect = partial(self.inspector.inspect, measure_usage=False, kinds=self.kinds)
+        # A read from a dead disk can block forever.
+        blocked = f"a collector has been blocked for {MAX_AGE_SECONDS / 60:g} min"
+        timer = asyncio.get_running_loop().call_later(MAX_AGE_SECONDS, self._give_up, blocked)
+        try:
+            self.snapshot = await self._worker.call(inspect)
+        except OSError as error:  # no thread can be started now
+            self._give_up(error.strerror or str(error))
+            return
+        finally:
+            timer.cancel()
+        items, unread_kinds = self.snapshot.items, self.snapshot.unread_kinds
+        found_kinds = {item.kind for item in items}
+        if self.snapshot.from_service:
+            self._service_kinds = found_kinds
+        # The root service's file has gone, and the agent itself finds no trace of these items.
+        lost_kinds = self._service_kinds.intersection(self.kinds) - found_kinds - unread_kinds
+        lost = _unreadable_sources(lost_kinds, "the root service has stopped")
+        self._update([*items, *lost], unread_kinds | lost_kinds)
+
+    def _give_up(self, cause: str) -> None:
+        """Publish all sources as unknown."""
+        known_kinds = self._tracker.memory.known_kinds.intersection(self.kinds)
+        self._update(_unreadable_sources(known_kinds, cause), self.kinds)
+
+    def _read_published(self) -> Health | None:
+        return read_health(self._agent.node.stores.status, self._agent.identity.name)
+
+    def _update(self, items: Iterable[Item], unread_kinds: Collection[str]) -> None:
+        agent = self._agent
+        stores = agent.node.stores
+        now = agent.now_ns()
+        acceptances = list_acceptances(stores.config, now)
+        accepted = {item.key: item for node, item in acceptances if node == agent.identity.name}
+        health = self._tracker.update(items, unread_kinds, self._read_published(), accepted, now)
+        if self._is_due(health, now):
+            self._last_change = now, health
+            publish_health(stores.status, health.counts, health.items.values(), now)
+        if ended := [each for each in acceptances if self._has_ended(each, now)]:
+            revoke(stores.config, ended, now)
+            agent.flush()
+
+    def _is_due(self, health: Health, now: int) -> bool:
+        if self._last_change is None:
+            return True
+        changed_at, last = self._last_change
+        if _essentials(health) != _essentials(last):
+            return True
+        return health != last and now - changed_at >= MINOR_CHANGE_INTERVAL_NS
+
+    def _has_ended(self, acceptance: Acceptance, now: int) -> bool:
+        """Return whether an accepted problem is over, so that the next one must raise an alert."""
+        if acceptance.machine == self._agent.identity.name:
+            return self._tracker.has_settled(acceptance.item.key, now)
+        return self._agent.registry.is_removed(acceptance.machine, now)
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning if some problems do not fit in this machine's status."""
+        health = self._read_published()
+        if health is not None and health.omitted:
+            yield (
+                f"This machine has too many failing or unreadable items to share: {health.omitted} "
+                "of them are counted, but raise no alert. `priomon inspect` lists all."
+            )
+
+    def _content(self) -> dict[str, Any] | None:
+        if self.snapshot is None:
+            return None
+        return self._tracker.memory.to_json() | {"readings": self.inspector.readings}
+
+    def _change_mark(self) -> object:
+        """Return a value that changes when the file needs to be written. Readings always change."""
+        return self._tracker.memory, self.snapshot is None, time.time() // READINGS_SAVE_SECONDS
+
+
+def _unreadable_sources(kinds: Collection[str], cause: str) -> list[Item]:
+    """Return one unknown item for the whole source of each kind."""
+    sources = [source for source in SOURCES if source.kind in kinds]
+    return [make_item(source.kind, source.name, unreadable(cause)) for source in sources]
+
+
+def _essentials(health: Health) -> object:
+    """Return the part of `health` that can start or end an alert."""
+    counts = {kind: counts._replace(ok=0) for kind, counts in health.counts.items()}
+    return counts, {item._replace(predicate="") for item in health.items.values()}

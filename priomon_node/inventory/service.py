@@ -1,0 +1,86 @@
+"""Wires the parts of this package to an agent."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import partial
+
+from priomon_core.shared.facts import publish_facts
+from priomon_node.agent import Agent
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.inspection.host import Host
+from priomon_node.inspection.runner import KINDS
+from priomon_node.inventory.alert_source import HealthAlerts
+from priomon_node.inventory.busiest import BusiestProcesses
+from priomon_node.inventory.facts import find_container, read_system_facts
+from priomon_node.inventory.publisher import HealthPublisher, SavedHealth
+from priomon_node.inventory.tracker import SERVICE_KINDS
+from priomon_node.measure.samples import Machine
+from priomon_node.network.peers import PeerClient
+from priomon_node.settings.agent import AgentSettings
+from priomon_node.supervisor import TaskFunction
+
+FACTS_INTERVAL_SECONDS = 120.0
+
+
+class Inventory:
+    """Shares the facts, health and busiest processes of `host`, and alerts on all machines' health.
+
+    `machine` has the measurements of the same host. `saved` is the content of the state file.
+    """
+
+    def __init__(
+        self,
+        agent: Agent,
+        settings: AgentSettings,
+        host: Host,
+        machine: Machine,
+        evaluator: AlertEvaluator,
+        client: PeerClient,
+        saved: SavedHealth | None,
+    ) -> None:
+        self._agent = agent
+        self._machine = machine
+        self._read_facts = partial(read_system_facts, host.root, host.environment, settings.scope)
+        self._is_container = bool(find_container(host.root, host.environment, settings.scope))
+        self._worker = Worker()
+        self.health = HealthPublisher(agent, host, saved)
+        self.busiest = BusiestProcesses(agent, host, self.health, evaluator, client)
+        self.configure(settings)
+        evaluator.sources.add(HealthAlerts(agent.node.stores))
+        evaluator.problem_sources.append(self.health.warnings)
+
+    def configure(self, settings: AgentSettings) -> None:
+        """Apply the setting `disable_health`."""
+        # A container sees the arrays and disks of its host, and every guest would alert on them.
+        kinds = SERVICE_KINDS if self._is_container else KINDS
+
+        def is_enabled(name: str) -> bool:
+            return {name, "all"}.isdisjoint(settings.disable_health)
+
+        self.health.kinds = [kind for kind in kinds if is_enabled(kind)]
+        self.busiest.is_enabled = is_enabled("process")
+
+    def tasks(self) -> Mapping[str, TaskFunction]:
+        """Return the long-running tasks for the supervisor, by name."""
+        return {
+            "facts": self._run_facts,
+            "inspection": self.health.run,
+            "busiest processes": self.busiest.run,
+        }
+
+    async def _run_facts(self) -> None:
+        while True:
+            with suppress(OSError):  # no thread can be started now; the last facts stay
+                await self._publish_facts()
+            await sleep_until_tick(FACTS_INTERVAL_SECONDS)
+
+    async def _publish_facts(self) -> None:
+        facts = await self._worker.call(self._read_facts)
+        memory = self._machine.memory
+        facts = facts._replace(
+            cores=self._machine.cores, memory_bytes=None if memory is None else memory.size
+        )
+        publish_facts(self._agent.node.stores.status, facts, self._agent.now_ns())

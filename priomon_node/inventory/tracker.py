@@ -1,0 +1,215 @@
+"""Turns the successive results of the collectors into the counts and items that a machine shares.
+
+Two kinds of problem are *preexisting*, which means that they are shown but raise no alert:
+
+- Units that had failed when PrioMon first read them. Many machines have a few that nobody misses.
+- Items and sources that have never been readable, such as Docker for an agent without rights.
+
+An unhealthy container, a degraded array or a failing disk raises an alert even at first sight.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from priomon_core.cluster.incidents import Subject
+from priomon_core.config import SECOND
+from priomon_core.shared.health import Counts, Health, HealthItem, ItemKey, State
+from priomon_node.inspection import containers, systemd
+from priomon_node.inspection.items import Item
+
+# This leaves most of the status store's quota to the file systems.
+MAX_LISTED_ITEMS = 40
+# How long an item stays listed after its recovery. This exceeds the longest delay of a resolution.
+RECOVERY_LISTED_NS = 3600 * SECOND
+# After an item has been ok or gone for this long, its next problem counts as a new one. A unit that
+# fails again whenever its timer starts it does not get that far.
+SETTLED_NS = 600 * SECOND
+
+SERVICE_KINDS = (containers.KIND, systemd.KIND)  # all other kinds are storage
+
+
+class Memory(NamedTuple):
+    """What the tracker needs to know after a restart."""
+
+    known_kinds: frozenset[str] = frozenset()
+    """The kinds of which an item has ever been read."""
+    known_storage: frozenset[ItemKey] = frozenset()
+    """The arrays and disks that have been read since they appeared."""
+    preexisting: Mapping[ItemKey, State] = {}
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the memory as JSON values, in a stable order."""
+        return {
+            "known_kinds": sorted(self.known_kinds),
+            "known_storage": sorted(self.known_storage),
+            "preexisting": sorted([*key, state] for key, state in self.preexisting.items()),
+        }
+
+    @classmethod
+    def from_json(cls, content: Mapping[str, Any]) -> Memory:
+        """Parse the result of `to_json`. Raises `ValueError`, `TypeError` or `LookupError`."""
+        return cls(
+            frozenset(map(str, content["known_kinds"])),
+            frozenset((str(kind), str(name)) for kind, name in content["known_storage"]),
+            {(str(kind), str(name)): State(state) for kind, name, state in content["preexisting"]},
+        )
+
+
+class Tracker:
+    """Follows the items of the local machine over time."""
+
+    def __init__(self, memory: Memory) -> None:
+        self.memory = memory
+        self._previous_items: dict[ItemKey, HealthItem] = {}  # including those that did not fit
+        # Since when (ns) each item of interest has been ok or gone.
+        self._clear_since: dict[ItemKey, int] = {}
+
+    def has_settled(self, key: ItemKey, now: int) -> bool:
+        """Return whether an accepted or preexisting problem has been over for `SETTLED_NS`."""
+        return now - self._clear_since.get(key, now) >= SETTLED_NS
+
+    def update(
+        self,
+        found: Iterable[Item],
+        unread_kinds: Collection[str],
+        published: Health | None,
+        accepted: Mapping[ItemKey, HealthItem],
+        now: int,
+    ) -> Health:
+        """Return the counts and items to publish.
+
+        `found` has all items, and `unread_kinds` the kinds of which some may be missing.
+        `published` is what the status store has now, possibly from before a restart.
+        """
+        published = published or Health({}, {})
+        previous = Health(published.counts, {**published.items, **self._previous_items})
+        items = {item.key: item for item in map(_convert, found)}
+        for key, item in items.items():
+            if item.state is not State.OK and self._is_preexisting(item, unread_kinds):
+                items[key] = item._replace(preexisting=True)
+        partial_kinds = {kind for kind in unread_kinds if _may_hide_items(kind, items.values())}
+
+        of_interest = {*previous.items, *accepted, *self.memory.preexisting}
+        self._clear_since = {
+            key: self._clear_since.get(key, now)
+            for key in of_interest
+            if (items[key].state is State.OK if key in items else key[0] not in partial_kinds)
+        }
+        self._remember(items.values(), partial_kinds, now)
+        for item in previous.problems:
+            if item.kind in partial_kinds and item.key not in items:
+                items |= _mark_hidden(item)
+
+        def priority(item: HealthItem) -> tuple[bool, bool, int, ItemKey]:
+            is_accepted = item.key in accepted and not item.is_worse_than(accepted[item.key])
+            can_wait = item.preexisting or is_accepted or item.state is State.UNKNOWN
+            return can_wait, item.kind in SERVICE_KINDS, -item.state.rank, item.key
+
+        problems = [item for item in items.values() if item.state is not State.OK]
+        listed = [*sorted(problems, key=priority), *self._recoveries(items, previous, now)]
+        self._previous_items = {item.key: item for item in listed}
+        return Health(
+            _count(items.values(), partial_kinds),
+            {item.key: item for item in listed[:MAX_LISTED_ITEMS]},
+        )
+
+    def _is_preexisting(self, item: HealthItem, unread_kinds: Collection[str]) -> bool:
+        memory = self.memory
+        if memory.preexisting.get(item.key) is item.state:
+            return True
+        is_new_kind = item.kind not in memory.known_kinds
+        if item.state is not State.UNKNOWN:
+            return item.kind == systemd.KIND and is_new_kind
+        if item.kind in unread_kinds:
+            return is_new_kind  # its whole source cannot be read
+        return item.key not in memory.known_storage
+
+    def _remember(
+        self, items: Collection[HealthItem], partial_kinds: Collection[str], now: int
+    ) -> None:
+        memory = self.memory
+        known = {item.key for item in items if item.state is not State.UNKNOWN}
+        present = {item.key for item in items}
+        storage = {key for key in known if key[0] not in SERVICE_KINDS}
+        storage |= {
+            key for key in memory.known_storage if key in present or key[0] in partial_kinds
+        }
+        preexisting = {
+            key: state
+            for key, state in memory.preexisting.items()
+            if not self.has_settled(key, now) and not (state is State.UNKNOWN and key in known)
+        }
+        preexisting |= {item.key: item.state for item in items if item.preexisting}
+        kinds = memory.known_kinds | {kind for kind, _ in known}
+        self.memory = Memory(kinds, frozenset(storage), preexisting)
+
+    def _recoveries(
+        self, items: Mapping[ItemKey, HealthItem], previous: Health, now: int
+    ) -> list[HealthItem]:
+        """Return the items that are ok now, but recently had a problem."""
+        recoveries = []
+        for key, before in previous.items.items():
+            since = self._clear_since.get(key)
+            if since is None or now - since >= RECOVERY_LISTED_NS:
+                continue
+            was_partial = previous.counts.get(before.kind, Counts()).is_partial
+            is_source = was_partial and before.state is State.UNKNOWN and not before.preexisting
+            if before.state is State.OK:
+                recoveries.append(before)
+            elif key in items:
+                recoveries.append(items[key])
+            elif is_source:  # a source such as Docker is listed only while it cannot be read
+                recoveries.append(HealthItem(*key, State.OK, "can be read again"))
+            elif before.kind == systemd.KIND:  # inactive units are not listed
+                recoveries.append(HealthItem(*key, State.OK, "is now inactive"))
+        return recoveries
+
+
+def _convert(item: Item) -> HealthItem:
+    """Return an item under the name that it has in alerts, which is short and printable."""
+    predicate = item.reason.removeprefix(f"{item.name} ").removesuffix(".")
+    name = Subject.part("", item.kind, item.name).name
+    return HealthItem(item.kind, name, item.state, predicate, max(item.damage, 0))
+
+
+def _mark_hidden(item: HealthItem) -> dict[ItemKey, HealthItem]:
+    """Return what to list, by key, for an earlier problem whose source cannot be read now.
+
+    The source raises the alert about that. The item keeps the alert that it has, if any.
+    """
+    if item.state is State.UNKNOWN:
+        return {item.key: item._replace(preexisting=True)}
+    if item.preexisting:
+        return {}
+    predicate = f"cannot be checked now (last result: {item.predicate})"
+    return {item.key: HealthItem(*item.key, State.UNKNOWN, predicate, preexisting=True)}
+
+
+def _may_hide_items(kind: str, items: Iterable[HealthItem]) -> bool:
+    """Return whether an incompletely read kind may lack items that were listed earlier.
+
+    That is not so if one container engine works and the other has never been readable.
+    """
+    of_kind = [item for item in items if item.kind == kind]
+    unknown = [item for item in of_kind if item.state is State.UNKNOWN]
+    has_both = 0 < len(unknown) < len(of_kind)
+    return not (has_both and all(item.preexisting for item in unknown))
+
+
+def _count(items: Iterable[HealthItem], partial_kinds: Collection[str]) -> dict[str, Counts]:
+    states: dict[str, Counter[State]] = {kind: Counter() for kind in partial_kinds}
+    for item in items:
+        states.setdefault(item.kind, Counter())[item.state] += 1
+    return {
+        kind: Counts(
+            failing=count[State.FAILING],
+            warning=count[State.WARNING],
+            unknown=count[State.UNKNOWN],
+            ok=count[State.OK],
+            is_partial=kind in partial_kinds,
+        )
+        for kind, count in states.items()
+    }
