@@ -23,7 +23,7 @@ SHOWN_DAYS = 30
 # This includes the machines' own checks, and removed checks until their room is needed.
 MAX_CHECKS = 1000
 MAX_STEP_SECONDS = 30.0  # after a longer time between two calls, the agent was suspended
-SAVE_SECONDS = 900  # the file is also saved when a check goes up or down
+SAVE_SECONDS = 900  # the file is also saved within a minute after a check went up or down
 SUMMARY_SECONDS = 60  # how long a computed summary is reused
 DIGITS = 6
 IS_UP: Mapping[str, bool] = {"up": True, "warning": True, "down": False}
@@ -105,6 +105,7 @@ class UptimeLog:
         self._recorded_at = 0.0  # on the agent's clock (s)
         self._unix_now = 0.0
         self._state_changes = 0
+        self._changes_to_save = 0  # follows `_state_changes` once a minute, to spare the disk
         self._unrecorded = 0  # the number of checks for which there is no room
         self._summaries: dict[CheckKey, Summary] = {}
 
@@ -120,6 +121,7 @@ class UptimeLog:
         self._is_up = {_key(row): IS_UP[row["state"]] for row in rows if row["state"] in IS_UP}
         if unix_now // SUMMARY_SECONDS != self._unix_now // SUMMARY_SECONDS:
             self._summaries = {}
+            self._changes_to_save = self._state_changes
         self._recorded_at, self._unix_now = now, unix_now
         self._unrecorded = 0
         for key, is_up in self._is_up.items():
@@ -170,7 +172,7 @@ class UptimeLog:
         return {"checks": checks} if checks else None
 
     def _change_mark(self) -> object:
-        return self._unix_now // SAVE_SECONDS if self._is_up else None, self._state_changes
+        return self._unix_now // SAVE_SECONDS if self._is_up else None, self._changes_to_save
 
 
 def _key(row: CheckView) -> CheckKey:

@@ -16,6 +16,7 @@ from click.testing import CliRunner, Result
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
 from priomon_node import client
+from priomon_node.checks.recording import METRICS as CHECK_METRICS
 from priomon_node.cli import main
 from priomon_node.cli.history import parse_time
 from priomon_node.history import service
@@ -96,9 +97,15 @@ def run_history(
             blocks, [HistoryEvent(BEGIN + 400, "web-3", "died", "died: no answer"), *down, *others]
         )
     )
+    track = TrackWriter(len(CHECK_METRICS))
+    for channel, value in enumerate((100.0, 20.0)):
+        track.put(0, channel, CHECK_METRICS[channel].level(value))
+    check = Block(EXACT, BEGIN, "check:shop", encode_metrics(CHECK_METRICS), bytes(track.data))
+    asyncio.run(history.add([check], []))
     program = SimpleNamespace(
         agent=agent,
         history=history,
+        checks=SimpleNamespace(rows=list),
         slow_line_notices=SimpleNamespace(notices=list),
         alerts=SimpleNamespace(notices=list, exempt=frozenset()),
     )
@@ -208,3 +215,11 @@ def test_invalid_arguments_give_a_clear_error(
 ) -> None:
     result = run_history(*arguments)
     assert result.exit_code and why in result.output
+
+
+def test_history_of_a_check_shows_its_uptime_and_response_time(run_history) -> None:
+    output = run_history("shop", "--at", "2024-12-17 00:10", "--last", "30m").output
+    heading, _, _, uptime, response_time, *_ = output.splitlines()
+    assert heading.startswith("shop from ")
+    assert uptime.split()[:5] == ["uptime", "-", "100%", "100%", "100%"]
+    assert response_time.startswith("response_time") and " ms" in response_time

@@ -84,6 +84,7 @@ def site(virtual_loop, monkeypatch):
     return site
 
 
+@pytest.mark.verify
 def test_job_that_never_reports_is_late_once_and_recovers_once(site):
     site.add(every="100s")
     site.wait(110)
