@@ -71,12 +71,13 @@ class Site(ThreadingHTTPServer):
         self.server_close()
 
 
-def write_certificate(path, days_left=60, lifetime_days=90):
-    """Write a self-signed certificate for 127.0.0.1 with its key, and return its expiry."""
+def write_certificate(path, days_left=60, lifetime_days=90, host="127.0.0.1"):
+    """Write a self-signed certificate for `host` with its key, and return its expiry."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name.from_rfc4514_string(f"CN={path.stem}")
     expiry = datetime.now(UTC).replace(microsecond=0) + timedelta(days=days_left)
-    names = x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))])
+    subject = x509.IPAddress(ip_address(host)) if is_ip_address(host) else x509.DNSName(host)
+    names = x509.SubjectAlternativeName([subject])
     certificate = (
         x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
         .not_valid_before(expiry - timedelta(days=lifetime_days))

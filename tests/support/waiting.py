@@ -13,10 +13,12 @@ POLL_SECONDS = 0.01
 Found = TypeVar("Found")
 
 
-def until(probe: Callable[[], Found | Literal[False] | None]) -> Found:
-    """Call `probe` until it returns a true value, and return that value."""
+def until(
+    probe: Callable[[], Found | Literal[False] | None], interval: float = POLL_SECONDS
+) -> Found:
+    """Call `probe` every `interval` seconds until it returns a true value, and return that."""
     deadline = time.monotonic() + WAIT_SECONDS
     while not (found := probe()):
         assert time.monotonic() < deadline, f"{probe} was still false after {WAIT_SECONDS:g} s"
-        time.sleep(POLL_SECONDS)
+        time.sleep(interval)
     return found
