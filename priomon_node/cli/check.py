@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
+import os
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
 import click
 
-from priomon_core.formatting import format_duration, format_number
+from priomon_core.formatting import format_duration
 from priomon_node.checks.definitions import MAX_TIMEOUT_SECONDS, read_definitions_file
 from priomon_node.cli import examples
 from priomon_node.cli.alerts import DefaultListGroup
-from priomon_node.cli.common import agent_options, format_columns, print_result
+from priomon_node.cli.common import agent_options, print_result
+from priomon_node.display.checks import (
+    INDENT,
+    natural_check_width,
+    natural_detail_width,
+    render_check,
+    render_checks,
+)
+from priomon_node.display.text import DIM, Line, line_formatter
 
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
@@ -25,7 +34,6 @@ ADD_TIMEOUT_SECONDS = MAX_TIMEOUT_SECONDS + 40.0
 NO_CHECKS_ADVICE = """\
 there are no checks. Add one, for example with
   priomon check add https://example.org"""
-UPTIME_PERIODS = {"1d": "1 day", "30d": "30 days", "90d": "90 days"}
 
 
 class CheckGroup(DefaultListGroup):
@@ -117,7 +125,7 @@ def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
         hide_from_process_list(target)
     body = fields | {"target": target, "status": fields["status"] or None}
     row = agent.request("POST", "/v1/checks", "check", body, ADD_TIMEOUT_SECONDS)["check"]
-    print_result(as_json, row, f"added {_format_check(row)}")
+    print_result(as_json, row, f"added {row['name']}\n{_format_check(row)}")
 
 
 @check.command("list", epilog=examples("priomon check list --json | jq '.checks[].state'"))
@@ -125,19 +133,10 @@ def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
 def list_checks(agent: Client, as_json: bool) -> None:
     """List the checks and heartbeats with their states."""
     response = agent.request("GET", "/v1/checks", "checks")
-    table = [("NAME", "STATE", "RESPONSE", "30 DAYS", "TARGET", "REASON")]
-    table += [
-        (
-            _format_name(row),
-            row["state"],
-            _format_response_time(row["response_seconds"]),
-            _format_uptime(row["uptime"]["30d"]),
-            row["target"],
-            row["reason"],
-        )
-        for row in response["checks"]
-    ]
-    text = format_columns(table) if response["checks"] else NO_CHECKS_ADVICE
+    rows = response["checks"]
+    text = NO_CHECKS_ADVICE
+    if rows:
+        text = _format_lines(render_checks(rows, natural_check_width(rows)))
     print_result(as_json, response, text)
 
 
@@ -232,54 +231,15 @@ def _path_of(name: str) -> str:
 
 def _format_check(row: Json) -> str:
     """Describe a check in several lines, with one for each machine that probes it."""
-    heading = f"{_format_name(row)}: {row['target'] or row['kind']}"
-    if row["every_seconds"]:
-        heading += f", every {format_duration(row['every_seconds'])}"
-    state = row["state"]
-    if (row["since_seconds"] or 0) >= 1:
-        state += f" for {format_duration(row['since_seconds'])}"
-    lines = [heading, f"{state}: {row['reason']}" if row["reason"] else state]
-    if row["results"]:
-        lines += [f"  {line}" for line in _format_results(row["results"]).splitlines()]
+    lines = render_check(row, natural_detail_width(row))
     if row["certificate_expires"] is not None:
         seconds = row["certificate_expires"] - time.time()
-        time_left = format_duration(abs(seconds))
-        expiry = f"expires in {time_left}" if seconds > 0 else f"expired {time_left} ago"
-        lines.append(f"the certificate {expiry}")
-    uptimes = [
-        f"{_format_uptime(row['uptime'][key])} over {period}"
-        for key, period in UPTIME_PERIODS.items()
-        if row["uptime"][key] is not None
-    ]
-    if uptimes:
-        lines.append(f"uptime: {', '.join(uptimes)}")
-    return "\n".join(lines)
+        duration = format_duration(abs(seconds))
+        expiry = f"expires in {duration}" if seconds > 0 else f"expired {duration} ago"
+        lines.append([(f"{INDENT}the certificate {expiry}", DIM)])
+    return _format_lines(lines)
 
 
-def _format_results(results: Sequence[Json]) -> str:
-    return format_columns(
-        [
-            (
-                result["node"] + (f" ({result['location']})" if result["location"] else ""),
-                result["state"],
-                _format_response_time(result["response_seconds"]),
-                result["reason"],
-            )
-            for result in results
-        ]
-    )
-
-
-def _format_name(row: Json) -> str:
-    return f"{row['name']} on {row['node']}" if row["node"] else str(row["name"])
-
-
-def _format_response_time(seconds: float | None) -> str:
-    if seconds is None:
-        return "-"
-    return f"{seconds * 1000:.0f} ms" if seconds < 1 else f"{format_number(seconds)} s"
-
-
-def _format_uptime(ratio: float | None) -> str:
-    """Format an uptime as a percentage. It is rounded down, so 100% means no downtime at all."""
-    return "-" if ratio is None else f"{int(ratio * 10_000 + 1e-9) / 100:g}%"
+def _format_lines(lines: Iterable[Line]) -> str:
+    format_line = line_formatter(os.environ, sys.stdout.encoding, sys.stdout.isatty())
+    return "\n".join(map(format_line, lines))

@@ -37,6 +37,8 @@ MIN_FINE_UPTIME = 0.999  # about 90 s of downtime in a day
 MIN_WARN_UPTIME = 0.95
 MAX_NAME_COLUMNS = 32
 MIN_STATE_COLUMNS = 30  # other columns are dropped to keep this many
+MIN_DETAIL_COLUMNS = 44  # with the margin, enough for the line about uptime
+DETAIL_MARGIN = 22  # columns for marks, gaps, and a duration
 INDENT = "  "  # also the gap between cells
 
 
@@ -152,6 +154,14 @@ def render_checks(checks: Sequence[Json], width: int, rows: int | None = None) -
     if len(shown) < len(checks):
         lines.append([(f"{INDENT}and {len(checks) - len(shown)} more", DIM)])
     return lines
+
+
+def natural_detail_width(check: Json) -> int:
+    """Return a width at which `render_check` truncates nothing."""
+    names = [check_title(check), *map(_describe_source, check["results"])]
+    states = [describe_state(each) for each in (check, *check["results"])]
+    longest_row = max(map(display_width, names)) + max(map(display_width, states))
+    return max(longest_row, display_width(check["target"]), MIN_DETAIL_COLUMNS) + DETAIL_MARGIN
 
 
 def render_check(check: Json, width: int) -> list[Line]:

@@ -25,7 +25,9 @@ from priomon_node.settings.values import SettingsError, suggest_name, truncate_p
 from priomon_node.web.endpoints import endpoint, read_json_body
 
 if TYPE_CHECKING:
+    from priomon_node.checks.catalog import CheckCatalog
     from priomon_node.checks.service import CheckService
+    from priomon_node.heartbeats.service import HeartbeatService
 
 # JSON escapes make text outside ASCII up to three times as long.
 MAX_DEFINITIONS_BYTES = 4 * MAX_CHECKS * MAX_RECORD_BYTES
@@ -35,6 +37,7 @@ class Components(Protocol):
     """The parts of a running agent that these endpoints use."""
 
     checks: CheckService
+    heartbeats: HeartbeatService
 
 
 class ChecksApi:
@@ -85,17 +88,16 @@ class ChecksApi:
 
     @endpoint("DELETE /v1/checks/{name}")
     def remove_check(self, request: Request) -> Json:
-        """Remove a shared check."""
-        name = self._find_shared_row(request)["name"]
-        self._service.catalog.remove(name)
+        """Remove a shared check or a heartbeat."""
+        name = request.path_params["name"]
+        self._find_owner(request).remove(name)
         return {"removed": name}
 
     @endpoint("POST /v1/checks/{name}/pause")
     async def pause_check(self, request: Request) -> Json:
-        """Pause a shared check, or resume it with {"paused": false}."""
+        """Pause a shared check or a heartbeat, or resume it with {"paused": false}."""
         paused = _pop_flag(await read_json_body(request), "paused", default=True)
-        name = self._find_shared_row(request)["name"]
-        self._service.catalog.set_paused(name, paused)
+        self._find_owner(request).set_paused(request.path_params["name"], paused)
         return {"check": self._find_row(request)}
 
     @endpoint("GET /v1/check-definitions")
@@ -138,12 +140,13 @@ class ChecksApi:
         hint = f"did you mean {suggestion}?" if suggestion else "`priomon check list` shows all"
         raise HTTPException(404, f"there is no check named {name!r}; {hint}")
 
-    def _find_shared_row(self, request: Request) -> CheckView:
+    def _find_owner(self, request: Request) -> CheckCatalog | HeartbeatService:
+        """Return the component that can change the check in the request's path."""
         row = self._find_row(request)
         if row["node"] is not None:
             problem = f"{row['name']} is defined in the settings file of {row['node']}"
             raise HTTPException(409, f"{problem}; change it there, then run `priomon reload`")
-        return row
+        return self._program.heartbeats if row["kind"] == "heartbeat" else self._service.catalog
 
     def _choose_name(self, definition: CheckDefinition) -> str:
         """Return the name of the check that has the same target, or else an unused name."""

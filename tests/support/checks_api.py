@@ -3,9 +3,11 @@
 from types import SimpleNamespace
 
 from priomon_node.client import ClientError
+from priomon_node.heartbeats.service import HeartbeatService
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
+from tests.support.alerting import KEYRING
 from tests.support.app_client import call_app
 
 
@@ -20,8 +22,10 @@ class ChecksClient:
         self._cluster = cluster
         tokens = Tokens()
         tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
+        self.heartbeats = HeartbeatService(cluster.agents[name], lambda: KEYRING, lambda: True)
         program = SimpleNamespace(
             agent=cluster.agents[name],
+            heartbeats=self.heartbeats,
             checks=cluster.services[name],
             shared_state=SimpleNamespace(commit=self._commit),
         )

@@ -158,7 +158,7 @@ def test_results_agree_with_blackbox_exporter(servers):
         pytest.skip(f"needs {BLACKBOX}")
     machine = servers.add_machine("a")
     checks = CHECKS | EXTRA_CHECKS
-    # Its timeout is short only where waiting cannot help.
+    # Timeouts are short only for responses that never finish, so a busy machine does no harm.
     modules = BLACKBOX_MODULES | {"brief": {"prober": "http", "timeout": "2s"}}
     (servers.folder / "blackbox.yml").write_text(json.dumps({"modules": modules}))
     options = f"--config.file={servers.folder}/blackbox.yml --web.listen-address=127.0.0.1:9115"
@@ -176,13 +176,12 @@ def test_results_agree_with_blackbox_exporter(servers):
             assert {"probe_success 0", "probe_success 1"} & set(lines)
             return "probe_success 1" in lines
 
-        timeouts = {name: {"timeout": "60s"} for name in checks}
-        timeouts |= {name: {"timeout": "2s"} for name in never_finishing - {"endless"}}
+        timed = {name: fields | {"timeout": "60s"} for name, fields in checks.items()}
+        if "hung" in never_finishing:
+            timed["hung"]["timeout"] = "2s"
         with ThreadPoolExecutor() as pool:
             theirs = pool.map(passes_in_blackbox, checks)
-            results = servers.probe(
-                machine, {name: checks[name] | timeouts[name] for name in checks}
-            )
+            results = servers.probe(machine, timed)
         ours = {name: cause is None for name, (cause, _) in results.items()}
         pairs = zip(ours.items(), theirs, strict=True)
         assert {name: passes for (name, passes), other in pairs if passes != other} == DIFFERENCES

@@ -1,11 +1,12 @@
 """Tests for `priomon check`, against a cluster in virtual time."""
 
 import json
+import time
 
 import pytest
 
 from priomon_node import client
-from priomon_node.probes.result import Cause
+from priomon_node.probes.result import Cause, Certificate
 from tests.support.agent_server import run
 from tests.support.checking_cluster import CheckingCluster
 from tests.support.checks_api import ChecksClient
@@ -29,24 +30,35 @@ def check(*arguments, given=None):
     return result.stdout
 
 
+def lines_of(output):
+    return [" ".join(line.split()) for line in output.splitlines()]
+
+
 def states():
     return {row["name"]: row["state"] for row in json.loads(check("--json"))["checks"]}
 
 
 def test_add_shows_what_each_machine_saw(cluster):
     cluster.internet.sites["shop.example"].failures_by_machine["n1"] = Cause.STATUS
-    lines = check("add", URL, "--name", "shop", "--every", "30s").splitlines()
-    assert lines[0] == f"added shop: {URL}, every 30 s"
-    assert [" ".join(line.split()) for line in lines[2:4]] == ["n0 up 100 ms", "n1 down - HTTP 502"]
-    assert check("show", "shop").splitlines()[2:4] == lines[2:4]
+    results = ["✓ n0 up 100 ms", "✗ n1 down: HTTP 502 -"]
+    added = lines_of(check("add", URL, "--name", "shop", "--every", "30s"))
+    assert (added[0], added[2], added[-2:]) == ("added shop", f"{URL}, every 30 s", results)
+    assert lines_of(check("show", "shop"))[-2:] == results
+
+
+def test_long_reason_and_the_certificate_are_shown_in_full(cluster):
+    host = f"{'a' * 60}.example"
+    site = cluster.internet.add_site(host)
+    site.certificate = Certificate(host, 0, time.time() + 10.2 * 86_400)
+    output = check("add", f"https://{host}/")
+    assert output.count(site.certificate.describe_expiry(time.time())) == 3
+    assert "…" not in output and output.endswith("the certificate expires in 10 days\n")
 
 
 def test_check_is_listed_paused_resumed_and_removed(cluster):
     assert "there are no checks" in check()
     check("add", "-", "--name", "shop", given=f"{URL}\n")
-    header, row = check("list").splitlines()
-    assert header.split()[:2] == ["NAME", "STATE"]
-    assert row.split()[:4] == ["shop", "up", "100", "ms"]
+    assert lines_of(check("list"))[1].startswith("shop up ✓✓ 100 ms")
     check("pause", "shop")
     assert states() == {"shop": "paused"}
     check("resume", "shop")

@@ -22,6 +22,7 @@ from priomon_node.probes.result import Cause, Certificate, ProbeError, ProbeResu
 from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue, SettingsError
 from tests.support.agent_process import UNCOMMON, Running
+from tests.support.agent_server import run
 from tests.support.sites import closed_port, hosts, serve, write_certificate  # noqa: F401
 from tests.support.waiting import WAIT_SECONDS, until
 
@@ -261,6 +262,8 @@ def test_check_failure_reason_appears_in_status_doctor_and_the_alert_on_another_
         a, b = agents
         alert = f"check blog on a is failing. Reason: {reason}."
         until(lambda: alert in json.dumps(b.get("/v1/alerts")))
+        until(lambda: b.get("/v1/checks/blog")["check"]["reason"] == reason)
+        until(lambda: b.get("/v1/checks/blog")["check"]["target"] == site.url)
         for subcommand in ("status", "doctor"):
             command = [sys.executable, "-m", "priomon_node", subcommand]
             command += ["--url", f"http://127.0.0.1:{a.http}"]
@@ -278,3 +281,23 @@ def test_check_failure_reason_appears_in_status_doctor_and_the_alert_on_another_
     finally:
         for agent in agents:
             agent.end()
+
+
+@pytest.mark.verify
+def test_check_that_is_added_to_a_running_agent_has_a_history_at_once(serve, tmp_path):
+    config = tmp_path / "a.yaml"
+    config.write_text("tags: {role: web}")
+    agent = Running(tmp_path, "a", "--config", str(config), "--state-dir", str(tmp_path / "state"))
+    try:
+        agent.complete("a")
+        config.write_text(json.dumps({"metrics": {"blog": {"check": serve().url}}}))
+        agent.process.send_signal(signal.SIGHUP)
+
+        def find_row():
+            url = f"http://127.0.0.1:{agent.http}"
+            lines = run("history", "a", "--last", "2m", "--url", url).stdout.splitlines()
+            return next((line.split() for line in lines if line.startswith("blog ")), None)
+
+        assert until(find_row, interval=0.5)[2:5] == ["ok"] * 3
+    finally:
+        agent.end()

@@ -78,7 +78,11 @@ def test_check_of_a_machine_is_listed_but_cannot_be_changed(cluster, api):
     assert api.call("DELETE", "/v1/checks/blog") == (200, {"removed": "blog"})
 
 
-def test_check_cannot_have_the_name_of_a_heartbeat(cluster, api):
-    cluster.any_service.row_sources.append(lambda: [check_view("backup", "heartbeat", "", "up")])
+def test_heartbeat_keeps_its_name_and_is_paused_and_removed_like_a_check(cluster, api):
+    cluster.any_service.row_sources.append(api.heartbeats.rows)
+    cluster.call(api.heartbeats.put, {"name": "backup", "every": "1d"})
     assert add(api, name="backup") == 409
     assert api.call("POST", "/v1/check-definitions", {"checks": {"backup": URL}})[0] == 409
+    assert api.call("POST", "/v1/checks/backup/pause")[1]["check"]["state"] == "paused"
+    assert api.call("DELETE", "/v1/checks/backup") == (200, {"removed": "backup"})
+    assert not api.heartbeats.heartbeats
