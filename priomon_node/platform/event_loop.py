@@ -11,7 +11,7 @@ import asyncio
 import sys
 import time
 from collections.abc import Callable, Coroutine
-from functools import cache, partial
+from functools import cache
 from threading import Thread
 from typing import Any, TypeVar
 
@@ -25,7 +25,8 @@ def select_clock() -> Callable[[], int]:
     if sys.platform == "win32":
         return time.perf_counter_ns  # before Python 3.13, `monotonic` has steps of 16 ms
     # On macOS, CLOCK_MONOTONIC includes suspend, although `time.monotonic` does not.
-    return partial(time.clock_gettime_ns, getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+    clock = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+    return lambda: time.clock_gettime_ns(clock)  # looked up late, so that tests can replace it
 
 
 def run(main: Coroutine[Any, Any, Result]) -> Result:
