@@ -27,9 +27,10 @@ from priomon_core.shared.status import (
 
 OPT_OUT_TOPIC = "no_probes"
 MAX_REASON_BYTES = 200
-# The error bound of a published response time is the larger of these two.
-RELATIVE_ERROR_BOUND = 0.3
-ABSOLUTE_ERROR_BOUND_SECONDS = 0.05
+# A published response time is correct within this factor or this difference. The bound is wide,
+# because response times are noisy and every change goes to all machines.
+ERROR_BOUND_FACTOR = 1.5
+ERROR_BOUND_SECONDS = 0.05
 
 
 class Outcome(StrEnum):
@@ -67,8 +68,8 @@ class Vote(NamedTuple):
 
 def is_within_error_bound(published: float, measured: float) -> bool:
     """Return whether a published response time still stands for the measured one."""
-    bound = max(RELATIVE_ERROR_BOUND * published, ABSOLUTE_ERROR_BOUND_SECONDS)
-    return abs(measured - published) <= bound
+    shorter, longer = sorted((published, measured))
+    return longer <= max(shorter * ERROR_BOUND_FACTOR, shorter + ERROR_BOUND_SECONDS)
 
 
 def vote_stamp(revision: str, generation: int) -> str:

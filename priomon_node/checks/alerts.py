@@ -45,13 +45,20 @@ def down_incident(check: str) -> str:
 
 
 class CheckAlerts:
-    """An `AlertSource`. `read` returns the current definitions and verdicts, by name."""
+    """An `AlertSource`.
+
+    `read` returns the current definitions and verdicts, by name. `exists` also knows the checks
+    whose definitions this agent cannot read, for example while the cluster's key is replaced.
+    """
 
     rules = (*_RECOVERIES, NO_INTERNET)
 
     def __init__(
-        self, read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]]
+        self,
+        read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]],
+        exists: Callable[[str], bool],
     ) -> None:
+        self._exists = exists
         self._read = read
         self._checks: Mapping[str, CheckDefinition] = {}
         self._verdicts: Mapping[str, Verdict] = {}
@@ -123,7 +130,7 @@ class CheckAlerts:
             has_voters = Outcome.PASSING in outcomes or Outcome.FAILING in outcomes
             return Reason.RECOVERED if has_voters else None
         if name not in self._checks:
-            return Reason.DELETED
+            return None if self._exists(name) else Reason.DELETED
         if self._checks[name].paused:
             return Reason.PAUSED
         return Reason.RECOVERED if _has_recovered(incident.rule, self._verdicts[name]) else None

@@ -45,6 +45,10 @@ class CheckCatalog:
         """Keep the stored checks readable across key changes. Call this about once a second."""
         self._table.poll(sees_majority)
 
+    def exists(self, name: str) -> bool:
+        """Return whether the cluster has a check, even if this agent cannot read it yet."""
+        return self._table.has_record(name)
+
     def get(self, name: str) -> CheckDefinition:
         """Return the check with this name. Raises `UnknownCheckError`."""
         if name in self.definitions:

@@ -7,8 +7,8 @@ must also have a working internet connection. Any of these shows that it has one
 2. A member in another public network answers a ping.
 3. A *reference* answers: the public target of another check that is not known to be down.
 
-If references on other servers exist and none answers, the machine is offline. Only addresses that
-the cluster already uses are contacted.
+The machine is offline if there is no such sign, and two servers that were not known to be down have
+stopped answering. Only addresses that the cluster already uses are contacted.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ PING_WAIT_SECONDS = 0.5
 ROLL_CALL_ATTEMPTS = 6
 MAX_PINGED_MEMBERS = 3
 MAX_REFERENCES = 3
+MIN_SILENT_SERVERS = 2
 REFERENCE_TIMEOUT_SECONDS = 5.0
 
 Probe = Callable[[CheckDefinition], Awaitable[ProbeResult]]
@@ -55,6 +56,16 @@ def is_unanswered(result: ProbeResult) -> bool:
 def has_public_address(result: ProbeResult) -> bool:
     """Return whether a probe tried a public address."""
     return any(parse_address(address).is_global for address in result.addresses)
+
+
+def lacks_default_route(result: ProbeResult) -> bool:
+    """Return whether a probe found no route to a public IPv4 address.
+
+    Many machines with a working internet connection have no IPv6.
+    """
+    addresses = map(parse_address, result.addresses)
+    has_public_ipv4 = any(address.version == 4 and address.is_global for address in addresses)
+    return result.cause == Cause.NO_ROUTE and has_public_ipv4
 
 
 class ConnectivityTester:
@@ -149,20 +160,28 @@ class ConnectivityTester:
     async def _try_references(
         self, check: CheckDefinition, addresses: Collection[str], since: int
     ) -> Connectivity:
-        connectivity = Connectivity.UNTESTABLE
+        silent_servers = 0
+        silent_addresses = set(addresses)
         by_host: dict[str, CheckDefinition] = {}
         for reference in self._references():
-            if reference.target.host != check.target.host:
+            if reference.name == check.name:
+                silent_servers += 1
+            elif reference.target.host != check.target.host:
                 by_host.setdefault(reference.target.host, reference)
         for reference in islice(by_host.values(), MAX_REFERENCES):
             if self._online_at >= since:
                 break
             result = await self._probe_reference(reference, since)
             # Sites on one server fail together, which says nothing about this machine.
-            is_other_server = set(result.addresses).isdisjoint(addresses)
+            is_other_server = silent_addresses.isdisjoint(result.addresses)
             if result.cause == Cause.RESOLVER or (is_unanswered(result) and is_other_server):
-                connectivity = Connectivity.OFFLINE
-        return Connectivity.CONNECTED if self._online_at >= since else connectivity
+                silent_servers += 1
+                silent_addresses.update(result.addresses)
+        if self._online_at >= since:
+            return Connectivity.CONNECTED
+        if silent_servers >= MIN_SILENT_SERVERS:
+            return Connectivity.OFFLINE
+        return Connectivity.UNTESTABLE
 
     async def _probe_reference(self, reference: CheckDefinition, since: int) -> ProbeResult:
         """Return the result of a probe of the reference that began no earlier than `since`."""

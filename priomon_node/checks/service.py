@@ -73,7 +73,7 @@ class CheckService:
         self._published: object = None  # the inputs of the last `_publish`
         self._state_starts: dict[str, dict[CheckState, int]] = {}  # by check; see `_track_states`
         self._tracked: object = None
-        evaluator.sources.add(CheckAlerts(self._read))
+        evaluator.sources.add(CheckAlerts(self._read, self.catalog.exists))
 
     def set_policy(self, policy: NetworkPolicy) -> None:
         """Apply a new value of the setting `check_networks`."""

@@ -6,11 +6,16 @@ from collections import deque
 from collections.abc import Sequence
 
 from priomon_core.cluster.votes import Outcome, Vote, is_within_error_bound
-from priomon_node.checks.connectivity import Connectivity, has_public_address, is_unanswered
+from priomon_node.checks.connectivity import (
+    Connectivity,
+    has_public_address,
+    is_unanswered,
+    lacks_default_route,
+)
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.probes.result import Cause, ProbeResult
 
-MEDIAN_PROBES = 5  # the response time is the median of this many probes, which ignores outliers
+MEDIAN_PROBES = 7  # the response time is the median of this many probes, which ignores outliers
 REMEMBERED_PROBES = 30
 
 _ABSTENTIONS = {
@@ -62,7 +67,8 @@ class Voter:
             vote = self._passing_vote(result, unix_seconds)
         elif result.cause.is_inconclusive:
             self._failures = 0
-            vote = Vote(Outcome.ABSTAINING, result.reason)
+            outcome = Outcome.OFFLINE if lacks_default_route(result) else Outcome.ABSTAINING
+            vote = Vote(outcome, result.reason)
         elif is_unanswered(result) and connectivity in _ABSTENTIONS:
             self._failures = 0
             vote = Vote(*_ABSTENTIONS[connectivity])

@@ -209,8 +209,10 @@ def test_site_that_is_known_to_be_down_does_not_hide_the_next_outage(cluster):
     start(cluster, 3, "shop", "blog")
     for count, site in enumerate(cluster.internet.sites.values(), 1):
         site.failure = Cause.TIMEOUT
-        titles = wait_for_alerts(cluster, count, 60)
-    assert [title.partition(":")[0] for title in titles] == ["shop is down", "blog is down"]
+        assert len(wait_for_alerts(cluster, count, 60)) == count
+    cluster.wait(60)
+    titles = [title.partition(":")[0] for title in cluster.check_alerts]
+    assert titles == ["shop is down", "blog is down"]
 
 
 def test_member_in_another_network_shows_that_the_internet_works(cluster):

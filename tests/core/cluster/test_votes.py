@@ -1,0 +1,83 @@
+import pytest
+
+from priomon_core.cluster.votes import (
+    MAX_REASON_BYTES,
+    Outcome,
+    Vote,
+    has_opted_out,
+    publish_opt_out,
+    publish_votes,
+    read_vote,
+    vote_stamp,
+)
+from priomon_core.shared.status import MAX_ITEMS, MAX_VOTES, VOTE_TOPIC, StatusItem, StatusStore
+from priomon_core.shared.store import Writer
+
+STAMP = vote_stamp("revision", 1)
+
+
+@pytest.fixture
+def status():
+    return StatusStore(Writer(lambda: 1, lambda *_: None), lambda: "web")
+
+
+@pytest.mark.parametrize(
+    "vote",
+    [
+        Vote(Outcome.PASSING, "", 0.0123, 1_800_000_000, is_slow=True, is_public=True),
+        Vote(Outcome.FAILING, 'HTTP 502 "ü"', may_be_offline=True, is_urgent=True),
+    ],
+)
+def test_vote_survives_encoding_and_is_pushed_at_once_only_if_urgent(status, vote):
+    publish_votes(status, {"shop": (STAMP, vote)}, 0)
+    assert read_vote(status, "web", "shop", STAMP) == vote
+    (entry,) = status.table.dump(0)
+    assert status.table.is_urgent(entry) == vote.is_urgent
+
+
+def test_vote_on_another_revision_or_from_another_run_is_not_current(status):
+    publish_votes(status, {"shop": (STAMP, Vote(Outcome.FAILING))}, 0)
+    assert read_vote(status, "web", "shop", vote_stamp("edited", 1)) is None
+    assert read_vote(status, "web", "shop", vote_stamp("revision", 2)) is None
+
+
+def test_votes_and_other_items_do_not_displace_each_other(status):
+    status.publish("fs", {str(number): StatusItem("full") for number in range(MAX_ITEMS)}, 0)
+    vote = Vote(Outcome.FAILING, '"\n' * 1000)
+    publish_votes(status, {f"{number:063}": (STAMP, vote) for number in range(MAX_VOTES + 1)}, 0)
+    assert len(status.get("web", "fs")) == MAX_ITEMS
+    assert len(status.get("web", VOTE_TOPIC)) == MAX_VOTES
+    assert status.dropped("web") == 1
+    assert read_vote(status, "web", "0" * 63, STAMP).reason == '"?' * (MAX_REASON_BYTES // 2)
+    status.publish("fs", {}, 0)
+    assert status.used_percent() <= 1
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "!",
+        "{}",
+        "[" * 500,
+        '["S","maybe","",null,null,""]',
+        '["S","pass",7,null,null,""]',
+        '["S","pass","",-1,null,""]',
+        '["S","pass","",NaN,null,""]',
+        '["S","pass","",null,"soon",""]',
+        '["S","pass","",null,null,7]',
+    ],
+)
+def test_invalid_vote_counts_as_missing(status, text):
+    status.publish(VOTE_TOPIC, {"shop": StatusItem(text)}, 0)
+    assert read_vote(status, "web", "shop", "S") is None
+
+
+def test_later_releases_may_add_fields_and_flags(status):
+    status.publish(VOTE_TOPIC, {"shop": StatusItem('["S","pass","",null,null,"x",{}]')}, 0)
+    assert read_vote(status, "web", "shop", "S") == Vote(Outcome.PASSING)
+
+
+def test_machine_can_opt_out_and_in_again(status):
+    for opts_out in (True, False):
+        publish_opt_out(status, opts_out, 0)
+        assert has_opted_out(status, "web") == opts_out
