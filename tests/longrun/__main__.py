@@ -14,6 +14,7 @@ from tempfile import TemporaryDirectory
 
 import click
 
+from tests.longrun.checks import CHECK_EVENTS, CheckScenario
 from tests.longrun.faults import FAULTS
 from tests.longrun.hosts import World
 from tests.longrun.judge import DAY, judge
@@ -39,9 +40,8 @@ def print_verdict(scenario):
         traceback.print_exception(world.errors[0])
     lost, false, duplicates = (verdict.count(kind) for kind in ("lost", "false", "duplicate"))
     by_rule = ", ".join(f"{count} {rule}" for rule, count in verdict.incidents.most_common())
-    print(
-        f"{world.time() / DAY:.0f} days, {counts['guests']} guests, {counts['removals']} removals"
-    )
+    totals = ", ".join(f"{count} {what}" for what, count in sorted(counts.items()))
+    print(f"{world.time() / DAY:.0f} days, {totals}")
     print(
         f"{verdict.incidents.total()} incidents ({by_rule}), {verdict.notifications} notifications"
     )
@@ -64,14 +64,25 @@ def print_verdict(scenario):
     help="Eventful days. 9 cover every kind of event, and 180 are the full size.",
 )
 @click.option("--seed", default=1, show_default=True)
-@click.option("--event", type=click.Choice(list(EVENTS)), help="Use only this kind of event.")
+@click.option(
+    "--checks",
+    is_flag=True,
+    help="Add shared checks, failing sites, machines that lose their uplink, and 5% packet loss.",
+)
+@click.option("--event", type=click.Choice(list(CHECK_EVENTS)), help="Use only this kind of event.")
 @click.option("--fault", type=click.Choice(list(FAULTS)), help="Put a known fault into the agent.")
 @click.option(
     "--log",
     type=click.File("w"),
     help="Write all facts, notifications and agent logs to this file.",
 )
-def main(days, seed, event, fault, log):
+def main(days, seed, checks, event, fault, log):
+    events = CHECK_EVENTS if checks else EVENTS
+    if event is not None:
+        if event not in events:
+            raise click.UsageError(f"--event {event} needs --checks")
+        events = {event: events[event]}
+
     def print_progress(day):
         if day % PROGRESS_DAYS == 0 and day < days:
             print(f"After {day} of {days} eventful days:")
@@ -86,7 +97,7 @@ def main(days, seed, event, fault, log):
         )
         loop = VirtualLoop()
         world = World(loop, Path(folder), seed, log)
-        scenario = Scenario(world, seed, [event] if event else list(EVENTS))
+        scenario = (CheckScenario if checks else Scenario)(world, seed, events)
         for replacement in FAULTS[fault]() if fault else ():
             stack.enter_context(replacement)
         with world.installed(), closing(loop):

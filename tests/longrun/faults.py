@@ -1,6 +1,6 @@
 """Faults that can be injected into the agent, to show that the judge finds them.
 
-Release 0.2.0 had all three.
+Release 0.2.0 had the first three.
 """
 
 from unittest.mock import patch
@@ -9,6 +9,7 @@ from priomon_core.shared.stores import Stores
 from priomon_node import machines
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.service import Alerting
+from priomon_node.checks.connectivity import Connectivity, ConnectivityTester
 
 SHARED_TABLE_ENTRIES = 24  # 1,024 in release 0.2.0; smaller here, so that a short run fills it
 
@@ -58,6 +59,16 @@ def fullest_disk_only():
     return [patch.object(machines, "read_filesystems", read_fullest)]
 
 
+def no_connectivity_test():
+    """Make a machine blame the target for every probe that gets no answer."""
+
+    async def assume_connected(*_):
+        return Connectivity.CONNECTED
+
+    return [patch.object(ConnectivityTester, "test", assume_connected)]
+
+
 FAULTS = {
-    fault.__name__: fault for fault in (shared_table, forgotten_on_restart, fullest_disk_only)
+    fault.__name__: fault
+    for fault in (shared_table, forgotten_on_restart, fullest_disk_only, no_connectivity_test)
 }

@@ -1,8 +1,8 @@
 """Runs the real agent on simulated hosts, in virtual time.
 
 Each host runs `priomon_node.run.Program` with its own settings, key and state folder. Only the
-edges are replaced: the clocks, the UDP socket, threads, the kernel's view of memory and disks, and
-the process that sends a notification.
+edges are replaced: the clocks, the UDP socket, threads, the kernel's view of memory and disks, the
+probes of shared checks, and the process that sends a notification.
 """
 
 import asyncio
@@ -15,6 +15,7 @@ import secrets
 import time
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from random import Random
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -23,6 +24,7 @@ from priomon_core.identity import Address
 from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel import SubprocessTransport
+from priomon_node.checks.service import CheckService
 from priomon_node.concurrency import Worker
 from priomon_node.data_usage import DataUsage
 from priomon_node.logs import Log
@@ -36,6 +38,7 @@ from priomon_node.settings.agent import load
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.support.app_client import call_app
+from tests.support.checking_cluster import FakeInternet
 
 START_TIME = 1_800_000_000  # Unix seconds
 PORT = 7946
@@ -61,6 +64,8 @@ class World:
         self.skipped_seconds = 0.0
         self.sockets = {}  # by address
         self.isolated = set()  # hosts on the small side of a partition
+        self.packet_loss = PACKET_LOSS
+        self.internet = FakeInternet()
         self.receiver_is_up = True
         self.on_message = lambda message: None
         self.errors = []  # unexpected exceptions in agents
@@ -81,7 +86,7 @@ class World:
     def deliver(self, data, sender, target):
         self.trace.update(f"{self.time()} {sender.address} {target} {len(data)}".encode())
         receiver = self.sockets.get(target)
-        if receiver is None or self.random.random() < PACKET_LOSS:
+        if receiver is None or self.random.random() < self.packet_loss:
             return
         if (sender in self.isolated) == (receiver.host in self.isolated):
             self.loop.call_later(
@@ -127,6 +132,10 @@ class World:
         async def is_reachable(_transport, _channel):
             return self.receiver_is_up
 
+        async def probe(check, policy):
+            host = current_host.get()
+            return await self.internet.probe(host, check.target.host, check.timeout_seconds, policy)
+
         # Nonces must come from the seed too. A channel is stored encrypted, and the hash of the
         # ciphertext decides in which order agents exchange it.
         nonces = Random(self.random.random())
@@ -144,6 +153,7 @@ class World:
             (SubprocessTransport, "is_reachable", is_reachable),
             (samples, "collector_classes", lambda: [Memory, Storage]),
             (samples, "this_machine", lambda *_: current_host.get().kernel),
+            (run, "CheckService", partial(CheckService, probe=probe)),
             (run, "SystemRandom", lambda: Random(self.random.random())),
             (
                 run,

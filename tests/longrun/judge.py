@@ -36,17 +36,32 @@ DELIVERY_SECONDS = 90
 STALE_SECONDS = 30
 TICK_SECONDS = 5
 
+# Times from docs/checks.md. Agents learn of a site's state only when they probe it, so alerts about
+# checks get one interval more for delivery, and may lag behind the truth by one interval more.
+CHECK_INTERVAL = 30
+MIN_OUTAGE = 10
+NO_INTERNET_AFTER = 30
+
 
 class Alert(NamedTuple):
-    """The identity of an alert. `subject` is a mount point, or empty for the machine itself."""
+    """The identity of an alert. `subject` is a mount point, or empty for the machine itself.
+
+    An alert about a check has no machine, and the check's name as its subject.
+    """
 
     rule: str
     machine: str
     subject: str = ""
 
+    @property
+    def probe_lag(self):
+        """The seconds for which a change can go unnoticed between two probes."""
+        return CHECK_INTERVAL if self.subject and not self.machine else 0
+
 
 # One incident for the whole minority, whichever of its machines reports it.
 CUT_OFF = Alert("cut-off", "")
+NO_INTERNET = Alert("no_internet", "", "local")
 
 
 class Fact(NamedTuple):
@@ -97,12 +112,19 @@ class Machine:
     values: dict = field(default_factory=dict)  # by (metric, subject)
 
 
+class Check(NamedTuple):
+    is_public: bool
+    is_failing: bool
+
+
 class Truth:
     """The true state of the simulated cluster, built by applying facts."""
 
     def __init__(self):
         self.machines = {}
         self.rules = {}
+        self.checks = {}  # those that exist and are not paused
+        self.has_internet = True
         # (start, end) by (machine, subject); an empty subject covers the whole machine.
         self.silences = {}
         self.obstacles = {}  # reasons why nothing can be delivered, and since when
@@ -126,6 +148,12 @@ class Truth:
                 del self.rules[fact.key]
             case "rule":
                 self.rules[fact.key] = fact.value
+            case "check" if fact.value is None:
+                del self.checks[fact.key]
+            case "check":
+                self.checks[fact.key] = fact.value
+            case "internet":
+                self.has_internet = fact.value
             case "silence":
                 self.silences[fact.key] = fact.time, fact.value
             case "blocked":
@@ -151,6 +179,11 @@ class Truth:
                 for (metric, subject), value in machine.values.items():
                     if metric == rule.metric and value >= rule.above:
                         holding[Alert(rule_name, name, subject)] = rule.wait
+        for name, check in self.checks.items():
+            if check.is_failing:
+                holding[Alert("check_down", "", name)] = MIN_OUTAGE
+        if not self.has_internet:
+            holding[NO_INTERNET] = NO_INTERNET_AFTER
         return holding
 
     def is_silenced(self, alert, time, margin=0):
@@ -175,6 +208,8 @@ class Truth:
 
         If it cannot, no notification is due.
         """
+        if alert.rule == "check_down" and alert.subject in self.checks:
+            return self.has_internet or not self.checks[alert.subject].is_public
         machine = self.machines.get(alert.machine)
         if machine is None:
             return True
@@ -265,7 +300,7 @@ class Judge:
                 track.due_since = None
             elif track.due_since is None:
                 track.due_since = time
-            elif time - track.due_since > self.time_allowed(track) and not track.reported_lost:
+            elif not track.reported_lost and self.is_overdue(alert, track, time):
                 track.reported_lost = True
                 self.report(
                     time,
@@ -275,6 +310,9 @@ class Judge:
                 )
             if not track.holds and not track.known_firing:
                 self.active.remove(alert)
+
+    def is_overdue(self, alert, track, time):
+        return time - track.due_since > self.time_allowed(track) + alert.probe_lag
 
     def time_allowed(self, track):
         """Return the seconds that a notification may take once it is due."""
@@ -289,18 +327,19 @@ class Judge:
         track = self.tracks.setdefault(alert, Track())
         previous = track.received
         what = f"{'alert' if notification.firing else 'resolution'} from {notification.sender}"
+        stale_seconds = STALE_SECONDS + alert.probe_lag
         self.verdict.notifications += 1
 
         if self.truth.is_silenced(alert, time, margin=TICK_SECONDS):
             self.report(time, "false", alert, f"{what} during a silence")
-        elif notification.firing and time - track.last_firing > STALE_SECONDS:
+        elif notification.firing and time - track.last_firing > stale_seconds:
             self.report(
                 time, "false", alert, f"{what}, but the condition has not held for long enough"
             )
         elif (
             not notification.firing
             and track.holds
-            and time - track.changed > STALE_SECONDS
+            and time - track.changed > stale_seconds
             and track.known_firing
         ):
             self.report(

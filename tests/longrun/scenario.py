@@ -44,6 +44,8 @@ SETTLE_SECONDS = 3 * MINUTE
 
 
 class Scenario:
+    guests_per_wave = GUESTS_PER_WAVE
+
     def __init__(self, world, seed, events):
         self.world = world
         self.random = Random(f"scenario {seed}")
@@ -60,16 +62,18 @@ class Scenario:
 
     def record(self, kind, key=None, value=None):
         self.facts.append(Fact(self.world.time(), kind, key, value))
+        self.note(f"FACT {kind} {key} {value}")
+
+    def note(self, text):
+        """Write a line to the log, if there is one."""
         if self.world.log_stream is not None:
-            print(
-                f"{self.world.time():10.1f} FACT {kind} {key} {value}", file=self.world.log_stream
-            )
+            print(f"{self.world.time():10.1f} {text}", file=self.world.log_stream)
 
     def receive(self, message):
         for part in message["alerts"]:
             subject = part.get("subject") or {}
-            mount_point = subject["name"] if subject.get("kind") == "filesystem" else ""
-            alert = Alert(part["rule"], part["node"], mount_point)
+            name = "" if subject.get("kind", "machine") == "machine" else subject["name"]
+            alert = Alert(part["rule"], part["node"], name)
             if alert.rule == CUT_OFF.rule:
                 alert = CUT_OFF
             notification = Notification(
@@ -80,11 +84,7 @@ class Scenario:
                 message["sender"],
             )
             self.notifications.append(notification)
-            if self.world.log_stream is not None:
-                print(
-                    f"{self.world.time():10.1f} RECEIVED from {message['sender']}: {part['text']}",
-                    file=self.world.log_stream,
-                )
+            self.note(f"RECEIVED from {message['sender']}: {part['text']}")
 
     @contextmanager
     def blocked(self, reason):
@@ -114,11 +114,11 @@ class Scenario:
 
     async def run_day(self):
         if not self._upcoming_events:  # every kind of event comes once before any comes again
-            self._upcoming_events = self.random.sample(self._events, len(self._events))
+            self._upcoming_events = self.random.sample(list(self._events), len(self._events))
         event = self._upcoming_events.pop()
         load = asyncio.create_task(self.vary_load())
         await self.run_wave()
-        happening = asyncio.create_task(EVENTS[event](self))
+        happening = asyncio.create_task(self._events[event](self))
         while event not in RISK_THE_MAJORITY and not happening.done():
             await self.run_wave(WORKERS_PER_WAVE - 1)
         await happening
@@ -135,15 +135,12 @@ class Scenario:
             if host.program is not None and host not in self.world.isolated
         ]
 
+    def is_settled(self, host):
+        """Return whether a host's agent has been running for long enough to know the cluster."""
+        return host.program is not None and self.world.time() - host.started >= JOIN_SECONDS
+
     def any_server(self):
-        """Return a server that has been running for long enough to know the cluster."""
-        return self.random.choice(
-            [
-                host
-                for host in self.running_servers()
-                if self.world.time() - host.started >= JOIN_SECONDS
-            ]
-        )
+        return self.random.choice(list(filter(self.is_settled, self.running_servers())))
 
     async def add_host(self, role, mount_points=("/",)):
         number = next(self._numbers)
@@ -202,7 +199,7 @@ class Scenario:
     async def run_wave(self, workers=WORKERS_PER_WAVE):
         """Start and stop some workers and guests, and remove workers that died earlier."""
         new_workers = [await self.add_host("worker") for _ in range(workers)]
-        guests = [await self.add_host("guest") for _ in range(GUESTS_PER_WAVE)]
+        guests = [await self.add_host("guest") for _ in range(self.guests_per_wave)]
         await asyncio.sleep(VISIT_SECONDS)
         for guest in guests[VANISHING_GUESTS_PER_WAVE:]:
             await self.stop(guest)
@@ -257,11 +254,11 @@ class Scenario:
 
     async def partition(self):
         minority = self.random.sample(self.servers, self.random.choice((1, 2)))
-        self.world.isolated = set(minority)
+        self.world.isolated = self.world.internet.unplugged = set(minority)
         for host in minority:
             self.record("state", host.name, "isolated")
         await asyncio.sleep(self.random.uniform(20, 4 * MINUTE))
-        self.world.isolated = set()
+        self.world.isolated = self.world.internet.unplugged = set()
         for host in minority:
             self.record("state", host.name, "up")
         await asyncio.sleep(WAVE_SECONDS)

@@ -2,15 +2,20 @@
 
 import pytest
 
-from tests.longrun.judge import DAY, Alert, Fact, Notification, Rule, judge
+from tests.longrun.judge import DAY, NO_INTERNET, Alert, Check, Fact, Notification, Rule, judge
 
 DISK = Alert("disk_full", "nas", "/srv")
 DOWN = Alert("down", "nas")
+SHOP = Alert("check_down", "", "shop")
 SET_UP = [Fact(0, "joined", "nas"), Fact(0, "rule", "disk_full", Rule("storage", 95, 60))]
 
 
 def disk(time, percent):
     return Fact(time, "value", ("nas", "storage", "/srv"), percent)
+
+
+def shop(time, is_failing):
+    return Fact(time, "check", "shop", Check(is_public=True, is_failing=is_failing))
 
 
 def fired(time, alert=DISK, severity="warning"):
@@ -73,6 +78,23 @@ CASES = {
         [*CRASH, Fact(300, "removed", "nas")],
         [fired(110, DOWN)],
         ["lost"],
+    ),
+    "site outage on time": (
+        [shop(100, True), shop(400, False)],
+        [fired(160, SHOP), resolved(500, SHOP)],
+        [],
+    ),
+    "site outage never sent": ([shop(100, True)], [], ["lost"]),
+    "working site reported as down": ([shop(100, False)], [fired(990, SHOP)], ["false"]),
+    "removed check never resolved": (
+        [shop(100, True), Fact(300, "check", "shop", None)],
+        [fired(160, SHOP)],
+        ["lost"],
+    ),
+    "site outage hidden by an internet outage": (
+        [Fact(50, "internet", value=False), shop(100, True)],
+        [fired(120, NO_INTERNET)],
+        [],
     ),
 }
 
