@@ -4,6 +4,7 @@ The tests share one cluster per system, and the last one ends it.
 """
 
 import json
+import re
 from typing import NamedTuple
 
 import psutil
@@ -30,7 +31,7 @@ def cluster(request, tmp_path_factory):
     linux = Machine("linux", folder)
     guest = Machine(request.param, folder, emulated_python(request.param))
     webhook = WebhookServer()
-    (guest.config / "queue").write_text("0")
+    (guest.config / "queue").write_text("500")
     settings = {
         "metrics": {
             "queue": {"file": "queue", "unit": "jobs", "bound": 1},
@@ -38,6 +39,7 @@ def cluster(request, tmp_path_factory):
             "page": {"check": f"{linux.url}/healthz"},
             "port": {"check": f"127.0.0.1:{free_port()}"},
         },
+        "check_networks": "loopback",
         "alerts": {"long_queue": {"metric": "queue", "above": 100, "for": "0 s"}},
         "notify": [f"http://{webhook.address}/hook"],  # the Linux agent has no channel
     }
@@ -78,11 +80,38 @@ def test_commands_and_checks_are_measured(cluster):
     assert value_on_linux(cluster, "answer") == pytest.approx(42, rel=0.2)
     cluster.guest.until(lambda: value_on_linux(cluster, "page") == 0)  # 0 means that it passes
     assert value_on_linux(cluster, "port") == 1
+    assert value_on_linux(cluster, "queue") == pytest.approx(500, abs=1)
+
+
+def test_facts_reach_the_linux_agent(cluster):
+    guest = cluster.guest
+    facts = guest.until(lambda: (cluster.linux.node(guest.name) or {}).get("facts"))
+    assert re.match({"windows": "AMD64", "arm": "armv7"}[guest.name], facts["architecture"])
+    assert facts["kernel"].startswith({"windows": "Windows", "arm": "Linux"}[guest.name])
+
+
+def state_on_linux(cluster, check):
+    return cluster.linux.get(f"/v1/checks/{check}")["check"]["state"]
+
+
+def test_agent_probes_a_shared_check(cluster):
+    linux, guest = cluster.linux, cluster.guest
+    guest.until(lambda: linux.node(guest.name))
+    options = ("--name", "site", "--every", "10s", "--nodes", guest.name)
+    linux.priomon("check", "add", f"{linux.url}/healthz", *options)
+    guest.until(lambda: state_on_linux(cluster, "site") == "up")
+
+
+def test_job_reports_to_a_heartbeat_in_a_named_time_zone(cluster):
+    linux, guest = cluster.linux, cluster.guest
+    linux.priomon("heartbeat", "add", "job", "--cron", "0 3 * * *", "--timezone", "Asia/Tokyo")
+    guest.until(lambda: guest.get("/v1/heartbeats")["heartbeats"])
+    job = ["cmd", "/c", "exit"] if guest.name == "windows" else ["true"]
+    assert "not confirmed" not in guest.priomon("heartbeat", "run", "job", "--", *job)
+    guest.until(lambda: state_on_linux(cluster, "job") == "up")
 
 
 def test_agent_sends_an_alert(cluster):
-    (cluster.guest.config / "queue").write_text("500")
-
     def rules():
         return {alert["rule"] for body in cluster.webhook.bodies for alert in body["alerts"]}
 

@@ -1,6 +1,7 @@
 """The simulator on emulated Windows, as plain Python."""
 
 import csv
+import math
 import sqlite3
 from contextlib import closing
 
@@ -52,7 +53,8 @@ def test_loss20_exports_the_same_rows_as_on_linux(windows, tmp_path):
     assert exports[1] == exports[0]
     # The edges of histogram bins are powers, whose last digit depends on the C library.
     for row, expected in zip(*(each.pop("distribution") for each in tables), strict=True):
-        assert row == pytest.approx(expected, rel=1e-14, abs=0)
+        for column, value in expected.items():
+            assert row[column] == value or math.isclose(row[column], value, rel_tol=1e-14), column
     assert tables[1] == tables[0]
 
 
@@ -61,7 +63,7 @@ def test_sweep_runs_in_worker_processes(windows):
     (windows.folder / "many.yaml").write_text(SCENARIO + sweep)
     windows.run("-m", "priomon_sim", "sweep", "many.yaml", "--jobs", "2", "-o", "out")
     assert (windows.folder / "out/sweep.html").exists()
-    assert len(read_tables(windows.folder / "out/many.db")["point"]) == 2
+    assert len(read_tables(windows.folder / "out/many-sweep.db")["point"]) == 2
 
 
 def test_tuning_finds_settings(windows):
@@ -81,5 +83,5 @@ def test_tuning_finds_settings(windows):
 
 
 def test_python_api_runs_a_scenario(windows):
-    program = "from priomon import sim; print(sim.run(nodes=6, duration='5 s').db['node'].count)"
+    program = "import priomon_sim as sim; print(sim.run(nodes=6, duration='5 s').db['node'].count)"
     assert windows.run("-c", program).split() == ["6"]
