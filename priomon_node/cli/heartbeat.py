@@ -81,7 +81,7 @@ def add(agent: Client, as_json: bool, **fields: str | None) -> None:
     summary += f", with a grace period of {format_duration(added['grace_seconds'])}."
     lines = [
         summary,
-        f"The next ping is {_format_due(added)}." if _format_due(added) else "It is paused.",
+        _describe_next_ping(added),
         "",
         "Start the job with",
         f"  priomon heartbeat run {name} -- COMMAND",
@@ -89,6 +89,8 @@ def add(agent: Client, as_json: bool, **fields: str | None) -> None:
         f"  curl -fsS -m 10 --retry 5 -o /dev/null {url}",
         "Append /start, /fail or /EXIT_CODE to report more. Every agent accepts this path.",
     ]
+    if is_loopback(urlsplit(url).hostname or ""):
+        lines.append("This agent listens only on loopback, so other machines need another agent.")
     print_result(as_json, added, "\n".join(lines))
 
 
@@ -136,7 +138,7 @@ def pause(agent: Client, name: str, as_json: bool) -> None:
 def resume(agent: Client, name: str, as_json: bool) -> None:
     """Expect pings again. Runs that failed or were missed until now raise no alert."""
     resumed = _set_paused(agent, name, False)
-    print_result(as_json, resumed, f"Resumed {name}. The next ping is {_format_due(resumed)}.")
+    print_result(as_json, resumed, f"Resumed {name}. {_describe_next_ping(resumed)}")
 
 
 def _set_paused(agent: Client, name: str, paused: bool) -> Json:
@@ -160,6 +162,12 @@ def _row(entry: Json) -> Sequence[str]:
     grace = format_duration(entry["grace_seconds"])
     due = _format_due(entry).removeprefix("due ")
     return entry["name"], entry["state"], entry["schedule"], grace, due, entry["reason"]
+
+
+def _describe_next_ping(entry: Json) -> str:
+    if entry["due_in_seconds"] is None:
+        return f"Its state is {entry['state']}."
+    return f"The next ping is {_format_due(entry)}."
 
 
 def _format_due(entry: Json) -> str:

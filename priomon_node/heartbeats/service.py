@@ -26,6 +26,7 @@ PING_BURST = 20
 PING_INTERVAL_SECONDS = 3  # after a burst
 # A heartbeat that has had no entry in the ping store for this long has lost them.
 LOST_PINGS_NS = 180 * SECOND
+POLL_INTERVAL_NS = 10 * SECOND  # for finding such heartbeats
 
 
 class UnknownHeartbeatError(SettingError):
@@ -52,6 +53,7 @@ class HeartbeatService:
         self._log = PingLog(agent.node.stores.pings)
         self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
         self._without_pings_since: dict[str, int] = {}  # ns, by id
+        self._poll_at = 0
 
     # Definitions
 
@@ -113,11 +115,13 @@ class HeartbeatService:
     def poll(self) -> None:
         """Maintain the stored heartbeats. Call this about once a second."""
         self._table.poll(self.sees_majority())
-        self._replace_lost_pings()
-
-    def _replace_lost_pings(self) -> None:
-        """Restart the wait for jobs whose entries no machine has. They could never become late."""
         now = self._agent.now_ns()
+        if now >= self._poll_at:
+            self._poll_at = now + POLL_INTERVAL_NS
+            self._replace_lost_pings(now)
+
+    def _replace_lost_pings(self, now: int) -> None:
+        """Restart the wait for jobs whose entries no machine has. They could never become late."""
         previous, self._without_pings_since = self._without_pings_since, {}
         if not self.sees_majority():
             return

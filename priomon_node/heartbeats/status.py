@@ -53,7 +53,7 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
         reason = f"the last run {failure}"
         return JobStatus("down", reason, pings.end_age, due_in, lateness, failure)
     if lateness:
-        return JobStatus("down", f"late: {lateness}", late_seconds, due_in, lateness)
+        return JobStatus("down", f"late, {lateness}", late_seconds, due_in, lateness)
     if running is not None:
         activity = f"started {_ago(running)}"
     elif pings.end_age is None:

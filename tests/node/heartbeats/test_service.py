@@ -213,7 +213,7 @@ def test_job_whose_pings_were_lost_can_still_become_late(site, monkeypatch):
     site.add(every="10s")
     agent = site.agents["n0"]
     agent.node.stores.pings.remove([f"reset {site.job.id}"], agent.now_ns())
-    site.wait(45)
+    site.wait(60)
     assert site.titles == ["job is late: it has never reported"]
 
 

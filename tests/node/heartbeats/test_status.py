@@ -49,16 +49,16 @@ def test_next_cron_run(expression, last_ping, due):
     [
         (Pings(), "unknown", "this machine has not received the job's pings yet"),
         (Pings(reset_age=HOUR + 600), "unknown", "waiting for the first ping"),
-        (Pings(reset_age=HOUR + 601), "down", "late: has never reported"),
+        (Pings(reset_age=HOUR + 601), "down", "late, has never reported"),
         (Pings(9 * HOUR, HOUR + 600, "ok"), "up", "last ran 70 min ago"),
-        (Pings(9 * HOUR, HOUR + 601, "ok"), "down", "late: last ran 70 min ago"),
+        (Pings(9 * HOUR, HOUR + 601, "ok"), "down", "late, last ran 70 min ago"),
         (Pings(60, 9 * HOUR, "ok"), "up", "last ran 9 h ago"),
         (Pings(9 * HOUR, 30, "3"), "down", "the last run failed with exit code 3"),
         (Pings(9 * HOUR, 30, "fail"), "down", "the last run failed"),
         (Pings(9 * HOUR, 900, "ok", 600), "up", "started 10 min ago"),
-        (Pings(9 * HOUR, 900, "ok", 601), "down", "late: started 10 min ago and has not finished"),
+        (Pings(9 * HOUR, 900, "ok", 601), "down", "late, started 10 min ago and has not finished"),
         # A job that keeps starting but never ends is late too.
-        (Pings(9 * HOUR, 2 * HOUR, "ok", 5), "down", "late: started 5 s ago and has not finished"),
+        (Pings(9 * HOUR, 2 * HOUR, "ok", 5), "down", "late, started 5 s ago and has not finished"),
     ],
 )
 def test_state_follows_from_the_pings(pings, state, reason):
