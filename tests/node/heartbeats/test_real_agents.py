@@ -40,15 +40,18 @@ def test_failed_and_missed_jobs_are_sent_and_pings_survive_their_agent(start, tm
     def states(agent):
         return {row["name"]: row["state"] for row in agent.get("/v1/checks")["checks"]}
 
+    def saved_outcomes(name):
+        entries = json.loads((tmp_path / name / "store-pings.json").read_text())["entries"]
+        return sorted(text for key, text, *_ in entries if key.startswith("end"))
+
     def titles():
         parts = [part for body in hook.bodies for part in body["alerts"]]
         return sorted(part["title"] for part in parts if part["subject"]["kind"] == "heartbeat")
 
     hook = WebhookServer()
     with serving(hook):
-        notify = ("--notify", f"http://{hook.address}/")
-        first = start("first", *notify)
-        second = start("second", *notify, "--seeds", first.address)
+        first = start("first", "--notify", f"http://{hook.address}/")
+        second = start("second", "--seeds", first.address)
         first.complete("first", "second")
         priomon(first, "heartbeat add missed --every 10s --grace 1s")
         priomon(first, "heartbeat add broken --cron @yearly --timezone Europe/Berlin")
@@ -60,6 +63,8 @@ def test_failed_and_missed_jobs_are_sent_and_pings_survive_their_agent(start, tm
         assert priomon(second, "heartbeat run broken", *job).exit_code == 3
         url = f"http://127.0.0.1:{second.http}{path}"
         build_opener(ProxyHandler({})).open(url, b"log " * 10_000, WAIT_SECONDS).close()
+        assert saved_outcomes("second") == ["3", "ok"]  # on disk before the answer
+        until(lambda: states(first)["fine"] == "up")
         second.process.kill()
         second.process.wait()
 
@@ -73,9 +78,11 @@ def test_failed_and_missed_jobs_are_sent_and_pings_survive_their_agent(start, tm
         until(lambda: "uptime" in priomon(first, "history fine --last 1m").stdout)
         assert first.end() == 0
 
-    alone = start("second")  # only its own disk can tell it about the ping
-    assert alone.get("/v1/heartbeats")["heartbeats"][1]["due_in_seconds"] > 0
-    saved_pings = json.loads((tmp_path / "second" / "store-pings.json").read_text())["entries"]
-    assert sorted(text for key, text, *_ in saved_pings if key.startswith("end")) == ["3", "ok"]
+    alone = start("second")  # it has only its own disk
+    assert states(alone)["fine"] == "up"
+    assert priomon(alone, "heartbeat pause fine").stdout.startswith("Paused fine.")
+    assert "The next ping is due in 24 h." in priomon(alone, "heartbeat resume fine").stdout
+    assert priomon(alone, "heartbeat remove missed").stdout == "Removed missed.\n"
+    assert priomon(alone, "heartbeat list --urls").stdout.splitlines()[1].endswith(path)
     assert (tmp_path / "first" / "uptime.json").exists()
     assert path.removeprefix("/ping/") not in first.log + second.log
