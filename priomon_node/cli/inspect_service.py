@@ -113,7 +113,7 @@ def _require_safe_installation() -> None:
         require_root_only(installation_paths())
     except NotRootOnlyError as error:
         raise click.ClickException(
-            f"{UNIT_NAME} runs as root, so only root may be able to change its code, "
+            f"{UNIT_NAME} runs as root, so no other user may be able to change its code, "
             f"but {error}.\n"
             "Install PrioMon as root, from its Debian package or with `sudo python3 -m venv "
             "/opt/priomon`, or pass --no-inspect."

@@ -15,6 +15,7 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
+import click
 import pytest
 from click.testing import CliRunner
 
@@ -29,12 +30,14 @@ from priomon_lab.cli.main import main as lab
 from priomon_node.alerts.message import compose_message
 from priomon_node.alerts.message import make_test_part as trial
 from priomon_node.alerts.send import mail
-from priomon_node.cli import main
+from priomon_node.cli import inspect_service, main, systemd
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.history import _rows
 from priomon_node.cli.systemd import save_channels, service_arguments
 from priomon_node.concurrency import run_command
 from priomon_node.history.archive import Archive
+from priomon_node.inspection.inspector import Inspector
+from priomon_node.inspection.snapshot import SNAPSHOT_PATH, write_snapshot
 from priomon_node.logs import Log
 from priomon_node.network import tokens
 from priomon_node.network.handshake import Request, encode_code, encrypt_response, verify_request
@@ -58,6 +61,7 @@ from tests.support.agent_server import Service, run
 from tests.support.checking_cluster import CheckingCluster
 from tests.support.checks_api import ChecksClient
 from tests.support.fake_agent import FakeAgent, fake_program
+from tests.support.fake_host import FakeHost
 from tests.support.liar_scenario import run_liar_scenario
 from tests.support.sites import Site
 from tests.support.waiting import WAIT_SECONDS
@@ -437,6 +441,50 @@ def test_default_settings_forbid_loopback_and_link_local_addresses() -> None:
     for address in map(parse_address, ("127.0.0.1", "::1", "169.254.1.1", "fe80::1")):
         assert default(address) is not None
         assert widened(address) is None
+
+
+# The root service
+
+
+def test_root_service_unit_has_no_network() -> None:
+    """The root service has no network."""
+    unit = inspect_service.render_unit().splitlines()
+    assert {"PrivateNetwork=yes", "RestrictAddressFamilies=AF_UNIX"} <= set(unit)
+
+
+def test_root_service_unit_has_no_options_and_hides_the_files_of_the_agent() -> None:
+    """The root service takes no input from the agent."""
+    unit = inspect_service.render_unit()
+    assert " -S -P -m priomon_node.inspection\n" in unit
+    assert "\nInaccessiblePaths=-/etc/priomon -/run/priomon -/var/lib/private\n" in unit
+    assert "EnvironmentFile" not in unit
+
+
+def test_root_service_is_refused_for_a_writable_installation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The root service is installed only if nobody but root can change its code."""
+    (tmp_path / "module.py").touch()
+    (tmp_path / "module.py").chmod(0o666)
+    monkeypatch.setattr(systemd, "IMPORT_ROOT", tmp_path)
+    monkeypatch.setattr(systemd, "require_service_support", lambda: None)
+    assert tmp_path in inspect_service.installation_paths()
+    monkeypatch.setattr(inspect_service, "installation_paths", lambda: [tmp_path])
+    with pytest.raises(click.ClickException, match="no other user may be able to change its code"):
+        inspect_service.prepare(inspect=True, service=True)
+
+
+def test_results_of_the_root_service_name_processes_without_their_arguments(tmp_path: Path) -> None:
+    """The results contain no command lines or environment variables."""
+    host = FakeHost(tmp_path)
+    host.write("proc/1/stat", "1 (backup)" + " 0" * 30)
+    host.write("proc/1/statm", "9 9 0")
+    host.write("proc/1/cmdline", "backup\0--password=hunter2\0")
+    host.write("proc/1/environ", "PASSWORD=hunter2\0")
+    write_snapshot(tmp_path, Inspector(host).collect())
+    text = (tmp_path / SNAPSHOT_PATH).read_text()
+    assert "backup" in text
+    assert "hunter2" not in text
 
 
 # Untrusted input from peers
