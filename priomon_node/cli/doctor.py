@@ -84,10 +84,7 @@ def run_checks(agent: Client) -> Iterator[Finding]:
     if history := status.get("history"):
         for finding in history_findings(history, overview["unix_seconds"]):
             yield Finding(*finding)
-    is_local = is_loopback(urlsplit(agent.url).hostname or "")
-    for node in overview["nodes"]:
-        if node["self"]:
-            yield from map(Finding._make, health_findings(node, is_local))
+    yield from _check_health(status["name"], agent)
     yield from _check_slow_lines(status)
     yield from _check_releases(overview["nodes"])
 
@@ -142,6 +139,14 @@ def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
     if keys_in_file and keys_in_file != [key["id"] for key in status["keys"]]:
         text = "The key file has changed since the agent loaded it"
         yield Finding(False, text, "run `priomon reload`")
+
+
+def _check_health(name: str, agent: Client) -> Iterator[Finding]:
+    """Yield a finding for each container engine, disk or other item that the agent cannot read."""
+    is_local = is_loopback(urlsplit(agent.url).hostname or "")
+    for node in agent.request("GET", f"/v1/nodes/{quote(name, safe='')}", "nodes")["nodes"]:
+        if node["self"]:
+            yield from map(Finding._make, health_findings(node, is_local))
 
 
 def _check_slow_lines(status: Json) -> Iterator[Finding]:

@@ -57,6 +57,7 @@ class FakeClient:
         healthy = {
             "/v1/status": HEALTHY,
             "/v1/overview": {"nodes": NODES, "notices": []},
+            "/v1/nodes/me": {"nodes": NODES[:1]},
             "/v1/reach/me": {"reached": True},
         }
         answer = (healthy | self.overrides)[path]
