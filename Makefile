@@ -4,7 +4,7 @@
 # make verify         run the slow tests: theory, reference figures, fuzzing, clusters of real agents
 # make test-plain     test the core as plain Python, and compiled with AddressSanitizer
 # make test-browser   test the web pages; needs chromium and chromedriver
-# make test-containers   test docker-compose.yml; needs a Docker engine and port 4000
+# make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
 # make test-windows   test the simulator and the agent under Wine; see docs/platforms.md
 # make test-arm       test the agent on 32-bit ARM under QEMU
 # make packages       build a wheel, a source distribution and Debian packages in dist/

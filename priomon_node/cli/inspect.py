@@ -17,6 +17,7 @@ from priomon_node.inspection.host import Host
 from priomon_node.inspection.items import Item, Reading, State, format_count
 from priomon_node.inspection.runner import READINGS, inspect_host
 from priomon_node.machine_status import NOUNS
+from priomon_node.platform import IS_LINUX
 from priomon_node.platform.processes import is_root
 from priomon_node.state_file import NewerVersionError, StoredError, replace_file
 
@@ -65,6 +66,8 @@ def default_state_file() -> Path:
 
 def format_items(items: Sequence[Item], show_all: bool) -> str:
     """Format one line per problem, followed by the numbers of healthy items."""
+    if not IS_LINUX:
+        return "Containers, services, RAID and disks can only be checked on Linux."
     if not items:
         return "Found no containers, systemd units, RAID arrays or physical disks to check."
     lines = []
