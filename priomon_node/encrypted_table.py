@@ -11,6 +11,7 @@ import json
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from hashlib import blake2b
+from operator import itemgetter
 from random import uniform
 from typing import Any, Generic, TypeVar
 
@@ -53,6 +54,8 @@ class EncryptedTable(Generic[Record]):
         self._limit = limit
         self._records: dict[str, Record] = {}
         self._texts: dict[str, str] = {}  # the last complete, encrypted text of each key
+        # The result of `_decrypt` by key and text, so that a change parses only one record.
+        self._decrypted: dict[tuple[str, str], tuple[str, Record] | None] = {}
         self._seen_changes = -1
         self._seen_keyring: Keyring | None = None
         self._reencrypt_at = self._next_reencryption()
@@ -74,7 +77,12 @@ class EncryptedTable(Generic[Record]):
         }
         if texts != self._texts or keyring != previous_keyring:
             self._texts = texts
-            self._records = {} if keyring is None else self._decrypt_records(keyring)
+            known = self._decrypted if keyring == previous_keyring else {}
+            self._decrypted = {
+                item: known[item] if item in known else self._decrypt(keyring, *item)
+                for item in texts.items()
+            }
+            self._records = dict(sorted(filter(None, self._decrypted.values()), key=itemgetter(0)))
         return self._records
 
     def has_record(self, name: str) -> bool:
@@ -84,10 +92,15 @@ class EncryptedTable(Generic[Record]):
 
     def put(self, name: str, fields: Mapping[str, Any]) -> None:
         """Add or replace a record. Raises `SettingError` or its subclass `StoreFullError`."""
-        self.validate(name, fields)
-        if name not in self.read():
-            self.require_room(len(self._records) + 1)
-        self._write(self._key_for(name), _encode(name, fields))
+        self.update({name: fields})
+
+    def update(self, records: Mapping[str, Mapping[str, Any]]) -> None:
+        """Add or replace records, given as fields by name. Raises the same errors as `put`."""
+        for name, fields in records.items():
+            self.validate(name, fields)
+        self.require_room(len(self.read().keys() | records.keys()))
+        for name, fields in records.items():
+            self._write(self._key_for(name), _encode(name, fields))
 
     def remove(self, name: str) -> None:
         """Remove a record if it exists."""
@@ -138,14 +151,14 @@ class EncryptedTable(Generic[Record]):
                 if entry is not None and not keyring.all_decrypt(entry.text):
                     self._write(key, old_keyring.decrypt(entry.text, key))
 
-    def _decrypt_records(self, keyring: Keyring) -> dict[str, Record]:
-        records = {}
-        for key, text in self._texts.items():
+    def _decrypt(self, keyring: Keyring | None, key: str, text: str) -> tuple[str, Record] | None:
+        """Return the name and record in an entry, or None if this agent cannot use it."""
+        if keyring is not None:
             with suppress(PriomonError, ValueError, TypeError, LookupError, RecursionError):
                 name, fields = json.loads(keyring.decrypt(text, key))
                 if isinstance(name, str) and key == self._key_for(name):
-                    records[name] = self._parse(name, dict(fields))
-        return dict(sorted(records.items()))
+                    return name, self._parse(name, dict(fields))
+        return None
 
     def _write(self, key: str, plain_text: str) -> None:
         keyring = self._keyring()

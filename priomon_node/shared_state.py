@@ -21,7 +21,7 @@ WARNING_PERCENT = 80
 # For each store: what it holds, and how to make room.
 _ADVICE = {
     "config": (
-        "rules, channels and silences",
+        "rules, channels, silences and checks",
         "New ones are refused at 100%; remove those that you no longer need.",
     ),
     "members": ("missing machines", "Remove retired machines with `priomon forget`."),

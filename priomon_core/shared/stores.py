@@ -26,13 +26,13 @@ MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
 
 
 class ConfigStore(Store):
-    """Rules, channels and silences. Nothing is evicted except tombstones."""
+    """Rules, channels, silences and checks. Nothing is evicted except tombstones."""
 
     name = "config"
     quota = 4096
     capacity = 4 * quota
     full_message = (
-        "the cluster has no room for more rules, channels and silences; "
+        "the cluster has no room for more rules, channels, silences and checks; "
         "remove some that you no longer need"
     )
     # So a clock that is far ahead affects only the keys that its machine wrote.

@@ -86,15 +86,15 @@ class CheckCatalog:
             unchanged=[name for name, check in wanted.items() if current.get(name) == check],
             removed=[name for name in current if prune and name not in wanted],
         )
-        for name in changes.added + changes.changed:
+        written = changes.added + changes.changed
+        for name in written:
             # Leave room for pausing the check later.
             self._table.validate(name, _stored_fields(replace(wanted[name], paused=True)))
         self._table.require_room(len(current) + len(changes.added) - len(changes.removed))
         if not dry_run:
             for name in changes.removed:
                 self._table.remove(name)
-            for name in changes.added + changes.changed:
-                self._table.put(name, _stored_fields(wanted[name]))
+            self._table.update({name: _stored_fields(wanted[name]) for name in written})
         return changes
 
     def _restore_password(self, definition: CheckDefinition) -> CheckDefinition:

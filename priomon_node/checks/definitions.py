@@ -12,6 +12,7 @@ The same fields are used in the HTTP API, in the configuration store and in expo
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -200,8 +201,10 @@ def _find_reader(key: str) -> Callable[[RawValue], Any]:
 
 def _require_printable(raw: RawValue) -> None:
     for item in raw.value if isinstance(raw.value, list) else [raw]:
-        if isinstance(item.value, str) and not item.value.strip().isprintable():
-            raise SettingError("expected one line of printable text")
+        for character in item.value.strip() if isinstance(item.value, str) else "":
+            if not character.isprintable():
+                found = f"U+{ord(character):04X} {unicodedata.name(character, '')}".rstrip()
+                raise SettingError(f"expected one line of visible text, found {found}")
 
 
 def _to_raw_value(value: object, is_item: bool = False) -> RawValue:

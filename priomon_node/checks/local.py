@@ -10,17 +10,21 @@ import time
 from collections.abc import Iterable, Iterator
 
 from priomon_core.metrics import ABSENT, CHECK_UNIT
-from priomon_core.shared.checks import LocalCheck, read_local_checks
-from priomon_core.shared.status import StatusStore
+from priomon_core.shared.checks import DETAILS_TOPIC, LocalCheck, read_local_checks
+from priomon_node.agent import Agent
 from priomon_node.checks.views import CheckView, ResultState, check_view
-from priomon_node.machines import Machine, Reading
+from priomon_node.machines import Machine, Reading, cluster_metrics
 
 FAILING_VALUE = 1.0
 _UNDESCRIBED = LocalCheck(kind="", target="")
 
 
-def local_check_rows(machines: Iterable[Machine], status: StatusStore) -> Iterator[CheckView]:
-    """Yield a row for each check of each machine."""
+def local_check_rows(agent: Agent, machines: Iterable[Machine]) -> Iterator[CheckView]:
+    """Yield a row for each check of each of these machines."""
+    status = agent.node.stores.status
+    has_checks = any(metric.unit == CHECK_UNIT for metric in cluster_metrics(agent))
+    if not has_checks and not status.machines_with(DETAILS_TOPIC):
+        return  # this is called every second, and most clusters have none
     for machine in machines:
         described = read_local_checks(status, machine.name)
         readings = {

@@ -153,7 +153,7 @@ class CheckService:
         """Return the rows of the shared checks, the machines' own checks and the `row_sources`."""
         checks, verdicts = self._read()
         rows = [self._describe(check, verdicts.get(name)) for name, check in checks.items()]
-        rows += local_check_rows(self._evaluator.machines.values(), self._agent.node.stores.status)
+        rows += local_check_rows(self._agent, self._evaluator.machines.values())
         for source in self.row_sources:
             rows += source()
         return [self.uptime.fill(row, time.time()) for row in rows]

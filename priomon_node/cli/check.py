@@ -25,6 +25,8 @@ from priomon_node.display.checks import (
     render_checks,
 )
 from priomon_node.display.text import DIM, Line, line_formatter
+from priomon_node.probes.target import parse_target
+from priomon_node.settings.values import is_loopback
 
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
@@ -34,6 +36,10 @@ ADD_TIMEOUT_SECONDS = MAX_TIMEOUT_SECONDS + 40.0
 NO_CHECKS_ADVICE = """\
 there are no checks. Add one, for example with
   priomon check add https://example.org"""
+LOOPBACK_NOTE = """\
+note: each machine would probe its own localhost, which shared checks may not do by default.
+Use the address at which other machines reach the service, or define the check under `metrics` in
+that machine's settings file."""
 
 
 class CheckGroup(DefaultListGroup):
@@ -126,6 +132,9 @@ def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
     body = fields | {"target": target, "status": fields["status"] or None}
     row = agent.request("POST", "/v1/checks", "check", body, ADD_TIMEOUT_SECONDS)["check"]
     print_result(as_json, row, f"added {row['name']}\n{_format_check(row)}")
+    parsed = parse_target(target.strip())
+    if row["state"] == "unknown" and parsed is not None and is_loopback(parsed.host):
+        click.echo(LOOPBACK_NOTE, err=True)
 
 
 @check.command("list", epilog=examples("priomon check list --json | jq '.checks[].state'"))

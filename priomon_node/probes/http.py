@@ -15,6 +15,7 @@ from base64 import b64encode
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
+from unicodedata import normalize
 from urllib.parse import quote, unquote_to_bytes, urljoin, urlsplit
 from urllib.request import getproxies, proxy_bypass
 
@@ -74,9 +75,10 @@ class HttpRequest:
             if not text:
                 return
             self._connector.timeout_reason = f"{self._peer} did not send {text!r}"
-            spellings = {text.encode()}
+            composed = normalize("NFC", text)  # macOS may store an accent as a separate character
+            spellings = {text.encode(), composed.encode()}
             with suppress(LookupError, ValueError):  # an unknown or unsuitable character set
-                spellings.add(text.encode(response.charset or "utf-8"))
+                spellings.add(composed.encode(response.charset or "utf-8"))
             overlap = max(map(len, spellings))
             window = b""
             searched = 0

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from priomon_node.probes.http import HttpRequest
 
 _loader = Worker()
-_loaded_kinds = {"ping", "tcp"}  # these need no library
+_loaded: set[tuple[str, bool]] = set()  # the arguments of `_load_client` that have succeeded
 
 
 class Prober:
@@ -52,7 +52,7 @@ class Prober:
         cause, reason = None, ""
         started = time.monotonic()
         try:
-            await _load_client(target.kind)
+            await _load_client(target.kind, options.verify_tls)
             started = time.monotonic()
             async with self._deadline(connector):
                 match target.kind:
@@ -83,7 +83,7 @@ class Prober:
     async def fetch(self, max_bytes: int, guard: AddressGuard | None = None) -> bytes:
         """Return the body of the target, which must be a URL. Raises `ProbeError`."""
         connector = Connector(self._target, self._worker, guard)
-        await _load_client("http")
+        await _load_client("http", self._options.verify_tls)
         async with self._deadline(connector):
             return await self._create_request(connector).read(max_bytes)
 
@@ -102,25 +102,27 @@ class Prober:
             raise ProbeError(connector.timeout_cause, reason) from None
 
 
-async def _load_client(kind: str) -> None:
+async def _load_client(kind: str, verify_tls: bool) -> None:
     """Import the libraries for a kind of target in a thread. Raises `ProbeError`.
 
     That takes seconds on a small machine, and must neither stall the event loop nor count against
     the deadline.
     """
-    if kind in _loaded_kinds:
+    if kind in ("ping", "tcp") or (kind, verify_tls) in _loaded:
         return
     try:
-        await asyncio.wrap_future(_loader.submit(partial(_import_client, kind)))
+        await asyncio.wrap_future(_loader.submit(partial(_import_client, kind, verify_tls)))
     except (ImportError, OSError) as error:
         reason = f"the {kind.upper()} client cannot be loaded: {error}"
         raise ProbeError(Cause.UNAVAILABLE, reason) from None
-    _loaded_kinds.add(kind)
+    _loaded.add((kind, verify_tls))
 
 
-def _import_client(kind: str) -> None:
+def _import_client(kind: str, verify_tls: bool) -> None:
     import_module(f"priomon_node.probes.{kind}")
     if kind in ("http", "tls"):
         from priomon_node.probes.tls import tls_context
 
-        tls_context(kind, True)
+        tls_context(kind, verify_tls)
+        if not verify_tls:
+            import_module("cryptography.x509")  # see `read_certificate`

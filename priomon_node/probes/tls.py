@@ -56,16 +56,16 @@ async def fetch_certificate(
             try:
                 transport, _ = await loop.create_connection(
                     asyncio.Protocol,
-                    sock=socket.socket(fileno=sock.detach()),  # the transport closes it
+                    sock=sock,
                     ssl=tls_context("tls", verify),
                     server_hostname=target.host.removesuffix("."),
                 )
             except OSError as error:
                 raise describe_tls_error(str(target), error) from None
-        try:
-            return read_certificate(target.host, transport.get_extra_info("ssl_object"))
-        finally:
-            transport.abort()  # a polite shutdown would wait for the server
+            try:
+                return read_certificate(target.host, transport.get_extra_info("ssl_object"))
+            finally:
+                transport.abort()  # a polite shutdown would wait for the server
 
     return await connector.try_addresses(target, shake_hands)
 

@@ -50,7 +50,9 @@ def config_texts(cluster, key):
 def test_full_config_store_refuses_new_keys_and_evicts_nothing():
     config = lone_stores().config
     config.put({f"rule {i}": "x" for i in range(config.quota - 1)}, 0, None)
-    with pytest.raises(StoreFullError, match="no room for more rules, channels and silences"):
+    with pytest.raises(
+        StoreFullError, match="no room for more rules, channels, silences and checks"
+    ):
         config.put({"a": "x", "b": "x"}, 0, HOUR)
     assert len(config.find("", 10 * YEAR)) == config.quota - 1 and config.get("a", 0) is None
     config.put({"a": "x"}, 0, None)

@@ -74,5 +74,5 @@ def test_doctor_warns_before_the_configuration_store_is_full(start, tmp_path):
 
     agent = start("nas", "--state-dir", str(folder))
     result = run("doctor", "--url", f"http://127.0.0.1:{agent.http}")
-    assert "rules, channels and silences is 85% full" in result.output
+    assert "rules, channels, silences and checks is 85% full" in result.output
     assert result.exit_code == 1

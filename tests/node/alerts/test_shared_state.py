@@ -216,7 +216,7 @@ def test_store_warns_when_nearly_full_and_rejects_api_writes_when_full(tmp_path)
     config.put({f"rule {i}": "x" for i in range(3000)}, 0, None)
     assert list(warnings()) == []
     config.put({f"rule {i}": "x" for i in range(3500)}, 0, None)
-    assert "rules, channels and silences is 85% full" in next(warnings())
+    assert "rules, channels, silences and checks is 85% full" in next(warnings())
     config.put({f"rule {i}": "x" for i in range(config.quota)}, 0, None)
     assert post_silence(agent, tmp_path) == (409, {"error": config.full_message})
 

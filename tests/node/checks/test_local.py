@@ -41,7 +41,7 @@ def report(cluster, value, reason="", **details):
 
 def row_on_n0(cluster):
     agent = cluster.agents["n0"]
-    (row,) = local_check_rows(collect_machines(agent).values(), agent.node.stores.status)
+    (row,) = local_check_rows(agent, collect_machines(agent).values())
     return row
 
 

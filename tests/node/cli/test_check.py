@@ -55,6 +55,13 @@ def test_long_reason_and_the_certificate_are_shown_in_full(cluster):
     assert "…" not in output and output.endswith("the certificate expires in 10 days\n")
 
 
+def test_check_of_localhost_says_why_it_has_no_result(cluster):
+    cluster.internet.add_site("localhost").address = "127.0.0.1"
+    result = run("check", "add", "localhost:8080")
+    assert "check_networks does not include this loopback address" in result.stdout
+    assert "each machine would probe its own localhost" in result.stderr
+
+
 def test_check_is_listed_paused_resumed_and_removed(cluster):
     assert "there are no checks" in check()
     check("add", "-", "--name", "shop", given=f"{URL}\n")

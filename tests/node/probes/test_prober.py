@@ -97,6 +97,11 @@ def test_expected_text_is_searched_in_the_body(serve, body, headers):
     assert outcome(site.url, contains="Basket") == (Cause.CONTENT, reason)
 
 
+def test_text_with_decomposed_accents_matches_the_usual_spelling(serve):
+    site = serve(lambda request: request.reply(body="für".encode()))
+    assert outcome(site.url, contains="fu\u0308r") == (None, "")
+
+
 def test_text_is_found_across_chunks(serve):
     def respond(request):
         request.wfile.write(b"HTTP/1.1 200 OK\r\n\r\n" + b"x" * 700_000 + b"!")
