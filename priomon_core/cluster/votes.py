@@ -91,6 +91,12 @@ def read_vote(status: StatusStore, machine: str, check: str, stamp: str) -> Vote
     return decoded[1]
 
 
+def published_votes(status: StatusStore) -> object:
+    """Return a value that changes whenever any machine's votes do, and is quick to compare."""
+    machines = status.machines_with(VOTE_TOPIC)
+    return {machine: status.get_parsed(machine, VOTE_TOPIC, _decode_all) for machine in machines}
+
+
 def publish_opt_out(status: StatusStore, opts_out: bool, now: int) -> None:
     """Publish whether the local machine refuses all shared checks."""
     items = {"all": StatusItem("yes", importance=100)} if opts_out else {}

@@ -6,9 +6,10 @@ An unknown verdict never ends an alert, and neither does a worse problem of the 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from itertools import chain
 
 from priomon_core.cluster.incidents import Incident, Subject
-from priomon_core.cluster.verdict import Status, Verdict
+from priomon_core.cluster.verdict import Ballot, Status, Verdict
 from priomon_core.cluster.votes import Outcome
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
@@ -16,6 +17,7 @@ from priomon_node.alerts.sources import Problem, SourceContext
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.checks import wording
 from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.settings.rules import Severity
 
 CHECK, LOCATION = "check", "location"  # kinds of subjects
 CHECK_DOWN = "check_down"
@@ -97,38 +99,42 @@ class CheckAlerts:
             return new
         return []
 
-    def _public_outcomes(self) -> dict[str, dict[Outcome | None, set[str]]]:
-        """Return the machines that probe public targets, by location and then by outcome."""
-        locations: dict[str, dict[Outcome | None, set[str]]] = {}
-        for verdict in self._verdicts.values():
+    def _ballots_by_location(self) -> dict[str, dict[str, list[Ballot]]]:
+        """Return the ballots on checks that may be public, by location and then by check."""
+        locations: dict[str, dict[str, list[Ballot]]] = {}
+        for check, verdict in self._verdicts.items():
             for ballot in verdict.ballots:
                 if ballot.vote is None or ballot.vote.is_public:
-                    outcomes = locations.setdefault(_location_subject(ballot.location).name, {})
-                    outcomes.setdefault(ballot.outcome, set()).add(ballot.machine)
+                    by_check = locations.setdefault(_location_subject(ballot.location).name, {})
+                    by_check.setdefault(check, []).append(ballot)
         return locations
 
     def _find_offline_locations(self) -> Iterator[Problem]:
-        """Yield a problem for each location from which no public target answers."""
-        for location, outcomes in self._public_outcomes().items():
-            if Outcome.OFFLINE not in outcomes or Outcome.PASSING in outcomes:
+        """Yield a problem for each location that has no machine to replace its offline ones."""
+        for location, by_check in self._ballots_by_location().items():
+            ballots = list(chain.from_iterable(by_check.values()))
+            offline = {ballot.machine for ballot in ballots if ballot.outcome == Outcome.OFFLINE}
+            unknown = [check for check in by_check if _is_offline(self._verdicts[check])]
+            if not offline or (not unknown and any(map(_shows_connection, ballots))):
                 continue
-            unknown = [name for name, verdict in self._verdicts.items() if _is_offline(verdict)]
-            machines = format_names(sorted(outcomes[Outcome.OFFLINE]))
-            details = f"No public address answers {machines}."
+            details = f"{format_names(sorted(offline))} cannot reach any public address."
+            severity: Severity | None = "warning"
             if unknown:
-                details += f" Either the connection is down, or so is {_list_checks(unknown)}."
+                names = format_names(unknown)
+                details += f" If the internet connection works, these checks are down: {names}."
+                severity = None
             statement = Statement(_describe_location(location), "seems to be offline", details)
-            yield Problem(NO_INTERNET, Subject.of_cluster(LOCATION, location), statement)
+            yield Problem(NO_INTERNET, _location_subject(location), statement, severity)
 
     def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
         """See `AlertSource.end_reason`."""
         name = incident.subject.name
         if incident.rule == NO_INTERNET:
-            outcomes = self._public_outcomes().get(name)
-            if outcomes is None:
+            by_check = self._ballots_by_location().get(name)
+            if by_check is None:
                 return Reason.DELETED
-            has_voters = Outcome.PASSING in outcomes or Outcome.FAILING in outcomes
-            return Reason.RECOVERED if has_voters else None
+            ballots = chain.from_iterable(by_check.values())
+            return Reason.RECOVERED if any(map(_shows_connection, ballots)) else None
         if name not in self._checks:
             return None if self._exists(name) else Reason.DELETED
         if self._checks[name].paused:
@@ -190,13 +196,17 @@ def _is_offline(verdict: Verdict) -> bool:
     return not verdict.voters and bool(verdict.votes(Outcome.OFFLINE))
 
 
+def _shows_connection(ballot: Ballot) -> bool:
+    """Return whether a ballot on a public target was cast with a working internet connection."""
+    vote = ballot.vote
+    if vote is None:
+        return False
+    return vote.outcome in (Outcome.PASSING, Outcome.FAILING) and not vote.may_be_offline
+
+
 def _location_subject(location: str) -> Subject:
     return Subject.of_cluster(LOCATION, location or UNNAMED_LOCATION)
 
 
 def _describe_location(name: str) -> str:
-    return "the local network" if name == UNNAMED_LOCATION else name
-
-
-def _list_checks(names: list[str]) -> str:
-    return names[0] if len(names) == 1 else f"each of {format_names(names)}"
+    return "the local network" if name == UNNAMED_LOCATION else f"the location {name}"

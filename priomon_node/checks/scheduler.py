@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Mapping
+from functools import partial
 
 from priomon_core.cluster.assignment import next_probe_delay
 from priomon_core.cluster.verdict import Verdict
@@ -120,22 +121,22 @@ class Scheduler:
     async def run(self) -> None:
         """Run the queued probes."""
         slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
+
+        def finish(job: _Job, _: object) -> None:
+            job.is_busy = False
+            slots.release()
+
         async with asyncio.TaskGroup() as tasks:
             while True:
                 await slots.acquire()
                 job = await self._queue.get()
-                task = tasks.create_task(self._run_job(job))
-                task.add_done_callback(lambda _: slots.release())
+                task = tasks.create_task(self._probe_once(job))
+                task.add_done_callback(partial(finish, job))
                 await asyncio.sleep(START_SPACING_SECONDS)
 
-    async def _run_job(self, job: _Job) -> None:
-        try:
-            if self._jobs.get(job.check.name) is job:  # it may have been removed in the meantime
-                await self._probe_once(job)
-        finally:
-            job.is_busy = False
-
     async def _probe_once(self, job: _Job) -> None:
+        if self._jobs.get(job.check.name) is not job:
+            return  # it was removed while it waited in the queue
         voter = job.voter
         connectivity = None
         if voter.last_result is not None and is_unanswered(voter.last_result):

@@ -19,7 +19,14 @@ from priomon_core.cluster.assignment import (
 )
 from priomon_core.cluster.members import GUEST_TAG
 from priomon_core.cluster.verdict import Verdict, collect_ballots, decide
-from priomon_core.cluster.votes import Outcome, Vote, has_opted_out, read_vote, vote_stamp
+from priomon_core.cluster.votes import (
+    Outcome,
+    Vote,
+    has_opted_out,
+    published_votes,
+    read_vote,
+    vote_stamp,
+)
 from priomon_core.config import SECOND
 from priomon_core.nat_addresses import local_address_of
 from priomon_core.shared.status import StatusStore
@@ -60,8 +67,13 @@ class VerdictTable:
         self._status = agent.node.stores.status
         self._live_since: dict[str, int] = {}  # by machine
         self._updated_at = 0
+
+        # The inputs and results of the last update, so that only what has changed is recomputed
+        self._checks: Mapping[str, CheckDefinition] = {}
+        self._machines: Mapping[str, Machine] = {}
+        self._members: dict[str, _Member] = {}
+        self._generations: dict[str, int] = {}  # of the running machines
         self._shortlists: dict[str, list[Candidate]] = {}  # by check
-        self._shortlist_inputs: object = None
         self._verdict_inputs: object = None
 
     def update(
@@ -70,21 +82,31 @@ class VerdictTable:
         machines: Mapping[str, Machine],
         sees_majority: bool,
     ) -> None:
-        """Recompute the verdicts if anything that they depend on has changed."""
+        """Recompute the verdicts if anything that they depend on has changed.
+
+        The caller must replace `checks` and `machines` when they change, not modify them.
+        """
         now = self._agent.now_ns()
-        generations = {name: each.generation for name, each in machines.items() if each.is_live}
-        unsynchronized = self._track_arrivals(generations, now)
-        members = self._find_members(machines, sees_majority, now)
-        revisions = {name: check.revision for name, check in checks.items()}
-        if (revisions, members) != self._shortlist_inputs:
-            self._shortlist_inputs = revisions, members
+        members = self._members
+        if machines is not self._machines:
+            self._machines = machines
+            self._generations = {
+                name: machine.generation
+                for name, machine in machines.items()
+                if _is_running(machine)
+            }
+            members = self._find_members(machines, sees_majority, now)
+        if checks is not self._checks or members != self._members:
+            self._checks, self._members = checks, members
             self._verdict_inputs = None
             self._shortlists = {
                 name: shortlist(name, _candidates_for(check, members), check.probes)
                 for name, check in checks.items()
                 if not check.paused
             }
-        inputs = self._status.changes, generations, unsynchronized, sees_majority
+        generations = self._generations
+        unsynchronized = self._track_arrivals(generations, now)
+        inputs = published_votes(self._status), generations, unsynchronized, sees_majority
         if inputs == self._verdict_inputs:
             return
         self._verdict_inputs = inputs
@@ -113,7 +135,7 @@ class VerdictTable:
         """Return the machines that can be assigned checks, by name."""
         members = {}
         for name, machine in machines.items():
-            has_departed = sees_majority and not machine.is_live
+            has_departed = sees_majority and not _is_running(machine)
             if has_departed and now - (machine.state_since_ns or 0) >= DEPARTURE_GRACE_NS:
                 continue
             if not _supports_checks(machine) or has_opted_out(self._status, name):
@@ -129,11 +151,15 @@ class VerdictTable:
         return members
 
 
+def _is_running(machine: Machine) -> bool:
+    """Return whether a machine is live and has been heard from since this agent started."""
+    return machine.is_live and machine.release is not None
+
+
 def _supports_checks(machine: Machine) -> bool:
-    if not machine.version:
-        # The release of a machine that has sent nothing is unknown, but older ones have no status.
-        return machine.release is not None or bool(machine.filesystems)
-    return machine.release is not None and not machine.release.startswith(OLDER_RELEASES)
+    if machine.release is None:  # nothing was heard from it, or it runs release 0.1
+        return bool(machine.filesystems)  # older releases publish no status
+    return not machine.release.startswith(OLDER_RELEASES)
 
 
 def _candidates_for(check: CheckDefinition, members: Mapping[str, _Member]) -> list[Candidate]:

@@ -1,6 +1,7 @@
 """Simulated targets, and a virtual cluster whose agents run shared checks against them."""
 
 import asyncio
+import time
 from collections import defaultdict
 from dataclasses import dataclass, field
 from functools import partial
@@ -90,9 +91,11 @@ class CheckingCluster(VirtualCluster):
         super().__init__(loop, DetectionSettings(), GossipSettings())
         self.internet = FakeInternet()
         self.channel = FakeChannel()
+        self.keyring = KEYRING
         self.services = {}
         self.policies = defaultdict(NetworkPolicy)  # by machine; used when it starts
         self._tasks = {}
+        self._saved = {}  # the stores and members that `power_cycle` restores, by machine
 
     def start(self, *names, **options):
         super().start(*names, **options)
@@ -103,11 +106,30 @@ class CheckingCluster(VirtualCluster):
                 agent, evaluator, [self.channel], quiet_log(), str, FakeTransport()
             )
             service = self.services[name] = CheckService(
-                agent, evaluator, lambda: KEYRING, self.policies[name], partial(self._probe, name)
+                agent,
+                evaluator,
+                lambda: self.keyring,
+                self.policies[name],
+                partial(self._probe, name),
             )
-            polls = call_each_second(evaluator.poll, service.poll)
+            polls = call_each_second(
+                partial(self._update_members, agent, evaluator), evaluator.poll, service.poll
+            )
             coroutines = (polls, dispatcher.run(), service.run())
             self._tasks[name] = [self.loop.create_task(coroutine) for coroutine in coroutines]
+
+    async def prepare(self, agent):
+        if saved := self._saved.pop(agent.identity.name, None):
+            snapshot, members = saved
+            agent.node.stores.restore(snapshot, agent.now_ns(), 0)
+            agent.registry.members.update(members)
+            agent.peers.set_known(member.parsed_address for member in members.values())
+            agent.refresh_peers()
+
+    def _update_members(self, agent, evaluator):
+        agent.registry.update(
+            agent.now_ns(), int(time.time()), not evaluator.outages.lacks_majority
+        )
 
     async def _probe(self, machine, check, policy):
         return await self.internet.probe(machine, check.target.host, check.timeout_seconds, policy)
@@ -117,6 +139,13 @@ class CheckingCluster(VirtualCluster):
         del self.services[name]
         for task in self._tasks.pop(name):
             task.cancel()
+
+    def power_cycle(self, *names):
+        """Crash all agents, and restart these with the state that they had."""
+        for name, agent in list(self.agents.items()):
+            self._saved[name] = agent.node.stores.snapshot(agent.now_ns()), agent.registry.members
+            self.crash(name)
+        self.start(*names, generation=2)
 
     def wait(self, seconds):
         super().wait(seconds)

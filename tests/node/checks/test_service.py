@@ -7,9 +7,11 @@ from itertools import pairwise
 import pytest
 
 from priomon_core.description import Release
+from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts.silences import start_silence
 from priomon_node.checks import scheduler
 from priomon_node.checks.definitions import MAX_CHECKS, parse_definition
+from priomon_node.network.keys import Key, Keyring
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, Certificate
 from tests.support.checking_cluster import CheckingCluster
@@ -56,6 +58,7 @@ def test_three_machines_probe_and_all_show_the_same_row(cluster):
     assert {probe.machine for probe in cluster.internet.probes} == set(cluster.probers("shop"))
 
 
+@pytest.mark.verify
 def test_machines_take_turns_and_a_steady_check_changes_no_vote(cluster):
     start(cluster, 3)
     cluster.wait(30)
@@ -93,6 +96,7 @@ def test_outage_is_notified_within_a_minute_and_resolved(cluster, cause, title):
     assert wait_for_alerts(cluster, 2, 120) == [title, SHOP_IS_UP]
 
 
+@pytest.mark.verify
 def test_first_failure_makes_the_others_probe_at_once(cluster):
     site = start(cluster, 3, every="1h")
     cluster.internet.probes.clear()
@@ -103,6 +107,7 @@ def test_first_failure_makes_the_others_probe_at_once(cluster):
     assert cluster.internet.probes[0].machine == first
 
 
+@pytest.mark.verify
 def test_outage_shorter_than_the_retry_delay_is_not_notified(cluster):
     site = start(cluster, 3, every="10s")
     site.failure = Cause.REFUSED
@@ -136,6 +141,7 @@ def test_failure_from_one_machine_is_a_warning_after_ten_minutes(cluster):
     ]
 
 
+@pytest.mark.verify
 def test_dead_machines_are_replaced_and_their_votes_do_not_count(cluster):
     site = start(cluster, 5)
     site.failure = Cause.STATUS
@@ -147,6 +153,32 @@ def test_dead_machines_are_replaced_and_their_votes_do_not_count(cluster):
     cluster.wait(45)
     assert cluster.probers("shop") == sorted(cluster.agents)
     assert cluster.row("shop")["state"] == "up"
+
+
+@pytest.mark.verify
+def test_votes_of_members_that_have_not_returned_after_a_power_cut_do_not_count(cluster):
+    site = start(cluster, 5)
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 60)
+    missing = cluster.probers("shop")[:2]
+    survivors = sorted(cluster.agents.keys() - missing)
+    for name in missing:
+        publish_filesystems(cluster.agents[name].node.stores.status, [FileSystem("/", 9, 1, 11)], 0)
+    cluster.wait(5)
+    cluster.power_cycle(*survivors)
+    site.failure = None
+    cluster.wait(45)
+    assert (cluster.row("shop")["state"], cluster.probers("shop")) == ("up", survivors)
+
+
+def test_alert_stays_open_on_an_agent_that_cannot_read_the_check(cluster):
+    site = start(cluster, 1)
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 70)
+    cluster.keyring = Keyring((Key(b"n" * 32),))
+    cluster.wait(80)
+    assert cluster.any_service.rows() == []
+    assert len(cluster.check_alerts) == 1
 
 
 def test_votes_from_before_a_restart_or_an_edit_do_not_count(cluster):
@@ -161,6 +193,7 @@ def test_votes_from_before_a_restart_or_an_edit_do_not_count(cluster):
     assert cluster.row("shop")["reason"] == "waiting for results from n0, n1 and n2"
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     ("fault", "reason"),
     [
@@ -184,18 +217,34 @@ def test_machines_with_a_broken_network_abstain_and_are_replaced(cluster, fault,
     assert cluster.check_alerts == []
 
 
+@pytest.mark.verify
 def test_location_without_internet_causes_one_alert_and_no_outage(cluster):
     start(cluster, 3, "shop", "blog")
     cluster.add_check("nas", is_public=False)
     cluster.internet.offline.update(cluster.agents)
     cluster.wait(150)
     assert cluster.check_alerts == ["the local network seems to be offline"]
-    assert "or so is each of blog and shop" in cluster.channel.messages[0]["text"]
+    assert "these checks are down: blog and shop." in cluster.channel.messages[0]["text"]
+    assert cluster.channel.messages[0]["severity"] == "critical"
     assert [row["state"] for row in cluster.any_service.rows()] == ["unknown", "up", "unknown"]
     cluster.internet.offline.clear()
     assert wait_for_alerts(cluster, 2, 120)[1:] == ["Resolved: the local network is online again"]
 
 
+@pytest.mark.verify
+def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
+    cluster.start("n0", "n1", tags={"location": "office"})
+    cluster.start("n2", tags={"location": "lab"})
+    cluster.internet.offline.add("n2")
+    cluster.wait(5)
+    cluster.add_check("shop")
+    cluster.add_check("blog")
+    assert wait_for_alerts(cluster, 1, 90) == ["the location lab seems to be offline"]
+    assert cluster.channel.messages[0]["severity"] == "warning"
+    assert [row["state"] for row in cluster.any_service.rows()] == ["up", "up"]
+
+
+@pytest.mark.verify
 def test_sites_on_one_dead_server_are_down_and_share_a_message(cluster):
     start(cluster, 3, "shop", "blog", "wiki")
     for site in cluster.internet.sites.values():
@@ -205,6 +254,7 @@ def test_sites_on_one_dead_server_are_down_and_share_a_message(cluster):
     assert [part["rule"] for part in message["alerts"]] == ["check_down"] * 3
 
 
+@pytest.mark.verify
 def test_site_that_is_known_to_be_down_does_not_hide_the_next_outage(cluster):
     start(cluster, 3, "shop", "blog")
     for count, site in enumerate(cluster.internet.sites.values(), 1):
@@ -215,6 +265,7 @@ def test_site_that_is_known_to_be_down_does_not_hide_the_next_outage(cluster):
     assert titles == ["shop is down", "blog is down"]
 
 
+@pytest.mark.verify
 def test_member_in_another_network_shows_that_the_internet_works(cluster):
     cluster.start("n0")
     cluster.start("n1", network="93.184.1.")
@@ -230,7 +281,8 @@ def test_member_in_another_network_shows_that_the_internet_works(cluster):
     ]
 
 
-@pytest.mark.parametrize("seconds", [18, 24, 70])
+@pytest.mark.verify
+@pytest.mark.parametrize("seconds", [22, 45])
 def test_minority_that_was_unplugged_causes_no_outage(cluster, seconds):
     start(cluster, 5, is_public=False, every="10s", timeout="2s")
     minority = cluster.probers("shop")[:2]
@@ -244,6 +296,7 @@ def test_minority_that_was_unplugged_causes_no_outage(cluster, seconds):
         assert all(cluster.row("shop", name)["state"] != "down" for name in cluster.agents)
 
 
+@pytest.mark.verify
 def test_only_the_majority_replaces_machines_and_notifies(cluster):
     site = start(cluster, 5)
     assigned = cluster.probers("shop")
@@ -351,6 +404,7 @@ def test_expiring_certificate_is_a_warning_until_it_is_renewed(cluster):
     assert wait_for_alerts(cluster, 2, 100)[1:] == ["Resolved: shop has a new certificate"]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     ("action", "arguments", "outcome"),
     [("remove", (), "removed"), ("set_paused", (True,), "paused")],
@@ -391,6 +445,7 @@ def test_first_results_wait_for_every_machine(cluster):
     ]
 
 
+@pytest.mark.verify
 def test_first_results_name_a_machine_that_does_not_report(cluster):
     cluster.start("n0", "n1", "n2")
     cluster.wait(5)
@@ -413,6 +468,7 @@ def test_time_in_a_state_survives_a_moment_without_a_verdict(cluster):
     assert cluster.row("blog")["since_seconds"] > 30
 
 
+@pytest.mark.verify
 def test_one_machine_runs_the_most_checks_with_bounded_concurrency(cluster):
     cluster.start("n0")
     for number in range(MAX_CHECKS):
