@@ -52,7 +52,7 @@ class Counter(NamedTuple):
     kind: str
     name: str
     key: str
-    cpu_seconds: float
+    cpu_seconds: float | None  # None for a cgroup without CPU accounting
     memory_bytes: int
     shared_bytes: int = 0
     started: float | None = None  # on the clock of `Host.monotonic_time`
@@ -77,7 +77,7 @@ class UsageMeter:
         self._host = host
         self._processors = processors or os.cpu_count() or 1
         self._measured_at: float | None = None
-        self._cpu_seconds: dict[str, float] = {}  # by key
+        self._cpu_seconds: dict[str, float | None] = {}  # by key
 
     def measure(self, containers: Mapping[str, tuple[str, int]]) -> list[Usage]:
         """Return the busiest entries of each kind, by CPU and then by memory.
@@ -107,6 +107,8 @@ class UsageMeter:
             return None
         used = []
         for counter in group:
+            if counter.cpu_seconds is None:
+                continue
             before = self._cpu_seconds.get(counter.key)
             if before is not None:
                 # A cgroup's counter starts again at 0 when its service restarts.
@@ -222,12 +224,13 @@ def _read_services(host: Host, containers: Mapping[str, tuple[str, int]]) -> Ite
 def _read_cgroup(host: Host, kind: str, name: str, group: str) -> Counter | None:
     """Read a cgroup of version 2 or 1. Its memory excludes the page cache."""
     tree = f"{host.root}/sys/fs/cgroup"
+    cpu_seconds: float | None
     if cpu := _find_numbers(read_optional(f"{tree}{group}/cpu.stat"), "usage_usec"):
         cpu_seconds = cpu[0] / 1e6
         memory = _find_numbers(read_optional(f"{tree}{group}/memory.stat"), "anon|shmem")
     else:
         nanoseconds = read_optional(f"{tree}/cpuacct{group}/cpuacct.usage")
-        cpu_seconds = int(nanoseconds or 0) / 1e9
+        cpu_seconds = int(nanoseconds) / 1e9 if nanoseconds else None
         statistics = read_optional(f"{tree}/memory{group}/memory.stat")
         memory = _find_numbers(statistics, "total_rss|total_shmem")
         if not nanoseconds and not memory:

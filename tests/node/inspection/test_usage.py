@@ -119,3 +119,10 @@ def test_counters_of_this_process_agree_with_psutil(read):
     assert before - 0.01 <= own.cpu_seconds <= sum(process.cpu_times()[:2]) + 0.01
     assert own.memory_bytes == pytest.approx(process.memory_info().rss, rel=0.2)
     assert process.name().startswith(own.name)
+
+
+def test_cpu_of_a_service_without_cpu_accounting_is_unknown_instead_of_zero(host, meter):
+    host.write("sys/fs/cgroup/memory/system.slice/db.service/memory.stat", "total_rss 3000")
+    meter.measure({})
+    host.now += 10
+    assert meter.measure({}) == [Usage("service", "db.service", None, 3000)]
