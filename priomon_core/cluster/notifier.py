@@ -62,6 +62,7 @@ from priomon_core.cluster.incidents import (
     record_age,
     rule_of,
 )
+from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
 from priomon_core.cluster.outages import MAX_PINGED, Outages
 from priomon_core.config import SECOND
 from priomon_core.identity import KEY_BYTES
@@ -81,6 +82,9 @@ PING_TIMEOUT_NS = 6 * SECOND  # how long resolutions wait for all returned nodes
 SEND_TIMEOUT_NS = 60 * SECOND
 RETRY_DELAY_NS = 30 * SECOND  # after this node failed to send
 REMINDER_INTERVAL_NS = 24 * 3600 * SECOND
+# After a power cut, the machine that saved a removal or a silence may be the last to come back.
+# Daily reminders are not urgent, so a node that has just started waits for that machine.
+REMINDER_STARTUP_DELAY_NS = RETURN_TIMEOUT_SECONDS * SECOND
 
 BATCH_WAIT_NS = 3 * SECOND  # how long a new incident waits for undecided ones of its rule
 # The same for a resolution, and for new incidents in a mass failure.
@@ -297,7 +301,11 @@ class Notifier:
             elif firing and announcer is not None and announcer not in alive:
                 # The announcer may have sent the resolution before it disappeared.
                 state = RecordState.UNCERTAIN
-            if firing and state.is_firing and not _needs_reminder(incident, record, worse):
+            if (
+                firing
+                and state.is_firing
+                and not self._needs_reminder(incident, record, worse, now)
+            ):
                 continue
 
             at = self._differs_since.get((incident, firing), now)
@@ -316,6 +324,20 @@ class Notifier:
         if withdrawn:
             self.log.withdraw(withdrawn, now)
         return differences
+
+    def _needs_reminder(
+        self, incident: str, record: Entry | None, worse: Container[str], now: int
+    ) -> bool:
+        """Return whether to report an open incident again, because it is worse or a day old."""
+        if record is None:
+            return False
+        if rule_of(incident) != DOWN:
+            return incident in worse and Incident.parse(incident).subject.has_source
+        if incident in worse:
+            return True
+        if self._started is None or now - self._started < REMINDER_STARTUP_DELAY_NS:
+            return False
+        return record_age(record) >= REMINDER_INTERVAL_NS
 
     def _end_of_grace(self, incident: str, state: RecordState, unwitnessed: Container[str]) -> int:
         """Return until when (ns) to hold back a resolution, in case another node adopts it."""
@@ -454,14 +476,6 @@ def _owner(record: Entry | None, state: RecordState) -> int | None:
     if state == RecordState.FIRING or is_sending:
         return record.writer
     return None
-
-
-def _needs_reminder(incident: str, record: Entry | None, worse: Container[str]) -> bool:
-    if record is None:
-        return False
-    if rule_of(incident) != DOWN:
-        return incident in worse and Incident.parse(incident).subject.has_source
-    return record_age(record) >= REMINDER_INTERVAL_NS or incident in worse
 
 
 def _resolutions_wait(resolutions: Sequence[Difference], undecided: int, now: int) -> bool:

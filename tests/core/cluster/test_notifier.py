@@ -9,6 +9,7 @@ from priomon_core.cluster.notifier import (
     LEASE_PREFIX,
     LEASE_TIME_NS,
     REMINDER_INTERVAL_NS,
+    REMINDER_STARTUP_DELAY_NS,
     RESOLVE_DELAY_NS,
     SEND_TIMEOUT_NS,
     Notifier,
@@ -260,6 +261,7 @@ def test_rolling_restart_does_not_repeat_notifications() -> None:
 
 def test_daily_reminder_is_sent_even_if_the_owner_has_died() -> None:
     inbox = settled(5)
+    inbox.run(REMINDER_STARTUP_DELAY_NS // SECOND)
     inbox.rules = lambda name: {"down web": True, "disk n1": True}
     inbox.run(10)
     sender = next(name for _, name, changes in inbox.received if changes == [("down web", True)])

@@ -6,6 +6,7 @@ import pytest
 
 from priomon_core.cluster.incidents import CUT_OFF, NotificationLog, live_keys
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
+from priomon_core.cluster.notifier import REMINDER_INTERVAL_NS
 from priomon_core.cluster.outages import MAX_AWAY_NS, MAX_QUIET_PERIODS, Outages
 from priomon_core.config import SECOND
 from tests.support.core_cluster import CoreCluster
@@ -158,6 +159,29 @@ def test_machine_missing_after_a_power_cut_is_notified_once() -> None:
     harness.start("n3", generation=3)
     harness.run(100)
     assert harness.inbox.changes == [("down n3", True), ("down n3", False)]
+
+
+def test_no_reminder_is_sent_for_a_machine_removed_just_before_a_power_cut() -> None:
+    harness = NotifyingMemberCluster(5)
+    harness.run(20)
+    harness.cluster.crash("n4")
+    harness.run(40)
+    assert harness.inbox.changes == [("down n4", True)]
+    harness.cluster.crash("n0", "n1", "n2")
+    harness.registries["n3"].remove("n4", harness.cluster.now)
+    harness.run(1)  # only n3 saves the removal
+    harness.cluster.crash("n3")
+
+    for name in ("n0", "n1", "n2"):
+        harness.start(name, generation=2)
+    incidents = harness.cluster.members["n1"].node.stores.incidents
+    records = {entry.key: entry.text for entry in incidents.find("told ", harness.cluster.now)}
+    incidents.put(records, harness.cluster.now, None, age=REMINDER_INTERVAL_NS // SECOND)
+    harness.run(90)
+    harness.start("n3", generation=2)
+    harness.run(RETURN_TIMEOUT_SECONDS + 60)
+    assert harness.agree("n0", "n1", "n2", "n3")
+    assert harness.inbox.changes.count(("down n4", True)) == 1
 
 
 def test_minority_after_a_power_cut_reports_being_cut_off() -> None:
