@@ -32,7 +32,7 @@ _MASK = (1 << 64) - 1
 
 
 class Tier(IntEnum):
-    """How suitable a machine is. A tier is used only when the ones before it are exhausted."""
+    """The preference for a machine. A tier is used only when those before it are exhausted."""
 
     PREFERRED = 0
     AVOIDED = 1  # a guest, or the target itself

@@ -71,7 +71,7 @@ class Verdict(NamedTuple):
 
     @property
     def required_failures(self) -> int:
-        """How many consecutive probes must fail before a machine votes that the target is down."""
+        """The number of failed probes in a row after which a machine casts a failing vote."""
         return REQUIRED_FAILURES if len(self.voters) > 1 else REQUIRED_FAILURES_ALONE
 
     @property

@@ -34,7 +34,7 @@ ERROR_BOUND_SECONDS = 0.05
 
 
 class Outcome(StrEnum):
-    """What a machine's recent probes say about the target."""
+    """The conclusion that a machine draws from its recent probes."""
 
     PASSING = "pass"
     RETRYING = "retry"  # a probe has failed, and the next one will confirm or refute it
@@ -53,7 +53,7 @@ class Vote(NamedTuple):
 
     outcome: Outcome
     reason: str = ""
-    """Why the probe failed. In a passing vote, the warning that the certificate expires soon."""
+    """The failure reason. In a passing vote, the warning that the certificate expires soon."""
     seconds: float | None = None
     """The response time of a passing check; see `is_within_error_bound`."""
     certificate_expires: float | None = None  # Unix time

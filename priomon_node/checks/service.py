@@ -7,12 +7,11 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress
 
-from priomon_core.cluster.verdict import Ballot, Status, Verdict
+from priomon_core.cluster.verdict import Status, Verdict
 from priomon_core.cluster.votes import Outcome, publish_opt_out, publish_votes, vote_stamp
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluator import AlertEvaluator
-from priomon_node.checks import wording
 from priomon_node.checks.alerts import CheckAlerts, down_incident
 from priomon_node.checks.catalog import CheckCatalog
 from priomon_node.checks.connectivity import ConnectivityTester
@@ -20,9 +19,10 @@ from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.checks.local import local_check_rows
 from priomon_node.checks.probing import run_probe
 from priomon_node.checks.scheduler import Scheduler
+from priomon_node.checks.shared_rows import StateTimes, shared_check_row
 from priomon_node.checks.uptime import UptimeLog
 from priomon_node.checks.verdicts import VerdictTable
-from priomon_node.checks.views import CheckState, CheckView, ResultState, ResultView, check_view
+from priomon_node.checks.views import CheckView
 from priomon_node.network.keys import Keyring
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import ProbeResult
@@ -33,12 +33,6 @@ RESULT_WAIT_SECONDS = 15.0
 RESULT_POLL_SECONDS = 0.2
 # A state that is reached this soon after the agent's start probably began before it.
 STARTUP_NS = 60 * SECOND
-
-_RESULT_STATES: Mapping[Outcome | None, ResultState] = {
-    Outcome.PASSING: "up",
-    Outcome.RETRYING: "down",
-    Outcome.FAILING: "down",
-}
 
 
 class CheckService:
@@ -71,8 +65,7 @@ class CheckService:
         self._run_probe = probe
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
-        self._state_starts: dict[str, dict[CheckState, int]] = {}  # by check; see `_track_states`
-        self._tracked: object = None
+        self._state_times = StateTimes()
         evaluator.sources.add(CheckAlerts(self._read, self.catalog.exists))
 
     def set_policy(self, policy: NetworkPolicy) -> None:
@@ -117,10 +110,10 @@ class CheckService:
     def _read(self) -> tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]:
         """Return the current definitions and verdicts."""
         checks = self.catalog.definitions
-        if checks or self._state_starts:
+        if checks or self._table.verdicts:  # an agent without checks skips this work
             evaluator = self._evaluator
             self._table.update(checks, evaluator.machines, not evaluator.outages.lacks_majority)
-            self._track_states(checks, self._table.verdicts)
+        self._state_times.update(checks, self._table.verdicts, self._agent.now_ns())
         return checks, self._table.verdicts
 
     async def _probe(self, check: CheckDefinition) -> ProbeResult:
@@ -185,63 +178,11 @@ class CheckService:
         return bool(machines) and not any(machines[machine].is_live for machine in silent)
 
     def _describe(self, check: CheckDefinition, verdict: Verdict | None) -> CheckView:
-        row = check_view(check.name, check.kind, check.target.public_text, _state_of(verdict))
-        row["every_seconds"] = check.every_seconds
-        row["since_seconds"] = self._seconds_in_state(check.name, row["state"])
-        if verdict is None:
-            return row
-        row["reason"] = wording.describe_verdict(check, verdict)
-        if self._evaluator.outages.lacks_majority:
-            row["reason"] = "; ".join(filter(None, (row["reason"], wording.CUT_OFF_NOTE)))
-        if verdict.is_reachable:
-            row["response_seconds"] = verdict.seconds
-        expiries = (vote.certificate_expires for vote in verdict.votes(Outcome.PASSING).values())
-        row["certificate_expires"] = min(filter(None, expiries), default=None)
-        ballots = sorted(verdict.ballots, key=lambda ballot: ballot.machine)
-        row["results"] = [_describe_ballot(check, ballot) for ballot in ballots]
-        return row
-
-    def _track_states(
-        self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
-    ) -> None:
-        """Record when each check entered its state. A time without a verdict ends no state."""
-        if self._tracked == (checks, verdicts):
-            return
-        self._tracked = checks, verdicts
-        now = self._agent.now_ns()
-        previous, self._state_starts = self._state_starts, {}
-        for name in checks:
-            state = _state_of(verdicts.get(name))
-            starts = previous.get(name, {})
-            kept = starts if state == "unknown" else {}
-            self._state_starts[name] = {**kept, state: starts.get(state, now)}
-
-    def _seconds_in_state(self, name: str, state: CheckState) -> float | None:
-        observed = self._state_starts[name][state]
+        row = shared_check_row(check, verdict, not self._evaluator.outages.lacks_majority)
+        observed = self._state_times.start_of(check.name, row["state"])
         since: int | None = observed
         if observed - self._agent.started_ns < STARTUP_NS:
-            since = self._down_since(name) if state == "down" else None
-        return None if since is None else (self._agent.now_ns() - since) / SECOND
-
-
-def _state_of(verdict: Verdict | None) -> CheckState:
-    if verdict is None:
-        return "paused"
-    if not verdict.is_reachable:
-        return "down" if verdict.status == Status.DOWN else "unknown"
-    if verdict.status == Status.PARTIAL or verdict.is_slow or wording.describe_expiry(verdict):
-        return "warning"
-    return "up"
-
-
-def _describe_ballot(check: CheckDefinition, ballot: Ballot) -> ResultView:
-    vote = ballot.vote
-    state = _RESULT_STATES.get(ballot.outcome, "unknown")
-    reason = wording.describe_vote(check, vote)
-    return {
-        "node": ballot.machine,
-        "location": ballot.location,
-        "state": "warning" if state == "up" and reason else state,
-        "reason": reason,
-        "response_seconds": None if vote is None else vote.seconds,
-    }
+            since = self._down_since(check.name) if row["state"] == "down" else None
+        if since is not None:
+            row["since_seconds"] = (self._agent.now_ns() - since) / SECOND
+        return row

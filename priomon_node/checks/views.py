@@ -26,14 +26,14 @@ class CheckView(TypedDict):
     kind: str
     """http, tcp, ping, dns, tls, command or heartbeat."""
     target: str
-    """What is probed. It never contains a password."""
+    """The URL or address that is probed. It never contains a password."""
     node: str | None
     """The machine whose settings define the check, or None if it belongs to the cluster."""
     state: CheckState
     reason: str
     """The text that follows the state, such as "HTTP 502 (seen from 3 of 3 machines)"."""
     since_seconds: float | None
-    """How long the check has been in this state, or None if that is unknown."""
+    """The time since the check entered this state, or None if that is unknown."""
     every_seconds: float | None
     paused: bool
     response_seconds: float | None
