@@ -40,7 +40,8 @@ class Consumer(NamedTuple):
     def decode(cls, fields: Sequence[Any]) -> Consumer:
         """Validate the fields that another machine sent. Raises one of `DECODE_ERRORS`."""
         kind, name, cpu, memory, *_ = fields
-        return cls(decode_text(kind), decode_text(name), decode_amount(cpu), decode_amount(memory))
+        kind, name = (clean_text(decode_text(text), MAX_NAME_BYTES) for text in (kind, name))
+        return cls(kind, name, decode_amount(cpu), decode_amount(memory))
 
     def usage(self, metric: str) -> float:
         """Return the usage of cpu or of memory, or 0 if it was not measured."""

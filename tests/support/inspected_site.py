@@ -68,7 +68,6 @@ class InspectedSite(Site):
         self.inventories = {}
         self.services = set()
         self.items = defaultdict(dict)
-        self.unread_kinds = defaultdict(frozenset)
         self.busiest = defaultdict(list)
         self.client = SimpleNamespace(url_of=lambda identity: None)
         self._folder = folder
@@ -89,12 +88,14 @@ class InspectedSite(Site):
     async def _run_services(self):
         while True:
             for name in self.services:
-                items = list(self.items[name].values())
-                snapshot = Snapshot(
-                    self.loop.time(), items, self.unread_kinds[name], self.busiest[name], {}
-                )
-                write_snapshot(self.host(name).root, snapshot)
+                self.run_service(name)
             await asyncio.sleep(INTERVAL_SECONDS)
+
+    def run_service(self, name):
+        """Let a machine's root service write its file now."""
+        items = list(self.items[name].values())
+        snapshot = Snapshot(self.loop.time(), items, frozenset(), self.busiest[name], {})
+        write_snapshot(self.host(name).root, snapshot)
 
     def extend(self, name, alerting):
         saved = self._health_files.get(name)

@@ -12,6 +12,7 @@ from priomon_node.web.streams import EventSource
 from tests.support.agent_server import Service, run
 from tests.support.app_client import call_app
 from tests.support.fake_agent import FakeAgent, fake_program
+from tests.support.secret_files import write_secret
 
 TOKEN = "admin-token-0123456789abcdef0123456789"
 ITEMS = [
@@ -33,10 +34,7 @@ def service():
 
 @pytest.fixture
 def token_file(tmp_path):
-    file = tmp_path / "admin.token"
-    file.write_text(TOKEN)
-    file.chmod(0o600)
-    return file
+    return write_secret(tmp_path, TOKEN)
 
 
 @pytest.fixture

@@ -1,0 +1,66 @@
+"""Tests facts, health, `priomon accept` and the busiest processes with two agent processes."""
+
+from contextlib import ExitStack
+
+import psutil
+import pytest
+
+from priomon_node.inspection.usage import Usage
+from priomon_node.network.keys import Key
+from tests.support.agent_process import Running
+from tests.support.agent_server import run
+from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
+from tests.support.inspected_site import item
+from tests.support.secret_files import write_secret
+from tests.support.waiting import until
+from tests.support.webhook_server import WebhookServer, serving
+
+pytestmark = pytest.mark.verify
+
+BUSIEST = [Usage("process", "<b>postgres", 40.0, 10**9)]
+
+
+def test_degraded_array_is_notified_shown_elsewhere_and_accepted(tmp_path):
+    root = tmp_path / "nas"
+    key_file = write_secret(tmp_path, Key.generate().text, "cluster.key")
+    webhook = WebhookServer()
+    # The test machine's own disks and memory must not raise alerts.
+    settings = tmp_path / "agent.yaml"
+    settings.write_text(
+        "alerts: {disk_full: off, memory_full: off, alarm: off, down: off, not_measured: off}\n"
+        f"notify: http://{webhook.address}/\n"
+    )
+    options = ["--config", str(settings), "--period", "0.5", "--key-file", str(key_file)]
+
+    with ExitStack() as stack:
+        stack.enter_context(serving(webhook))
+        desk = Running(tmp_path, "desk", *options)
+        stack.callback(desk.end)
+        # Agents assume that their peers serve HTTP on the same port as they do.
+        options += ["--bind", "127.0.0.2:0", "--http", f"127.0.0.2:{desk.http}"]
+        report_as_root_service(root, [item("md", "md0")], BUSIEST)
+        nas = start_inspecting_agent(root, "nas", *options, "--seeds", desk.address, is_quick=True)
+        stack.callback(nas.end)
+
+        def seen(key):
+            return desk.nodes().get("nas", {}).get(key)
+
+        assert until(lambda: seen("health"))["summary"] == "1 RAID array"
+        assert 0 < until(lambda: seen("facts"))["memory_bytes"] <= psutil.virtual_memory().total
+        processes = until(lambda: desk.get("/v1/busiest/nas")["busiest"]["cpu"])
+        assert processes == [BUSIEST[0]._asdict()]
+
+        degraded = item("md", "md0", "warning", "is degraded: 1 of 2 disks", damage=1)
+        report_as_root_service(root, [degraded], BUSIEST)
+        until(lambda: "md0 on nas is degraded: 1 of 2 disks" in _titles(webhook))
+
+        until(lambda: seen("health")["items"])
+        url = f"http://127.0.0.1:{desk.http}"
+        result = run("accept", "nas", "md0", "--url", url, "--key-file", str(key_file))
+        assert result.exit_code == 0, result.output
+        assert seen("health")["items"][0]["accepted"]
+        until(lambda: "accepted" in [alert["reason"] for alert in desk.get("/v1/alerts")["alerts"]])
+
+
+def _titles(webhook):
+    return [alert["title"] for body in webhook.bodies for alert in body["alerts"]]

@@ -1,0 +1,35 @@
+"""Runs a real agent that inspects a directory instead of the machine on which it runs."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+from priomon_node.inspection.snapshot import Snapshot, write_snapshot
+from tests.support.agent_process import Running
+
+# Python runs this at start-up, as the module sitecustomize.
+HOOK = """
+from pathlib import Path
+from priomon_node import run
+from priomon_node.inspection.host import Host
+from priomon_node.inventory import publisher
+
+run.Host = lambda environment, root: Host(environment, Path({root!r}))
+if {is_quick}:
+    publisher.START_DELAY_SECONDS = publisher.INTERVAL_SECONDS = 0.5
+    publisher.OWN_INTERVAL_SECONDS = 0.5
+"""
+
+
+def start_inspecting_agent(root: Path, name: str, *options: str, is_quick: bool = False) -> Running:
+    """Start an agent that sees `root` as /. With `is_quick`, it inspects twice a second."""
+    root.mkdir(exist_ok=True)
+    (root / "sitecustomize.py").write_text(HOOK.format(root=str(root), is_quick=is_quick))
+    environment = {"PYTHONPATH": str(root), "PRIOMON_DISABLE_HEALTH": "none"}
+    return Running(root, name, *options, environment=environment)
+
+
+def report_as_root_service(root: Path, items, busiest=()) -> None:
+    """Write the root service's file under `root`."""
+    write_snapshot(root, Snapshot(time.monotonic(), list(items), frozenset(), list(busiest), {}))
