@@ -1,10 +1,10 @@
 """Measures the cost of sharing machines' health, and the time from a failure to its notification.
 
     PYTHONPATH=. python benchmarks/health.py cluster
-    PYTHONPATH=. python benchmarks/health.py agent SECONDS [BASELINE]
+    PYTHONPATH=. python benchmarks/health.py agent SECONDS [BASELINE...]
 
 `cluster` runs whole agents in virtual time. `agent` compares real, idle agents side by side, on
-Linux. BASELINE is a checkout of an earlier version, which is then measured too.
+Linux. Each BASELINE is a checkout of an earlier version, which is measured too.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def _print_delay(site: InspectedSite, failed_at: float) -> None:
     print(f"  notified after {site.loop.now - failed_at:.0f} s: {title}")
 
 
-def measure_agents(folder: Path, seconds: float, baseline: str | None) -> None:
+def measure_agents(folder: Path, seconds: float, baselines: list[str]) -> None:
     """Print the CPU time and memory of idle agents with and without inspection."""
     with_service, without_service = folder / "service", folder / "own"
     report_as_root_service(with_service, ITEMS, BUSIEST)
@@ -90,9 +90,9 @@ def measure_agents(folder: Path, seconds: float, baseline: str | None) -> None:
         return ["--period", "1", "--state-dir", str(folder / f"state of {name}")]
 
     agents = {}
-    if baseline:
+    for number, baseline in enumerate(baselines):
         environment = {"PYTHONPATH": baseline, "PYTHONSAFEPATH": "1", "PRIOMON_DISABLE_HEALTH": ""}
-        agents["baseline"] = Running(folder, "a", *options("a"), environment=environment)
+        agents[baseline] = Running(folder, "a", *options(f"a{number}"), environment=environment)
     agents["disable_health: all"] = Running(folder, "b", *options("b"))
     agents["with the root service"] = start_inspecting_agent(with_service, "c", *options("c"))
     agents["without it, one array"] = start_inspecting_agent(without_service, "d", *options("d"))
@@ -128,7 +128,7 @@ if __name__ == "__main__":
             case ["cluster"]:
                 with inline_workers():
                     measure_cluster(Path(directory))
-            case ["agent", seconds, *baseline]:
-                measure_agents(Path(directory), float(seconds), next(iter(baseline), None))
+            case ["agent", seconds, *baselines]:
+                measure_agents(Path(directory), float(seconds), baselines)
             case _:
                 sys.exit(__doc__)

@@ -253,8 +253,14 @@ class StatusStore:
 
     def publish_topics(self, topics: Mapping[str, Mapping[str, StatusItem]], now: int) -> None:
         """Replace the items of several topics in one write."""
-        self._topics |= {topic: dict(items) for topic, items in topics.items()}
-        self._reconcile(now)
+        changed = {
+            topic: dict(items)
+            for topic, items in topics.items()
+            if self._topics.get(topic) != items
+        }
+        if changed:  # otherwise `reassert` keeps the table up to date
+            self._topics |= changed
+            self._reconcile(now)
 
     def reassert(self, now: int) -> None:
         """Publish again if the machine was renamed, or if a peer brought back old entries.

@@ -146,7 +146,11 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
                 hint = "it reports no file systems, so silence the whole machine"
             if silence.subject.startswith("/"):
                 return f"{silence.nodes} has no file system at {silence.subject}; {hint}"
-            return f"{silence.nodes} reports nothing called {silence.subject}; {hint}"
+            return (
+                f"{silence.nodes} reports nothing called {silence.subject}; {hint}. The names of "
+                f"healthy containers, units and disks are not shared; for one of those, write "
+                f"'{silence.subject}*'"
+            )
 
     rule_names = sorted({CUT_OFF, *(rule.name for rule in evaluator.rules)})
     for metric in cluster_metrics(agent):

@@ -32,7 +32,7 @@ SERVICE_KINDS = (containers.KIND, systemd.KIND)  # all other kinds are storage
 
 
 class Memory(NamedTuple):
-    """What the tracker needs to know after a restart."""
+    """The part of the tracker's state that survives a restart."""
 
     known_kinds: frozenset[str] = frozenset()
     """The kinds of which an item has ever been read."""
