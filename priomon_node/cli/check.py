@@ -40,6 +40,7 @@ LOOPBACK_NOTE = """\
 note: each machine would probe its own localhost, which shared checks may not do by default.
 Use the address at which other machines reach the service, or define the check under `metrics` in
 that machine's settings file."""
+PLANNED_CHANGES = {"added": "would add", "changed": "would change", "removed": "would remove"}
 
 
 class CheckGroup(DefaultListGroup):
@@ -223,10 +224,9 @@ def apply(agent: Client, file: Path, prune: bool, dry_run: bool, as_json: bool) 
     checks = {check.name: check.to_fields() for check in read_definitions_file(file)}
     body = {"checks": checks, "prune": prune, "dry_run": dry_run}
     changes = agent.request("POST", "/v1/check-definitions", "added", body)
-    verbs = {"added": "would add", "changed": "would change", "removed": "would remove"}
-    lines = [
-        f"{verb if dry_run else key} {name}" for key, verb in verbs.items() for name in changes[key]
-    ]
+    lines = []
+    for change, plan in PLANNED_CHANGES.items():
+        lines += [f"{plan if dry_run else change} {name}" for name in changes[change]]
     if unchanged := len(changes["unchanged"]):
         lines.append(f"{unchanged} unchanged")
     print_result(as_json, changes, "\n".join(lines) or f"{file} lists no checks")

@@ -63,9 +63,9 @@ class Certificate(NamedTuple):
 
     def describe_expiry(self, now: float) -> str:
         """Return a text such as "the certificate of a.example expires on 2031-05-04 12:00 UTC"."""
-        verb = "expires" if now < self.not_after else "expired"
+        tense = "expires" if now < self.not_after else "expired"
         date = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(max(0, self.not_after)))
-        return f"the certificate of {self.host} {verb} on {date}"
+        return f"the certificate of {self.host} {tense} on {date}"
 
 
 class ProbeResult(NamedTuple):

@@ -156,7 +156,7 @@ def parse_url(url: str) -> Target:
     except ValueError:  # such as an unclosed bracket, or a port that is not a number
         pass
     raise SettingError(
-        f"expected an address such as http://127.0.0.1:9000/status, found {redact(url)!r}"
+        f"expected an address such as https://example.org/status, found {redact(url)!r}"
     )
 
 

@@ -163,7 +163,7 @@ class Servers:
 @contextmanager
 def failing_servers(folder):
     """Yield running `Servers`, or skip the test if a program is missing."""
-    for program in ("nginx", "dnsmasq", "nft"):
+    for program in ("nginx", "dnsmasq", "nft", "curl"):
         if not shutil.which(program):
             pytest.skip(f"needs {program}")
     with namespaces(folder) as network:
