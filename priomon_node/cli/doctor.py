@@ -28,7 +28,7 @@ from priomon_node.cli.services import local_service
 from priomon_node.client import Client, Json, UnreachableError
 from priomon_node.cluster import host_of
 from priomon_node.network.tokens import load_local_keys, sign_ticket
-from priomon_node.platform import IS_WINDOWS
+from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.values import format_megabytes, is_loopback
 
@@ -291,9 +291,15 @@ def _ask_peer(peer: Json, status: Json, agent: Client) -> list[Finding] | None:
 
 def _firewall_finding(peer_name: str, own_address: str) -> Finding:
     _, _, port = own_address.rpartition(":")
-    advice = (
-        f"open UDP port {port} here: `ufw allow {port}/udp`, "
-        f"or `firewall-cmd --permanent --add-port={port}/udp` and a reload"
-    )
+    if IS_WINDOWS:
+        how = f"`New-NetFirewallRule -DisplayName PrioMon -Protocol UDP -LocalPort {port}`"
+    elif IS_MACOS:
+        how = "allow incoming connections for Python in System Settings > Network > Firewall"
+    else:
+        how = (
+            f"`ufw allow {port}/udp`, "
+            f"or `firewall-cmd --permanent --add-port={port}/udp` and a reload"
+        )
+    advice = f"open UDP port {port} here: {how}"
     text = f"{peer_name} cannot reach this machine at {own_address} from a new port"
     return Finding(False, text, advice)

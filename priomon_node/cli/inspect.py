@@ -17,7 +17,7 @@ from priomon_node.inspection.host import Host
 from priomon_node.inspection.items import Item, Reading, State, format_count
 from priomon_node.inspection.runner import READINGS, inspect_host
 from priomon_node.machine_status import NOUNS
-from priomon_node.platform import IS_LINUX
+from priomon_node.platform import IS_LINUX, IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
 from priomon_node.state_file import NewerVersionError, StoredError, replace_file
 
@@ -38,6 +38,8 @@ def inspect(show_all: bool, state_file: Path | None, as_json: bool) -> None:
     It covers Docker, Podman, systemd, md RAID, ZFS, btrfs and SMART, and needs no agent. Containers
     and SMART usually require root. Anything that cannot be read is reported as unknown.
     """
+    if IS_MACOS or IS_WINDOWS:
+        raise click.ClickException("containers, services and disks can be checked only on Linux")
     state_file = state_file or default_state_file()
     previous = _load_readings(state_file)
     items, readings, _ = inspect_host(Host(os.environ, reuse_results=False), previous or {})

@@ -40,7 +40,7 @@ class Service(Protocol):
     """The agent's service. The modules systemd.py and launchd.py implement this."""
 
     START_SECONDS: float
-    """How long the agent may take to respond after `install_service` has returned."""
+    """The time that the agent may take to respond after `install_service` has returned."""
     LOG_COMMAND: str
     STOP_COMMAND: str
     RESTART_COMMAND: str

@@ -22,6 +22,7 @@ from priomon_node.measure import (
     portable,
     read_or_empty,
 )
+from priomon_node.platform import IS_WINDOWS
 
 RTF_REJECT = 0x200  # flags an unreachable route, such as the IPv6 default route without IPv6
 # Interface types in sysfs.
@@ -34,7 +35,7 @@ class Network(Collector):
     """Network throughput in bytes per second, received plus sent."""
 
     measures = (NETWORK,)
-    is_quick = True
+    is_quick = not IS_WINDOWS  # listing the adapters there would stall the event loop
     in_containers = True
 
     def prepare(self) -> None:

@@ -20,9 +20,9 @@ READ_BYTES = 4096
 if sys.platform == "win32":
     import ctypes
     import msvcrt
-    from threading import Event
+    from queue import SimpleQueue
+    from threading import Thread
 
-    KEY_POLL_SECONDS = 0.05
     ENABLE_PROCESSED_INPUT = 0x1  # the console turns Ctrl-C into a signal
     ENABLE_VIRTUAL_TERMINAL_PROCESSING = 0x4
     SPECIAL_KEY_PREFIXES = ("\x00", "\xe0")  # each is followed by a scan code
@@ -50,7 +50,8 @@ if sys.platform == "win32":
         def __init__(self, input_fd: int, output_fd: int) -> None:
             self._input_fd = input_fd
             self._output = open(output_fd, "wb", closefd=False)  # noqa: SIM115
-            self._woken = Event()
+            self._events: SimpleQueue[str | None] = SimpleQueue()  # keys, or None for a wakeup
+            self._is_reading = False
 
         @contextmanager
         def handling_signals(self) -> Iterator[None]:
@@ -66,17 +67,24 @@ if sys.platform == "win32":
             pass  # Windows has no job control
 
         def wake(self) -> None:
-            self._woken.set()
+            self._events.put(None)
 
         def read(self, on_resume: Callable[[], None]) -> str:
-            while not msvcrt.kbhit():
-                if self._woken.wait(KEY_POLL_SECONDS):
-                    self._woken.clear()
-                    return ""
+            # A thread reads only one key, so that none is still reading after the key that quits.
+            if not self._is_reading:
+                self._is_reading = True
+                Thread(target=self._read_key, daemon=True).start()
+            key = self._events.get()
+            if key is None:
+                return ""
+            self._is_reading = False
+            return key
+
+        def _read_key(self) -> None:
             key = msvcrt.getwch()
             if key in SPECIAL_KEY_PREFIXES:
-                return ESCAPE_SEQUENCES.get(msvcrt.getwch(), "")
-            return key
+                key = ESCAPE_SEQUENCES.get(msvcrt.getwch(), "")
+            self._events.put(key)
 
         def write(self, text: str) -> None:
             # Unlike `os.write`, a file object converts UTF-8 for the console.
