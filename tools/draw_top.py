@@ -1,4 +1,4 @@
-"""Draw docs/pictures/top.svg: `priomon top` with twenty demo machines.
+"""Draw docs/pictures/top.svg: `priomon top` with twenty demo machines and three checks.
 
 PYTHONPATH=. python tools/draw_top.py
 """
@@ -27,7 +27,7 @@ from tests.support.waiting import until
 
 PICTURE = Path(__file__).parents[1] / "docs/pictures/top.svg"
 COLUMNS = 100
-ROWS = 28
+ROWS = 33
 
 
 def fetch_snapshot(port: int) -> Snapshot:
@@ -42,6 +42,7 @@ def fetch_snapshot(port: int) -> Snapshot:
 def main() -> None:
     port = free_port()
     arguments = ["-m", "tests.support.demo_cluster", "20", "--http", f"127.0.0.1:{port}"]
+    arguments += ["--checks", "up"]
     agent = subprocess.Popen([sys.executable, *arguments])
     try:
         snapshot = fetch_snapshot(port)

@@ -77,6 +77,7 @@ FLEET = {
     "web-3": Profile(71, 88, 8e5, 44),
     "web-4": Profile(31, 47, 9e5, 40),
     "db-1": Profile(23, 72, 6e5, 92.5, 0.95),
+    "nas": Profile(7, 24, 3.4e6, 81),
     "db-2": Profile(17, 69, 4e5, 61),
     "cache": Profile(12, 83, 1.9e6, 12),
     "queue": Profile(9, 38, 3e5, 27),
@@ -85,7 +86,6 @@ FLEET = {
     "gpu-1": Profile(84, 62, 3e5, 55),
     "gpu-2": Profile(79, 58, 3e5, 52),
     "gpu-3": Profile(4, 11, 1e4, 34),
-    "nas": Profile(7, 24, 3.4e6, 81),
     "backup": Profile(3, 16, 5e4, 74),
     "office-pi": Profile(11, 35, 2e4, 38),
     "roof-pi": Profile(14, 42, 2e4, 29),
@@ -250,8 +250,9 @@ class DemoCluster:
 
     def add_checks(self, with_failure):
         """List sample checks, which no machine probes."""
-        rows = [row for row in sample_checks() if with_failure or row["state"] == "up"]
-        self._program.checks.row_sources.append(lambda: rows)
+        samples = sample_checks(failure="shop.example answered HTTP 502 Bad Gateway")
+        rows = [row for row in samples if with_failure or row["state"] == "up"]
+        self._program.checks.rows = lambda: rows
 
     async def run(self, full_disks=False, health=False) -> None:
         """Generate the history, then update all machines every second."""

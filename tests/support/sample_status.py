@@ -74,9 +74,9 @@ def sample_check(name, target, state="up", reason="", seconds=0.084, outages=Non
     return row | fields
 
 
-def sample_checks():
+def sample_checks(failure="HTTP 502"):
     """Return the rows of a check that is down, two that are up, and a heartbeat."""
-    reason = "HTTP 502 (seen from 3 of 3 machines)"
+    reason = f"{failure} (seen from 3 of 3 machines)"
     outages = {0: 0.9972, 11: 0.93, 12: 0.991}
     return [
         sample_check("shop", "https://shop.example/", "down", reason, None, outages),
@@ -84,7 +84,7 @@ def sample_checks():
         sample_check("router", "ping:192.168.1.1", seconds=0.002, kind="ping"),
         sample_check(
             "nightly-backup",
-            "every 1d",
+            "every 24 h",
             reason="last ran 3 h ago",
             seconds=None,
             kind="heartbeat",

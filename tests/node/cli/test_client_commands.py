@@ -39,6 +39,7 @@ from priomon_node.web.server import Certificate
 from tests.support.agent_server import Service, run
 from tests.support.certificates import Authority
 from tests.support.ports import free_port
+from tests.support.sample_status import publish_status, sample_check
 from tests.support.waiting import WAIT_SECONDS
 
 New = Callable[..., Any]
@@ -111,6 +112,29 @@ def test_show_command_prints_table_and_json(service: Service, arguments: list[st
     ]
     output = json.loads(run("state", *arguments, "--url", f"{service.url}/", "--json").stdout)
     assert output[0]["metrics"]["cpu"]["high"] == 55
+
+
+def test_show_command_prints_a_machines_facts_and_health(agent: Any) -> None:
+    agent.add_node(Identity("nas", 1, Address("10.0.0.8", 7946)), 3, ((1, 60), (3, ABSENT)))
+    publish_status(agent, "nas")
+    with Service(agent, None).running() as service:
+        lines = run("show", "nas", "--url", service.url).stdout.splitlines()
+    assert re.split(" {2,}", lines[1])[:3] == ["nas", "memory", "12% of 16 GB"]
+    assert {
+        "Processor  Intel N100, 4 cores",
+        "Reboot     pending",
+        "✗ failing  md0 is degraded: 1 of 2 disks.",
+    } <= set(lines)
+
+
+def test_show_command_lists_health_problems_and_checks_of_the_cluster(agent: Any) -> None:
+    publish_status(agent, "a/b c")
+    publish_status(agent, "me", problems=[])
+    checks = [sample_check("shop", "db:5432", "down", "refused\x1b[2J")]
+    with Service(agent, None, checks=checks).running() as service:
+        _, health, table = run("show", "--url", service.url).stdout.split("\n\n")
+    assert health.startswith("a/b c\nHealth ")
+    assert "✗ shop   down: refused?[2J" in table
 
 
 def test_show_command_reports_how_long_a_metric_has_been_missing(agent: Any) -> None:

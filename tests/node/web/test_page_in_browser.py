@@ -150,16 +150,25 @@ def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_pa
     until(lambda: is_listening("127.0.0.2", port))
     visitor.open(f"/#machine={socket.gethostname()}")
     until(lambda: "Blog\nok" in visitor.read("main") and "Shop\nfailing" in visitor.read("main"))
-    assert visitor.read("#one > .cards").count("failing") == 1  # the unit of a check is not shown
+    assert visitor.read("#metrics").count("failing") == 1  # the unit of a check is not shown
     shown = subprocess.run(
         [sys.executable, "-m", "priomon", "show", "--url", visitor.site],
         capture_output=True,
         text=True,
         check=True,
     ).stdout
+    values, *_, checks = shown.split("\n\n")
     assert [
-        line.split()[2:4] for line in shown.splitlines() if "blog" in line or "shop" in line
+        line.split()[2:4] for line in values.splitlines() if "blog" in line or "shop" in line
     ] == [["ok", "-"], ["failing", "-"]]
+    assert "✗ shop on " in checks
+    visitor.open("/")
+    until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
+    visitor.until("#checks a", "shop on ")
+    visitor.keep("own-checks")
+    visitor.driver.find_element(By.CSS_SELECTOR, "#checks a").click()
+    visitor.until("#check .actions", "To change or remove this check, edit the settings of")
+    visitor.until("#silence", "Silence shop")
 
 
 def test_page_reloads_after_a_script_fails_to_load(visitor: Visitor, start: Start) -> None:

@@ -1,7 +1,7 @@
 // The processes, containers and services that use the most CPU and memory on the open machine.
 
 import { get, pathSegment } from "./api.js";
-import { make, setText } from "./elements.js";
+import { make, withCodeSpans } from "./elements.js";
 import { formatBytes, formatPercent } from "./format.js";
 
 const MAX_ENTRIES = 5; // per list
@@ -42,7 +42,7 @@ export class BusiestCard {
     const { cpu, memory, note } = response.busiest;
     drawEntries(this.cpu, cpu, (entry) => formatPercent(entry.cpu_percent));
     drawEntries(this.memory, memory, (entry) => formatBytes(entry.memory_bytes));
-    setText(this.note, note);
+    this.note.replaceChildren(...withCodeSpans(note));
     this.element.hidden = !cpu.length && !memory.length && !note;
   }
 }

@@ -1,4 +1,4 @@
-// One metric of the open machine: its value, error bound, age and chart.
+// The cards of the open machine or check: lists, and metrics with their error bound, age and chart.
 
 import { Chart } from "./charts.js";
 import { fillBar, make, setText } from "./elements.js";
@@ -10,6 +10,30 @@ import {
   formatUsage,
   metricTitle,
 } from "./format.js";
+
+// Fill a card with a list, or hide it if there are no entries. `label` and `percent` are optional.
+export function drawList(card, heading, entries) {
+  const list = make("ul");
+  for (const { label, text, percent } of entries) {
+    const item = make("li");
+    if (label) item.append(make("b", { textContent: label }));
+    item.append(text);
+    if (percent !== undefined) {
+      const bar = make("i", { className: "bar" });
+      fillBar(bar, [percent, percent, percent]);
+      item.append(bar);
+    }
+    list.append(item);
+  }
+  card.hidden = entries.length === 0;
+  card.replaceChildren(make("h2", { textContent: heading }), list);
+}
+
+// Fill a card with the events of a history response, newest first.
+export function drawEvents(card, events, timeLabel) {
+  const entries = events.map(({ unix_seconds: time, text }) => ({ label: timeLabel(time), text }));
+  drawList(card, "Events", entries.reverse());
+}
 
 export class MetricCard {
   #chart = null;
@@ -54,8 +78,10 @@ export class MetricCard {
     }
   }
 
-  // Draw the metric's history, { mean, low, high }. Pointing at the chart shows a past value.
-  drawHistory(times, history, formatTime) {
+  // Draw the metric's history from the index `first` on. Pointing at the chart shows a past value.
+  drawHistory(allTimes, { mean, low, high }, first, formatTime) {
+    const times = allTimes.slice(first);
+    const history = { mean: mean.slice(first), low: low.slice(first), high: high.slice(first) };
     const formatValue = (value) => formatQuantity(value, this.metric, true);
     this.chartArea.hidden = false;
     this.#chart ??= new Chart(this.chartArea, this.metric.unit, formatValue);

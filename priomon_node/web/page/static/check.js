@@ -1,23 +1,39 @@
-// The view of one check or heartbeat: what each machine saw, its uptime, and the controls that
-// pause and remove it.
+// The view of one check or heartbeat: what each machine saw, its uptime, response time and events,
+// and the controls that pause and remove it.
 
-import { isAdmin, pathSegment, send } from "./api.js";
+import { agentUrl, get, isAdmin, pathSegment, send } from "./api.js";
+import { MetricCard, drawEvents } from "./card.js";
+import { loadChartLibrary } from "./charts.js";
 import { checkKey } from "./checks.js";
-import { button, machineLink, readOnlyAlternative, shellQuote } from "./controls.js";
+import { button, copyableCommand, machineLink, readOnlyAlternative, shellQuote } from "./controls.js";
 import { make, setText } from "./elements.js";
-import { formatDuration, formatResponseTime, formatUptime } from "./format.js";
+import { formatDuration, formatResponseTime, formatTime, formatUptime } from "./format.js";
 import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./uptime.js";
 
-// Describe a check in the line below its name.
-export function describeCheck(check) {
+const REFRESH_MS = 30000;
+const HISTORY_SECONDS = 86400;
+const CHART_POINTS = 240;
+const RESPONSE_TIME = { name: "response_time", unit: "ms", scale: "log" };
+
+// Describe a check in the line below its name. With `hasNotice`, a notice gives the reason.
+export function describeCheck(check, hasNotice) {
   let state = STATES[check.state].label;
   if (check.stateChangedAt !== null) {
     state += ` for ${formatDuration((performance.now() - check.stateChangedAt) / 1000)}`;
   }
-  if (check.reason) state += `: ${check.reason.replace(/\.$/, "")}`;
-  if (check.kind === "heartbeat") return `${state}. Heartbeat, expected ${check.target}.`;
-  const interval = formatDuration(check.every_seconds);
-  return `${state}. Checks ${check.target} every ${interval}.`;
+  if (check.reason && !hasNotice) state += `: ${check.reason.replace(/\.$/, "")}`;
+  const sentences = [state];
+
+  if (check.kind === "heartbeat") {
+    sentences.push(`Schedule: ${check.target}`);
+  } else if (check.target && check.every_seconds) {
+    sentences.push(`Checks ${check.target} every ${formatDuration(check.every_seconds)}`);
+  }
+  if (check.certificate_expires !== null) {
+    const seconds = check.certificate_expires - Date.now() / 1000;
+    if (seconds > 0) sentences.push(`The certificate expires in ${formatDuration(seconds)}`);
+  }
+  return `${sentences.join(". ")}.`;
 }
 
 function resultItem(result) {
@@ -43,16 +59,19 @@ class CheckActions {
     this.pause = button("", () => this.#change("/pause", { paused: !this.#check.paused }));
     this.remove = button("Remove", () => this.#askToConfirm());
     this.controls = make("p", { role: "group", ariaLabel: "Change this check" });
+    this.pingCommand = make("p");
     this.error = make("p", { role: "alert" });
-    this.element = make("div", { className: "actions" }, this.controls, this.error);
+    this.element = make("div", { className: "actions" }, this.controls, this.pingCommand, this.error);
   }
 
   async open(check) {
     this.show(check);
     this.controls.replaceChildren();
     setText(this.error, "");
+    this.pingCommand.replaceChildren();
     this.#isAdmin = await isAdmin();
     this.#drawControls();
+    if (this.#isAdmin && check.kind === "heartbeat") this.#drawPingCommand(check.name);
   }
 
   show(check) {
@@ -61,15 +80,23 @@ class CheckActions {
   }
 
   #drawControls() {
-    const { name, node, kind } = this.#check;
+    const { name, node } = this.#check;
     if (node) {
       this.controls.replaceChildren(`To change or remove this check, edit the settings of ${node}.`);
     } else if (this.#isAdmin) {
       this.controls.replaceChildren(this.pause, this.remove);
     } else {
-      const command = `priomon ${kind === "heartbeat" ? kind : "check"} pause ${shellQuote(name)}`;
-      this.controls.replaceChildren("Pause or remove it:", ...readOnlyAlternative(command));
+      const command = `priomon check ${this.#check.paused ? "resume" : "pause"} ${shellQuote(name)}`;
+      this.controls.replaceChildren(...readOnlyAlternative(command));
     }
+  }
+
+  async #drawPingCommand(name) {
+    const response = await get("v1/heartbeats");
+    const path = response?.heartbeats.find((heartbeat) => heartbeat.name === name)?.ping_path;
+    if (!path || name !== this.#check.name) return;
+    const command = `curl -fsS -m 10 ${shellQuote(agentUrl(path.slice(1)))}`;
+    this.pingCommand.replaceChildren("At its end, the job runs:", ...copyableCommand(command));
   }
 
   #askToConfirm() {
@@ -89,6 +116,55 @@ class CheckActions {
     const { error } = await send(`v1/checks/${pathSegment(this.#check.name)}${suffix}`, body, method);
     setText(this.error, error ?? "");
     return !error;
+  }
+}
+
+// The response time and the events of a shared check or heartbeat in the last 24 hours.
+class CheckHistory {
+  #name = "";
+  #nextRefresh = 0;
+  #chartCard = null;
+
+  constructor() {
+    this.eventCard = make("section", { className: "card", hidden: true });
+    this.element = make("div", { className: "cards" }, this.eventCard);
+  }
+
+  close() {
+    this.#name = "";
+    this.#nextRefresh = 0;
+    this.#chartCard?.close();
+    this.#chartCard?.element.remove();
+    this.#chartCard = null;
+    this.eventCard.hidden = true;
+  }
+
+  show({ name, response_seconds: seconds }) {
+    this.#name = name;
+    this.#chartCard?.show(seconds === null ? null : [seconds * 1000, null, null], "", "");
+    if (performance.now() < this.#nextRefresh) return;
+    this.#nextRefresh = performance.now() + REFRESH_MS;
+    this.#refresh(name);
+  }
+
+  async #refresh(name) {
+    const query = `seconds=${HISTORY_SECONDS}&points=${CHART_POINTS}`;
+    const [history] = await Promise.all([
+      get(`v1/checks/${pathSegment(name)}/history?${query}`),
+      loadChartLibrary(),
+    ]);
+    if (!history || name !== this.#name) return;
+    const timeLabel = (time, step) => formatTime(time, HISTORY_SECONDS, step);
+    drawEvents(this.eventCard, history.events, timeLabel);
+
+    const series = history.metrics[RESPONSE_TIME.name];
+    const first = series?.mean.findIndex((value) => value !== null) ?? -1;
+    if (first < 0) return;
+    if (!this.#chartCard) {
+      this.#chartCard = new MetricCard(RESPONSE_TIME);
+      this.element.prepend(this.#chartCard.element);
+    }
+    this.#chartCard.drawHistory(history.times, series, first, timeLabel);
   }
 }
 
@@ -117,16 +193,21 @@ export class CheckView {
 
     this.actions = new CheckActions(onRemoved);
     const cards = make("div", { className: "cards" }, this.resultCard, uptimeCard);
-    element.append(cards, this.actions.element);
+    this.history = new CheckHistory();
+    element.append(cards, this.history.element, this.actions.element);
   }
 
   close() {
     this.#check = null;
+    this.history.close();
   }
 
-  show(check) {
-    if (check === this.#check) return; // the agent sends a check only when it has changed
+  show(check, hasHistory) {
     const isSameCheck = this.#check !== null && checkKey(this.#check) === checkKey(check);
+    if (!isSameCheck) this.close();
+    if (hasHistory && !check.node) this.history.show(check);
+
+    if (check === this.#check) return; // the agent sends a check only when it has changed
     this.#check = check;
     if (isSameCheck) this.actions.show(check);
     else this.actions.open(check);

@@ -74,7 +74,7 @@ export class CheckTable {
     this.body = make("tbody", { role: "rowgroup" });
     this.toggle = button("", () => {
       this.#isExpanded = !this.#isExpanded;
-      this.show(this.#checks);
+      this.#draw();
     });
     const headings = make(
       "tr",
@@ -94,8 +94,13 @@ export class CheckTable {
 
   // Update the table. `checks` is a Map by `checkKey`.
   show(checks) {
+    if (checks === this.#checks) return;
     this.#checks = checks;
-    const sorted = [...checks.values()].sort(
+    this.#draw();
+  }
+
+  #draw() {
+    const sorted = [...this.#checks.values()].sort(
       (a, b) => rank(a) - rank(b) || compareNames(checkTitle(a), checkTitle(b)),
     );
     const shown = this.#isExpanded ? sorted : sorted.slice(0, COLLAPSED_ROWS);

@@ -11,6 +11,11 @@ export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
+// Split a text into strings, and <code> elements for the commands between backticks.
+export function withCodeSpans(text) {
+  return text.split("`").map((part, index) => (index % 2 ? make("code", {}, part) : part));
+}
+
 // Draw a percentage as a bar that is solid up to `low` and fades out at `high`.
 export function fillBar(bar, [value, low, high]) {
   const position = (percent) => `${Math.min(Math.max(percent ?? value, 0), 100).toFixed(1)}%`;

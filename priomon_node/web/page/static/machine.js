@@ -3,9 +3,9 @@
 
 import { get, pathSegment } from "./api.js";
 import { BusiestCard } from "./busiest.js";
-import { MetricCard } from "./card.js";
+import { MetricCard, drawEvents, drawList } from "./card.js";
 import { loadChartLibrary } from "./charts.js";
-import { fillBar, make } from "./elements.js";
+import { make } from "./elements.js";
 import { formatBytes, formatDuration, formatPercent, formatTime, formatUsage } from "./format.js";
 import { HealthCard } from "./health.js";
 
@@ -48,24 +48,6 @@ function explainState({ state, accusers = [], contacts = [], returns, answers })
   return lines;
 }
 
-// Fill a card with a list, or hide it if there are no entries. `label` and `percent` are optional.
-function drawList(card, heading, entries) {
-  const list = make("ul");
-  for (const { label, text, percent } of entries) {
-    const item = make("li");
-    if (label) item.append(make("b", { textContent: label }));
-    item.append(text);
-    if (percent !== undefined) {
-      const bar = make("i", { className: "bar" });
-      fillBar(bar, [percent, percent, percent]);
-      item.append(bar);
-    }
-    list.append(item);
-  }
-  card.hidden = entries.length === 0;
-  card.replaceChildren(make("h2", { textContent: heading }), list);
-}
-
 export class MachineView {
   #name = "";
   #key = ""; // the machine's name and the time span
@@ -88,7 +70,7 @@ export class MachineView {
     this.filesystemCard = listCard();
     this.eventCard = listCard();
     this.contactCard = listCard();
-    this.metricCards = make("div", { className: "cards" });
+    this.metricCards = make("div", { id: "metrics", className: "cards" });
     this.listCards = make("div", { className: "cards" });
     this.listCards.append(this.filesystemCard, this.eventCard, this.contactCard);
     this.topCards = make("div", { className: "cards" }, this.healthCard.element, this.factCard);
@@ -161,11 +143,7 @@ export class MachineView {
     const timeLabel = (time, step) => formatTime(time, seconds, step);
     if (history) this.#drawCharts(history, timeLabel);
 
-    const events = (history?.events ?? []).map(({ unix_seconds: time, text }) => ({
-      label: timeLabel(time),
-      text,
-    }));
-    drawList(this.eventCard, "Events", events.reverse());
+    drawEvents(this.eventCard, history?.events ?? [], timeLabel);
 
     const explanation = why ? explainState(why.why) : [];
     drawList(this.contactCard, "Last contact", explanation.map((text) => ({ text })));
@@ -199,10 +177,8 @@ export class MachineView {
     this.#historySeconds = Date.now() / 1000 - times[first] + (2 * REFRESH_MS) / 1000;
 
     for (const card of this.#cards) {
-      const { mean, low, high } = metrics[card.metric.name] ?? {};
-      if (!mean) continue;
-      const history = { mean: mean.slice(first), low: low.slice(first), high: high.slice(first) };
-      card.drawHistory(times.slice(first), history, timeLabel);
+      const history = metrics[card.metric.name];
+      if (history) card.drawHistory(times, history, first, timeLabel);
     }
   }
 }

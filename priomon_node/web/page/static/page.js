@@ -45,12 +45,13 @@ const alerting = new AlertingSection($("alerting"));
 const silence = new SilenceSection($("silence"));
 const removal = new RemoveSection($("forget"), () => (location.hash = tableHash));
 const noticeList = new NoticeList($("notices"), $("more"), (notice) => {
-  silence.request(notice.node || notice.check.name, subjectOf(notice));
+  if (notice.check) silence.request(notice.check.name, "");
+  else silence.request(notice.node, subjectOf(notice));
   location.hash = noticeHash(notice);
   render();
 });
 new AddCheckSection($("add-check"), (check) => {
-  storeCheck(check); // the next update may not have arrived yet
+  storeChecks([check], cluster.checks); // the next update may not have arrived yet
   location.hash = checkHash(check);
 });
 
@@ -59,8 +60,13 @@ function toTime(secondsAgo) {
   return secondsAgo === null ? null : performance.now() - secondsAgo * 1000;
 }
 
-function storeCheck(check) {
-  cluster.checks.set(checkKey(check), { ...check, stateChangedAt: toTime(check.since_seconds) });
+// Store `checks` on top of `others`. The table sorts its rows again only when it gets another Map.
+function storeChecks(checks, others) {
+  cluster.checks = new Map(others);
+  for (const check of checks) {
+    check.stateChangedAt = toTime(check.since_seconds);
+    cluster.checks.set(checkKey(check), check);
+  }
 }
 
 function metricsKey(metrics) {
@@ -83,8 +89,8 @@ function onUpdate({ nodes, checks, changed_checks: changedChecks, ...update }) {
     cluster.nodes.set(node.name, node);
   }
   for (const notice of update.notices ?? []) notice.startedAt = toTime(notice.since_seconds);
-  if (checks) cluster.checks.clear();
-  (checks ?? changedChecks ?? []).forEach(storeCheck);
+  if (checks) storeChecks(checks, []);
+  if (changedChecks) storeChecks(changedChecks, cluster.checks);
 
   $("connection").hidden = true;
   document.body.classList.remove("lost");
@@ -147,8 +153,8 @@ function render() {
     renderChecks();
   }
   if (check) {
-    setText($("lead"), describeCheck(check));
-    checkView.show(check);
+    setText($("lead"), describeCheck(check, noticesAbout(check).length > 0));
+    checkView.show(check, cluster.has_history);
   } else {
     checkView.close();
   }
@@ -166,12 +172,15 @@ function render() {
   renderFooter();
 }
 
+function noticesAbout(check) {
+  return cluster.notices.filter((notice) => notice.check && checkKey(notice.check) === checkKey(check));
+}
+
 // Show the notices and silences of the open check or machine. The front page has all notices.
 function renderNotices(check, selected, opened) {
   if (check) {
-    const notices = cluster.notices.filter((each) => each.check && checkKey(each.check) === checkKey(check));
-    noticeList.show(notices);
-    silence.show(check.node || check.name, notices);
+    noticeList.show(noticesAbout(check));
+    silence.show(check.name, []);
     return;
   }
   const notices = cluster.notices.filter(({ node }) => node === opened?.name);

@@ -12,9 +12,9 @@ const DURATION_SECONDS = { "1 hour": 3600, "1 day": 86400, "1 week": 604800 };
 // Return a glob pattern that matches only this name.
 const escapeGlob = (name) => name.replace(/[[*?]/g, "[$&]");
 
-// Return the name of a notice's subject, or "" unless that is a part of a machine.
-export function subjectOf({ node, subject }) {
-  return node && subject && subject.kind !== "machine" ? subject.name : "";
+// Return the name of a notice's subject, or "" if the notice is about the whole machine.
+export function subjectOf({ subject }) {
+  return subject && subject.kind !== "machine" ? subject.name : "";
 }
 
 function describeSilence({ nodes, subject, rule, seconds, reason }) {

@@ -1,0 +1,151 @@
+"""Checks and a machine's health on the page, in a real browser with real agents."""
+
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Thread
+
+import pytest
+from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
+
+from priomon_node.network.keys import Key, write_key
+from tests.support.browser import PHONE
+from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.ports import free_port
+from tests.support.sample_status import MARKUP
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.browser
+
+DESKTOP = {"width": 1280, "height": 900, "deviceScaleFactor": 1, "mobile": False}
+
+
+class BadGateway(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_error(502)
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def broken_site():
+    """Yield the URL of a server that responds with HTTP 502."""
+    with ThreadingHTTPServer(("127.0.0.1", 0), BadGateway) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/"
+        server.shutdown()
+
+
+@pytest.fixture
+def key(tmp_path):
+    """Return a cluster key, which is also in the file `key`."""
+    key = Key.generate()
+    write_key(tmp_path / "key", key)
+    return key
+
+
+def click(visitor, selector):
+    visitor.driver.find_element(By.CSS_SELECTOR, selector).click()
+
+
+def check_appearance(visitor, name):
+    """Save screenshots, and check the contrast and that the page does not scroll sideways."""
+    for device, colours, size in (("desktop", "light", DESKTOP), ("phone", "dark", PHONE)):
+        visitor.emulate(colours, **size)
+        visitor.until_legible()
+        width = visitor.driver.execute_script("return document.documentElement.scrollWidth")
+        assert width <= size["width"]
+        visitor.keep(f"{name}-{device}")
+
+
+def test_admin_adds_silences_pauses_and_removes_a_check_on_a_phone(
+    visitor, start, key, broken_site, tmp_path
+):
+    gossip, port = free_port(), free_port()
+    for number, name in enumerate(("pi", "nas", "vps"), start=2):
+        start(
+            *("-m", "priomon_node", "run", "--name", name, "--key-file", str(tmp_path / "key")),
+            *("--bind", f"127.0.0.{number}:{gossip}", "--seeds", f"127.0.0.2:{gossip}"),
+            *("--http", f"127.0.0.1:{port}" if name == "pi" else "off"),
+            *("--check-networks", "127.0.0.1/32"),
+        )
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: is_listening("127.0.0.1", port))
+    visitor.emulate("light", **PHONE)
+
+    visitor.open("/")
+    until(lambda: "3 machines" in visitor.read("#headline"))
+    assert not visitor.read("#checks")
+    click(visitor, "#add-check summary")
+    visitor.until("#add-check form", "Log in as admin")
+
+    log_in_as_admin(visitor, key)
+    visitor.until("#add-check", "Add a check")
+    click(visitor, "#add-check summary")
+    visitor.until("#add-check form", "Add check")
+    field = visitor.driver.switch_to.active_element
+    field.send_keys("gopher://shop\n")
+    visitor.until("#add-check [role=alert]", "That did not work")
+    visitor.keep("add-check-phone")
+    field.clear()
+    field.send_keys(f"{broken_site}\n")
+    until(lambda: visitor.read("#check").count("HTTP 502") == 3)
+    assert all(name in visitor.read("#check") for name in ("pi", "nas", "vps"))
+    name = visitor.read("#headline")
+
+    visitor.until("#notices", f"{name} is down: 127.0.0.1")
+    visitor.until("#lead", "Down")
+    check_appearance(visitor, "check")
+    click(visitor, "#back")
+    until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
+    visitor.until("#checks td.verdict", "Down: 127.0.0.1")
+    until(lambda: "(seen from 3 of 3 machines)" in visitor.read("#checks"))
+    assert len(visitor.driver.find_elements(By.CSS_SELECTOR, "#checks .results .state")) == 3
+    check_appearance(visitor, "checks")
+
+    click(visitor, "#notices button")
+    until(lambda: "1 hour" in visitor.read("#silence"))
+    visitor.press("1 hour")
+    visitor.until("#silence", f"{name} is silenced for 60 min")
+    visitor.tab_to("Pause")
+    visitor.strike(Keys.ENTER)
+    visitor.until("#lead", "Paused")
+    assert visitor.driver.switch_to.active_element.text == "Resume"
+    visitor.press("Remove")
+    visitor.press(f"Remove {name}")
+    until(lambda: "3 machines" in visitor.read("#headline") and not visitor.read("#checks"))
+
+
+def test_machine_page_shows_facts_and_health_and_admin_accepts_a_problem(
+    visitor, start, key, tmp_path
+):
+    port = free_port()
+    start(
+        *("-m", "tests.support.demo_cluster", "7", "--http", f"127.0.0.1:{port}"),
+        *("--key-file", str(tmp_path / "key"), "--health", "--checks", "down"),
+    )
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: is_listening("127.0.0.1", port))
+
+    visitor.open("/#machine=web-1")
+    until(lambda: all(MARKUP in visitor.read(part) for part in ("#health", "#busiest", "#notices")))
+    assert not visitor.driver.find_elements(By.CSS_SELECTOR, "img, #health button")
+
+    log_in_as_admin(visitor, key)
+    until(lambda: "md0 on nas is degraded: 1 of 2 disks" in visitor.read("#notices"))
+    check_appearance(visitor, "front")
+    visitor.driver.find_element(By.LINK_TEXT, "nas").click()
+    until(lambda: "Accept" in visitor.read("#health ul") and "of 16 GB" in visitor.read("#one"))
+    assert "Failing" in visitor.read("#health li")
+    assert "Reboot\npending" in visitor.read("#facts")
+    until(lambda: "jellyfin" in visitor.read("#busiest"))
+    check_appearance(visitor, "health")
+
+    visitor.tab_to("Accept")
+    visitor.strike(Keys.ENTER)
+    visitor.until("#health .accepted button", "Undo")
+    assert "md0 is degraded" in visitor.read("#health .accepted")
+    assert visitor.driver.switch_to.active_element.text == "Undo"
+    until(lambda: "md0" not in visitor.read("#notices"))
+    visitor.until_legible()
+    visitor.keep("health-accepted-phone")
