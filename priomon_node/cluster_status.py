@@ -44,7 +44,7 @@ class Check:
     reason: str
     """A text for people, such as "HTTP 502 (seen from 3 of 3 machines)"."""
     since_seconds: float | None
-    """How long the check has been in this state."""
+    """The time since the check entered this state."""
     every_seconds: float | None
     response_seconds: float | None
     certificate_expires: float | None

@@ -66,7 +66,8 @@ class Service:
         if self._token is not None:
             tokens.permissions, tokens.trusts_localhost = {self._token: Permission.COMMAND}, False
         program = fake_program(self._agent, *self._channels)
-        program.checks.row_sources.append(lambda: self._checks)
+        if self._checks:
+            program.checks.rows = lambda: self._checks
         await serve(
             create_app(program, tokens, BriefEvents(), self.left.set),
             "127.0.0.1",

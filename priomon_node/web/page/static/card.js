@@ -48,7 +48,8 @@ export class MetricCard {
     this.bar = make("i", { className: "bar" });
     this.chartArea = make("div", { className: "chart", hidden: true });
     this.element = make("section", { className: "card" });
-    this.element.append(this.heading, this.value, this.capacity, this.caption, this.bar, this.chartArea);
+    this.element.append(this.heading, this.value, this.capacity, this.caption);
+    this.element.append(this.bar, this.chartArea);
   }
 
   // Show the latest reading, which is [value, low, high] or null if the metric is not measured.

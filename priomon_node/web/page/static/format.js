@@ -5,9 +5,11 @@ const MAX_SYMBOL_LENGTH = 3; // a longer unit is a word, such as "jobs"
 const DAY_SECONDS = 86400;
 const WEEK_SECONDS = 7 * DAY_SECONDS;
 
-export function formatBytes(bytes, unit = "B") {
+// Format a size or a rate. Without `digits`, it is rounded to suit a value that keeps changing.
+export function formatBytes(bytes, unit = "B", digits = 0) {
   const [factor, prefix] = BYTE_PREFIXES.find(([factor]) => bytes >= factor) ?? [1, ""];
   const scaled = bytes / factor;
+  if (digits) return `${Number(scaled.toPrecision(digits))} ${prefix}${unit}`;
   const rounded = scaled < 10 ? Math.round(scaled * 10) / 10 : Math.round(scaled);
   return `${rounded} ${prefix}${unit}`;
 }

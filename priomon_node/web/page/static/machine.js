@@ -10,6 +10,7 @@ import { formatBytes, formatDuration, formatPercent, formatTime, formatUsage } f
 import { HealthCard } from "./health.js";
 
 const REFRESH_MS = 10000;
+const CAPACITY_DIGITS = 3; // as in the list of facts
 const CHART_POINTS = 240;
 const SPAN_SECONDS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 };
 
@@ -23,7 +24,7 @@ function filesystemOf(metricName, filesystems) {
 function capacityOf(metricName, facts) {
   const { cores, memory_bytes: memory } = facts ?? {};
   if (metricName === "cpu" && cores) return cores === 1 ? "1 core" : `${cores} cores`;
-  if (metricName === "memory" && memory) return formatBytes(memory);
+  if (metricName === "memory" && memory) return formatBytes(memory, "B", CAPACITY_DIGITS);
   return "";
 }
 
