@@ -232,6 +232,7 @@ class FailureDetection(Receiver):
             return
         questions: tuple[Claim, ...] = ()
         if self.membership.has_unhealthy:
+            self.membership.repeat_unconfirmed(now)
             self._ping_expiring_suspects(now)
             questions = self._ping_departed(now)
         if not messages:
@@ -492,6 +493,8 @@ class FailureDetection(Receiver):
         peer = self.membership.peer_state(sender)
         if peer is None or peer.state != State.SUSPECT:
             return
+        if self.membership.doubts_itself:
+            return  # this node withholds its accusations, so the suspect may not know of this one
         if 2 * (now - peer.since) > self.membership.period:
             self._congestion.note_slow_suspect(sender, now)
 

@@ -55,6 +55,7 @@ MAX_DEPARTED = 4096  # the limit for tombstones and for refusals; the oldest are
 TIDY_PERIODS = 60  # interval for freeing the slots of origins whose identity never arrived
 FINAL_CHECK_PERIODS = 3  # a suspect is pinged again this long before its suspicion times out
 MAX_FINAL_CHECKS = 8  # per round
+REPEAT_PERIODS = 3  # an unconfirmed suspicion is announced again at this interval
 MAX_FLAP_PENALTY = 5  # each recent return from the dead adds one suspicion timeout, up to this many
 FLAP_DECAY_NS = 600 * SECOND  # the flap count drops by one after this long without a flap
 RECENTLY_DEPARTED_PERIODS = 30  # a departed node counts against the majority for this long
@@ -352,6 +353,20 @@ class Membership:
         for key in keys:
             self.rebroadcast(key)
         return keys
+
+    def repeat_unconfirmed(self, now: int) -> None:
+        """Queue the claims about suspects that no second node has accused. Call once per round.
+
+        The first announcement may have been withheld or ignored, because its accuser had just been
+        cut off. Without confirmations, a real crash would be detected only at the maximum timeout.
+        """
+        due = []
+        for key, suspicion in self._suspects.items():
+            rounds = (now - suspicion.began) // self.period
+            if rounds > 0 and rounds % REPEAT_PERIODS == 0 and not suspicion.confirmations:
+                due.append(key)
+        for key in due[:MAX_FINAL_CHECKS]:
+            self.rebroadcast(key)
 
     def doubt_itself(self, now: int) -> None:
         """Hold back all accusations for a while, because this node may be cut off itself."""

@@ -69,9 +69,6 @@ START_UNIX_TIME = 1_800_000_000
 DETECTION_GRACE_NS = 8 * SECOND  # a notification may be this far behind the truth
 NOTIFY_DEADLINE_NS = 30 * SECOND
 OUTAGE_NOTIFY_DEADLINE_NS = 240 * SECOND  # for a node that stays down after the outage
-# When a partition heals, the minority's stale death claims make other nodes look as if they were
-# flapping, which doubles their suspicion timeout. Crashes within this time are measured separately.
-AFTER_HEAL_NS = 10 * SECOND
 SETTLE_NS = 60 * SECOND  # a node counts as healthy this long after its last fault
 
 # The keys of `AlertingResult.counts` are part of the JSON output.
@@ -90,8 +87,6 @@ class AlertingResult:
 
     delays: list[float] = field(default_factory=list)  # excluding incidents from the power outage
     first_try_delays: list[float] = field(default_factory=list)  # sent on the first attempt
-    # The first-attempt delays of nodes that were lost soon after a partition healed.
-    after_heal_delays: list[float] = field(default_factory=list)
     outage_delays: list[float] = field(default_factory=list)  # for nodes lost in the outage
     # The longest time for which a node showed the cluster as healthy while a node was missing.
     max_false_ok_seconds: float = 0.0
@@ -104,7 +99,6 @@ class AlertingResult:
         """Merge the outcome of other runs into this one."""
         self.delays += other.delays
         self.first_try_delays += other.first_try_delays
-        self.after_heal_delays += other.after_heal_delays
         self.outage_delays += other.outage_delays
         self.max_false_ok_seconds = max(self.max_false_ok_seconds, other.max_false_ok_seconds)
         self.counts += other.counts
@@ -117,7 +111,6 @@ class Recipients:
     def __init__(self, seed: int) -> None:
         self.result = AlertingResult()
         self._seed = seed
-        self.heal_times: list[int] = []
         # By node name.
         self._unreachable_since: dict[str, int] = {}
         self._returned_at: dict[str, int] = {}
@@ -216,9 +209,6 @@ class Recipients:
         self.result.delays.append(seconds)
         if incident not in self._retried:
             self.result.first_try_delays.append(seconds)
-            lost_at = self._unreachable_since[name]
-            if any(0 <= lost_at - healed < AFTER_HEAL_NS for healed in self.heal_times):
-                self.result.after_heal_delays.append(seconds)
 
     def _add_flaw(self, flaw: str, name: str, at: int) -> None:
         self.result.counts[flaw] += 1
@@ -396,7 +386,6 @@ class ChaosRun:
                 self.recipients.node_returned(self._names[node], now)
         self._minority = frozenset()
         self._healed_at = now
-        self.recipients.heal_times.append(now)
 
     def _fail_power(self) -> None:
         self._log("the power fails")

@@ -485,3 +485,16 @@ def test_memory_stays_bounded_under_churn() -> None:
     ]
     assert max(map(len, held)) <= 2 * (TOMBSTONE // SECOND) + 30
     assert node.claims.count <= 2 * (TOMBSTONE // SECOND) + 30
+
+
+def test_unconfirmed_suspicion_is_announced_again_after_self_doubt_ends() -> None:
+    membership = new_membership()
+    membership.doubt_itself(0)
+    membership.suspect(A, 0, "no answer")
+    announced = {}
+    for second in range(1, 14):
+        membership.expire(second * SECOND)
+        membership.repeat_unconfirmed(second * SECOND)
+        for claim in membership.claims.take(1000, 10):
+            announced.setdefault(claim, second)
+    assert announced == {Claim(A, SUSPECT, 0, ME): 12}
