@@ -65,13 +65,15 @@ BLOCKED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends o
 MAX_UNCONFIRMED = 32  # late or unanswered echoes that a node remembers
 MAX_SILENCE_NS = 15 * SECOND  # after this long without messages, a node is cut off, not congested
 MAX_CHECK_NS = 30 * SECOND  # an unanswered check ends after this long; a limit would not help
-MIN_CHECK_PAUSE_NS = SECOND  # the pause grows fourfold whenever a check finds nothing
+MIN_CHECK_PAUSE_NS = SECOND
+CHECK_PAUSE_GROWTH = 8  # the pause grows by this factor whenever a check finds nothing
 MAX_CHECK_PAUSE_NS = 64 * SECOND
 SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause between checks while a node is suspected
 
 # Adjusting the rate
 MIN_RATE = 150  # bytes per second
 START_FACTOR = 0.7  # the first rate limit, as a fraction of the incoming throughput
+MAX_CAPACITY_RATIO = 10  # a capacity estimate of more times the throughput suggests a burst
 MIN_DECREASE_FACTOR = 0.5  # for a long queue
 MAX_DECREASE_FACTOR = 0.85  # for a short queue
 MIN_INCREASE = 0.04  # per echo; the step grows with each timely echo in a row
@@ -423,7 +425,7 @@ class Congestion(Activity):
         self.is_active = bool(self.reports)
         self._sent = self._received = _IDLE
         self._checked_at = now
-        self._check_pause = min(4 * self._check_pause, MAX_CHECK_PAUSE_NS)
+        self._check_pause = min(CHECK_PAUSE_GROWTH * self._check_pause, MAX_CHECK_PAUSE_NS)
 
     def _limit(self, now: int) -> None:
         """Enter the LIMITED state, and set the initial rate limit.
@@ -437,7 +439,12 @@ class Congestion(Activity):
         self._decreases.clear()
         self._peers_limited.clear()  # the peers may be about to set limits too
         arrived = self._received.throughput(now)
-        self._set_lower_rate(START_FACTOR * arrived, now)
+        rate = START_FACTOR * arrived
+        if max(self._late) <= MAX_JITTER_NS and self._capacity < MAX_CAPACITY_RATIO * arrived:
+            # A short delay may come from the peers' queues while this link is mostly idle. A limit
+            # based on its low throughput would then delay the whole subtree for half a minute.
+            rate = max(rate, self._capacity / 2)
+        self._set_lower_rate(rate, now)
         self._fast_below = max(arrived, self._sent.throughput(now) / 2)
         self._echoes_in_time = 0
 
@@ -526,9 +533,16 @@ class Congestion(Activity):
             return False
         if self._received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
-        # If the link was uncongested recently, random loss is the likelier cause.
-        was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_CHECK_PAUSE_NS
-        return self._count_overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
+        needed = 2 * BLOCKED_ECHOES if self._was_clear(now) else BLOCKED_ECHOES
+        return self._count_overdue(now) >= needed
+
+    def _was_clear(self, now: int) -> bool:
+        """Return whether a check is running, and one of the previous checks found no queue."""
+        return self.state is State.CHECKING and now - self._clear_at < 3 * MAX_CHECK_PAUSE_NS
+
+    def is_loss_likely(self, now: int) -> bool:
+        """Return whether random packet loss is still the best explanation for missing echoes."""
+        return self._was_clear(now) and not self._late and self.unanswered < LATE_ECHOES
 
     def max_bulk_bytes(self, peer: Any) -> int:
         """Return the maximum size of a bulk message to a peer.
@@ -646,6 +660,11 @@ class Congestion(Activity):
         if self.is_blocked(now) or self.round_trip(now) > MAX_ANSWER_TIME_NS:
             return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
         if self._clear_at < self._slow_join_at and now - self._slow_join_at < ROUND_TRIP_TTL_NS:
+            return MAX_BLOCKED_SUSPICION_FACTOR
+        report = self.reports.limited.get(key)
+        if report is not None and report.number == HEARSAY:
+            # The suspect has no rate limit yet. The accusation and the refutation may each have
+            # to cross a full queue.
             return MAX_BLOCKED_SUSPICION_FACTOR
         factor = min(2 * self.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
         if self.reports.has_hearsay():

@@ -33,6 +33,7 @@ from priomon_core.messages import (
     decode_age,
     encode_age,
 )
+from priomon_core.messages import State as MemberState
 from priomon_core.relays import Directory
 from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
@@ -112,6 +113,7 @@ class LineMonitor(Receiver):
         # The target of each measuring echo and when it was sent, by number.
         self._pending: dict[int, tuple[Peer, int]] = {}
         self._measured_at = self._denied_at = -NEVER
+        self._must_deny = False  # whether another node has guessed that this node is slow
         self._report: LineReport | None = None  # the last report on this node's own link
         # The share of the rate that was last announced to each neighbour, and when.
         self._notified: dict[int, tuple[float, int]] = {}
@@ -127,37 +129,64 @@ class LineMonitor(Receiver):
         if now - self._measured_at >= self._echo_interval(now):
             self._measure(now)
             # Once the first echo has failed, send several to reach a decision sooner.
-            if congestion.state is State.CHECKING and congestion.unanswered > 1:
+            is_failing = congestion.state is State.CHECKING and congestion.unanswered > 1
+            if is_failing and not congestion.is_loss_likely(now):
                 for _ in range(BLOCKED_ECHOES - congestion.unanswered):
                     self._measure(now)
-        self._notify_neighbours(now)
+        if congestion.rate or self._notified:
+            self._notify_neighbours(now)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Store the reports of an echo, and answer it or measure its round trip."""
         assert isinstance(message, Echo)
         congestion = self._congestion
-        if congestion.is_enabled:
-            self._receive_reports(message.reports, now)
+        is_urgent = congestion.is_enabled and self._store_reports(message.reports, now)
         if message.backlog and not congestion.rate_of(message.sender):
             # The sender has no limit, so its updates are delayed by this node's network link.
             congestion.note_backlog(message.sender, decode_age(message.backlog), now)
         if message.is_answer:
             self._receive_answer(message, source, now)
-        else:
+        if self._must_deny:
+            is_urgent |= self._deny_hearsay(now)
+        if not message.is_answer:
             self._send(source, message.sender, message.number, is_answer=True)
+        if is_urgent and self._has_fast_line(now):
+            for _ in range(HEARSAY_FANOUT):
+                self._measure(now)
 
-    def _receive_reports(self, reports: Sequence[LineReport], now: int) -> None:
-        """Store reports, and immediately forward those that change how long suspicions last."""
+    def _has_fast_line(self, now: int) -> bool:
+        """Return whether nothing suggests that this node's own network link is congested."""
         congestion = self._congestion
+        if congestion.rate or congestion.is_blocked(now):
+            return False
+        return congestion.round_trip(now) < TARGET_DELAY_NS
+
+    def _store_reports(self, reports: Sequence[LineReport], now: int) -> bool:
+        """Store reports, and return whether a new one changes how long suspicions last."""
         is_urgent = False
         for report in reports:
             if report.key == self._replica.key:
-                is_urgent |= report.number == HEARSAY and self._deny_hearsay(now)
-            elif congestion.add_report(report, now):
+                self._must_deny |= report.number == HEARSAY
+            elif self._congestion.add_report(report, now):
                 is_urgent |= report.number == HEARSAY or not report.rate
-        if is_urgent and not congestion.rate and congestion.round_trip(now) < TARGET_DELAY_NS:
-            for _ in range(HEARSAY_FANOUT):
-                self._measure(now)
+        return is_urgent
+
+    def defend_slow_suspects(self, message: Message, source: Peer) -> None:
+        """Reply to suspicions of slow nodes with the reports about those nodes.
+
+        Gossip brings a report to most nodes, but a single node without it would declare the suspect
+        dead. Every node repeats a suspicion just before it times out, so it gets this reply in time.
+        """
+        congestion = self._congestion
+        if isinstance(message, Echo) or congestion.line_rate(message.sender):
+            return  # two nodes would keep replying to each other, or a slow link would be loaded
+        suspects = {claim.key for claim in message.claims if claim.state == MemberState.SUSPECT}
+        reports = [congestion.reports.limited[key] for key in suspects if congestion.rate_of(key)]
+        if reports and self._key_if_echoing(source) is not None:
+            backlog = encode_age(congestion.backlog_of(message.sender))
+            attached = tuple(sorted(reports)[:MAX_REPORTS])
+            echo = Echo(self._replica.key, self._next_number(), False, backlog, attached)
+            self._outbox.append((source, echo))
 
     def _receive_answer(self, answer: Echo, source: Peer, now: int) -> None:
         """Pass the round trip of an answered echo to congestion control."""
@@ -207,15 +236,11 @@ class LineMonitor(Receiver):
         return min(interval, MAX_ECHO_INTERVAL_NS)
 
     def _measure(self, now: int) -> None:
-        """Send an echo to a random peer, preferring one without a rate limit."""
-        candidates = []
-        for peer in self._others(TARGET_CANDIDATES):
-            key = self._key_if_echoing(peer)
-            if key is not None:
-                candidates.append((peer, key))
-        if not candidates:
+        """Send an echo to a random peer, to measure the round trip."""
+        target = self._choose_target()
+        if target is None:
             return
-        peer, key = min(candidates, key=lambda pair: self._congestion.rate_of(pair[1]) > 0)
+        peer, key = target
         number = self._next_number()
         self._pending[number] = peer, now
         if len(self._pending) > MAX_PENDING:
@@ -223,6 +248,18 @@ class LineMonitor(Receiver):
         self._measured_at = now
         self._congestion.note_echo(now)
         self._send(peer, key, number, is_answer=False)
+
+    def _choose_target(self) -> tuple[Peer, int] | None:
+        """Return a random peer and its key, preferring one without a rate limit."""
+        fallback = None
+        for peer in self._others(TARGET_CANDIDATES):
+            key = self._key_if_echoing(peer)
+            if key is None:
+                continue
+            if not self._congestion.rate_of(key):
+                return peer, key
+            fallback = fallback or (peer, key)
+        return fallback
 
     def _key_if_echoing(self, peer: Peer) -> int | None:
         """Return a peer's key, or None if it does not support echoes or has a data budget."""
@@ -239,11 +276,17 @@ class LineMonitor(Receiver):
     def _deny_hearsay(self, now: int) -> bool:
         """Refute another node's guess that this node is slow, and return whether it was refuted.
 
-        Otherwise its peers would take too long to detect its failure.
+        Otherwise its peers would take too long to detect its failure. The node first needs a timely
+        echo as proof, so this is called again for each echo until the question is settled.
         """
-        if not self._congestion.is_clear(now) or now - self._denied_at < WINDOW_NS:
-            self._congestion.note_trouble(now, True)
+        congestion = self._congestion
+        if congestion.rate or now - self._denied_at < WINDOW_NS:
+            self._must_deny = False  # the node's own report is already spreading
             return False
+        if not congestion.is_clear(now):
+            congestion.note_trouble(now, True)
+            return False
+        self._must_deny = False
         self._denied_at = now
         self._publish_report(now, always=True)
         return True
@@ -289,7 +332,14 @@ class LineMonitor(Receiver):
                 self._send(peer, key, self._next_number(), is_answer=congestion.rate_of(key) > 0)
 
     def _send(self, peer: Peer, key: int, number: int, is_answer: bool) -> None:
-        """Send an echo with reports to forward. A rate-limited node always adds its own report."""
+        """Send an echo to the node `key`, with any reports that are waiting to be forwarded."""
+        congestion = self._congestion
+        reports = self._reports_for(key, is_answer) if congestion.reports else ()
+        backlog = encode_age(congestion.backlog_of(key))
+        self._outbox.append((peer, Echo(self._replica.key, number, is_answer, backlog, reports)))
+
+    def _reports_for(self, key: int, is_answer: bool) -> tuple[LineReport, ...]:
+        """Return the reports for an echo. A rate-limited node always includes its own."""
         congestion = self._congestion
         count = 1 if congestion.line_rate(key) else MAX_REPORTS - 1
         reports = {report.key: report for report in congestion.reports.take_unforwarded(count)}
@@ -299,6 +349,4 @@ class LineMonitor(Receiver):
                 reports[report.key] = report
         if self._report is not None and (self._report.rate or key in self._notified):
             reports[self._report.key] = self._report
-        backlog = encode_age(congestion.backlog_of(key))
-        echo = Echo(self._replica.key, number, is_answer, backlog, tuple(sorted(reports.values())))
-        self._outbox.append((peer, echo))
+        return tuple(sorted(reports.values()))

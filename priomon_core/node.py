@@ -232,6 +232,8 @@ class GossipNode(Receiver):
         handler.receive(message, source, now)
         if detection is not None:
             detection.after_receive(message, source, now)
+            if message.claims and self.congestion.is_active:
+                self.monitor.defend_slow_suspects(message, source)
         if self._is_counting:
             self.congestion.count_received(message.size, now)
             self.monitor.enforce_rate(start, now, message.probe)

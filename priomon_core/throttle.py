@@ -35,7 +35,10 @@ from priomon_core.update_log import Entries, PeerGroup, new_entries
 PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the wire for a push without entries
 MIN_BATCH = PUSH_OVERHEAD + 120  # bytes; smaller pushes of ordinary updates would be mostly headers
 MAX_CRITICAL_PAYLOAD = 400  # bytes per push, unless the bucket holds more
-RESERVED_NS = SECOND // 50  # transmission time in every push that is reserved for ordinary updates
+# Every push has room for RESERVED_BYTES of ordinary updates, within these transmission times.
+RESERVED_BYTES = 64
+MIN_RESERVED_NS = SECOND // 50
+MAX_RESERVED_NS = SECOND // 15
 IDLE_BACKLOG_NS = SECOND // 30  # a network link with a shorter backlog counts as idle
 PEER_BURST_NS = SECOND // 2  # idle time of the peer's link that critical updates may use as credit
 MIN_RETRY_NS = 2 * SECOND
@@ -157,7 +160,7 @@ class Throttle:
         critical, ordinary = self._classify(updates, noticed_at, now)
         budget = int(self._tokens) - PUSH_OVERHEAD
         critical_bytes, critical = _take_in_order(critical, max(budget, MAX_CRITICAL_PAYLOAD))
-        ordinary_budget = self._congestion.line_rate(self._key) * RESERVED_NS // SECOND
+        ordinary_budget = self._reserved_bytes()
         if critical_bytes:  # keep the push short, because each hop must receive all of it first
             self._pace_critical(PUSH_OVERHEAD + critical_bytes, now)
         else:
@@ -171,6 +174,13 @@ class Throttle:
         self._waiting_since = {each.key: self._waiting_since.get(each.key, now) for each in waiting}
         self._report_backlog(now)
         return self._copy_selected(updates, {each.position for each in waiting})
+
+    def _reserved_bytes(self) -> int:
+        """Return the space for ordinary updates in a push that is sent for another reason."""
+        rate = self._congestion.line_rate(self._key)
+        at_least = rate * MIN_RESERVED_NS // SECOND
+        at_most = rate * MAX_RESERVED_NS // SECOND
+        return max(at_least, min(RESERVED_BYTES, at_most))
 
     def _classify(
         self, updates: Entries, noticed_at: int, now: int

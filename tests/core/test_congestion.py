@@ -15,6 +15,7 @@ from priomon_core.identity import Address, Identity
 from priomon_core.line_reports import (
     FORWARD_COUNT,
     HEARSAY,
+    REFRESH_NS,
     REPORT_TTL_NS,
     LineReport,
     LineReports,
@@ -65,6 +66,15 @@ def test_three_slow_round_trips_set_a_rate_limit_below_the_observed_throughput()
     line.echo(SLOW)
     assert line.congestion.state is State.LIMITED
     assert 600 < line.congestion.rate < 800
+
+
+def test_short_delays_do_not_limit_a_mostly_idle_link_below_half_its_capacity():
+    line = Line()
+    line.echo(SECOND * 4 // 5)
+    line.now += SECOND // 50
+    line.congestion.count_received(120 - DATAGRAM_OVERHEAD, line.now)  # at 6,000 bytes per second
+    line.echo(SECOND * 4 // 5, 3)
+    assert line.congestion.rate == 3000
 
 
 def test_round_trip_jitter_below_a_second_sets_no_rate_limit():
@@ -157,6 +167,14 @@ def test_newer_congestion_report_replaces_older_and_second_hand_reports():
     assert reports.limited[7].rate == 900
     reports.add(report(3, 0), 0)
     assert not reports.limited
+
+
+def test_guess_that_a_node_is_slow_replaces_only_an_old_denial():
+    reports = LineReports()
+    reports.add(report(1, 0), 0)
+    assert not reports.add(report(HEARSAY, 300), REFRESH_NS)
+    assert reports.add(report(HEARSAY, 300), REFRESH_NS + 1)
+    assert reports.has_hearsay()
 
 
 def test_congestion_report_is_forwarded_a_few_times_and_not_revived_after_expiry():

@@ -141,10 +141,8 @@ def test_maximum_lag_includes_origins_whose_updates_are_not_tracked():
 
 @pytest.mark.verify
 def test_delivery_rate_depends_on_the_deadline(tmp_path):
-    # With packet loss, an update that is still being resent at the end could count as late.
-    options = ["--json", "--set", "network.loss=0%"]
     summaries = [
-        json.loads(run(tmp_path, SMALL, *options, "--set", f"measure.deadline={limit}"))
+        json.loads(run(tmp_path, SMALL, "--json", "--set", f"measure.deadline={limit}"))
         for limit in ("10 ms", "15 s")
     ]
     # Every link takes 30 ms.

@@ -40,6 +40,29 @@ def test_cold_start_on_slow_links_converges_without_false_deaths(strategy):
     assert driver.links.lost["queue"] - dropped < 0.05 * (driver.links.sent - sent)
 
 
+@pytest.mark.parametrize(
+    ("seed", "nodes", "latency", "queue"),
+    [
+        (750, 16, "100 ms", "4 kB"),  # gossip does not tell every node that the suspect is slow
+        (65, 16, "100 ms", "8 kB"),
+        (6, 12, "2 ms", "8 kB"),  # the refutation takes 20 s
+    ],
+)
+def test_one_slow_node_is_not_declared_dead_in_a_cold_start(seed, nodes, latency, queue):
+    conditions = {**SLOW, "latency": latency, "queue": queue}
+    fault = {"kind": "degrade", "at": "1 ms", "lasts": "1 min", "nodes": "1"}
+    driver = cluster(
+        seed=seed,
+        nodes=nodes,
+        start="cold",
+        workload={"kind": "synthetic"},
+        network={"latency": latency},
+        faults=[{**fault, "conditions": conditions}],
+    )
+    driver.clock.run_to(25 * SECOND)
+    assert not deaths(driver)
+
+
 def test_nodes_on_slow_links_become_tree_leaves_and_peers_know_they_are_slow():
     names = ["node00", "node17"]  # the first has the smallest key, so it would be the root
     links = [{"from": a, "to": b, **SLOW} for name in names for a, b in ((name, "*"), ("*", name))]
@@ -67,6 +90,16 @@ def test_random_loss_sets_no_rate_limit():
     for second in range(1, 40):
         driver.clock.run_to(second * SECOND)
         assert not any(node.congestion.rate for node in driver.nodes)
+
+
+def test_fast_node_promptly_denies_a_guess_that_it_is_slow():
+    driver = cluster(nodes=12, network={"latency": "20 ms"})
+    driver.clock.run_to(20 * SECOND)
+    guesser, subject = driver.nodes[:2]
+    guesser.congestion.note_slow_suspect(subject.replica.key, driver.now)
+    assert guesser.congestion.reports.has_hearsay()
+    driver.clock.run_to(25 * SECOND)
+    assert not any(node.congestion.reports.has_hearsay() for node in driver.nodes)
 
 
 @pytest.mark.verify
