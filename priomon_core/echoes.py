@@ -20,7 +20,7 @@ from priomon_core.congestion import (
     Congestion,
     State,
 )
-from priomon_core.line_reports import HEARSAY, LineReport
+from priomon_core.line_reports import HEARSAY, HEARSAY_TTL_NS, LineReport
 from priomon_core.messages import (
     HEADER_BYTES,
     Buckets,
@@ -114,6 +114,7 @@ class LineMonitor(Receiver):
         self._pending: dict[int, tuple[Peer, int]] = {}
         self._measured_at = self._denied_at = -NEVER
         self._must_deny = False  # whether another node has guessed that this node is slow
+        self._has_denied = False  # whether some nodes may still believe a guess that was denied
         self._report: LineReport | None = None  # the last report on this node's own link
         # The share of the rate that was last announced to each neighbour, and when.
         self._notified: dict[int, tuple[float, int]] = {}
@@ -133,6 +134,10 @@ class LineMonitor(Receiver):
             if is_failing and not congestion.is_loss_likely(now):
                 for _ in range(BLOCKED_ECHOES - congestion.unanswered):
                     self._measure(now)
+        if congestion.reports.has_hearsay() and self._has_fast_line(now):
+            self._verify_hearsay()
+        if now - self._denied_at > HEARSAY_TTL_NS:
+            self._has_denied = False
         if congestion.rate or self._notified:
             self._notify_neighbours(now)
 
@@ -175,7 +180,7 @@ class LineMonitor(Receiver):
         """Reply to suspicions of slow nodes with the reports about those nodes.
 
         Gossip brings a report to most nodes, but a single node without it would declare the suspect
-        dead. Every node repeats a suspicion just before it times out, so it gets this reply in time.
+        dead. A node repeats a suspicion just before it times out, so it gets this reply in time.
         """
         congestion = self._congestion
         if isinstance(message, Echo) or congestion.line_rate(message.sender):
@@ -183,10 +188,25 @@ class LineMonitor(Receiver):
         suspects = {claim.key for claim in message.claims if claim.state == MemberState.SUSPECT}
         reports = [congestion.reports.limited[key] for key in suspects if congestion.rate_of(key)]
         if reports and self._key_if_echoing(source) is not None:
-            backlog = encode_age(congestion.backlog_of(message.sender))
-            attached = tuple(sorted(reports)[:MAX_REPORTS])
-            echo = Echo(self._replica.key, self._next_number(), False, backlog, attached)
-            self._outbox.append((source, echo))
+            self._send_reports(source, message.sender, sorted(reports)[:MAX_REPORTS])
+
+    def _verify_hearsay(self) -> None:
+        """Pick a random peer, and if it is only guessed to be slow, let it confirm or deny that.
+
+        Other echoes avoid slow peers, so the peer would not hear of the guess. All nodes together
+        send it about one such echo per round.
+        """
+        for peer in self._others(1):
+            key = self._key_if_echoing(peer)
+            report = None if key is None else self._congestion.reports.limited.get(key)
+            if report is not None and report.number == HEARSAY:
+                self._send_reports(peer, report.key, [report])
+
+    def _send_reports(self, peer: Peer, key: int, reports: Sequence[LineReport]) -> None:
+        """Send particular reports to the node `key`, in an echo that measures nothing."""
+        backlog = encode_age(self._congestion.backlog_of(key))
+        echo = Echo(self._replica.key, self._next_number(), False, backlog, tuple(reports))
+        self._outbox.append((peer, echo))
 
     def _receive_answer(self, answer: Echo, source: Peer, now: int) -> None:
         """Pass the round trip of an answered echo to congestion control."""
@@ -287,6 +307,7 @@ class LineMonitor(Receiver):
             congestion.note_trouble(now, True)
             return False
         self._must_deny = False
+        self._has_denied = True
         self._denied_at = now
         self._publish_report(now, always=True)
         return True
@@ -347,6 +368,7 @@ class LineMonitor(Receiver):
             # The peer may have missed some reports while they were spreading.
             for report in congestion.reports.take_in_turn(count - len(reports), reports):
                 reports[report.key] = report
-        if self._report is not None and (self._report.rate or key in self._notified):
-            reports[self._report.key] = self._report
+        own = self._report
+        if own is not None and (own.rate or self._has_denied or key in self._notified):
+            reports[own.key] = own
         return tuple(sorted(reports.values()))

@@ -138,9 +138,9 @@ class LineReports:
         Small changes of the rate are not forwarded.
         """
         known = self._entries.get(report.key)
-        if known is not None and report.number == HEARSAY and report.key not in self.limited:
-            if now - known.received_at > REFRESH_NS:
-                known = None  # this is a new guess: the link may have become slow again
+        is_guess = report.number == HEARSAY and report.key not in self.limited
+        if is_guess and known is not None and now - known.received_at > REFRESH_NS:
+            known = None  # the link may have become slow again since its last report
         if known is not None and known.newest.number >= report.number:
             return False
         if (

@@ -350,7 +350,7 @@ class Link:
         if self.sync is SyncState.IN_SYNC:
             self.sync = SyncState.AWAITING_DELTA
         else:
-            self.restart_sync()  # the answer the answer must not complete an exchange in progress
+            self.restart_sync()  # the answer must not complete an exchange in progress
 
     # Push numbers
 

@@ -98,7 +98,7 @@ def test_fast_node_promptly_denies_a_guess_that_it_is_slow():
     guesser, subject = driver.nodes[:2]
     guesser.congestion.note_slow_suspect(subject.replica.key, driver.now)
     assert guesser.congestion.reports.has_hearsay()
-    driver.clock.run_to(25 * SECOND)
+    driver.clock.run_to(30 * SECOND)  # an undenied guess would last 40 s
     assert not any(node.congestion.reports.has_hearsay() for node in driver.nodes)
 
 
