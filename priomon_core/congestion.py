@@ -65,7 +65,7 @@ BLOCKED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends o
 MAX_UNCONFIRMED = 32  # late or unanswered echoes that a node remembers
 MAX_SILENCE_NS = 15 * SECOND  # after this long without messages, a node is cut off, not congested
 MAX_CHECK_NS = 30 * SECOND  # an unanswered check ends after this long; a limit would not help
-MIN_CHECK_PAUSE_NS = SECOND
+MIN_CHECK_PAUSE_NS = SECOND  # the pause between two checks
 CHECK_PAUSE_GROWTH = 8  # the pause grows by this factor whenever a check finds nothing
 MAX_CHECK_PAUSE_NS = 64 * SECOND
 SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause between checks while a node is suspected
@@ -73,7 +73,7 @@ SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause between checks while a node i
 # Adjusting the rate
 MIN_RATE = 150  # bytes per second
 START_FACTOR = 0.7  # the first rate limit, as a fraction of the incoming throughput
-MAX_CAPACITY_RATIO = 10  # a capacity estimate of more times the throughput suggests a burst
+MAX_CAPACITY_RATIO = 10  # a capacity above this multiple of the throughput is not trusted
 MIN_DECREASE_FACTOR = 0.5  # for a long queue
 MAX_DECREASE_FACTOR = 0.85  # for a short queue
 MIN_INCREASE = 0.04  # per echo; the step grows with each timely echo in a row
@@ -100,9 +100,9 @@ SETTLE_NS = 15 * SECOND  # after limiting starts, the time to learn this node's 
 ROUND_TRIP_TTL_NS = 60 * SECOND
 MAX_ANSWER_TIME_NS = 4 * SECOND
 SLOW_JOIN_NS = SECOND  # a join that takes longer suggests an overloaded seed
-HEARSAY_SUSPICION_FACTOR = 2.0
-MAX_SUSPICION_FACTOR = 6.0
-MAX_BLOCKED_SUSPICION_FACTOR = 15.0
+HEARSAY_SUSPICION_FACTOR = 2.0  # for all suspects, while some node is guessed to be slow
+MAX_SUSPICION_FACTOR = 6.0  # for a suspect whose response time is known
+MAX_BLOCKED_SUSPICION_FACTOR = 15.0  # if the refutation may be in a queue of unknown length
 
 # The status that users see
 STATUS_MEMORY_NS = 35 * SECOND  # how long a backlog stays in the status
@@ -537,7 +537,7 @@ class Congestion(Activity):
         return self._count_overdue(now) >= needed
 
     def _was_clear(self, now: int) -> bool:
-        """Return whether a check is running, and one of the previous checks found no queue."""
+        """Return whether a check is running, and a recent check found no queue."""
         return self.state is State.CHECKING and now - self._clear_at < 3 * MAX_CHECK_PAUSE_NS
 
     def is_loss_likely(self, now: int) -> bool:

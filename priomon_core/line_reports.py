@@ -4,6 +4,9 @@ In identifiers, `line` means a machine's network link, as opposed to a link of t
 node that has to limit its rate (see congestion.py) publishes a `LineReport`, which spreads by
 gossip on `Echo` messages (see echoes.py). Other nodes then send less to that node, and wait longer
 for its answers. A cluster without slow links has no reports and spends no bandwidth on them.
+
+*Hearsay* is a report that one node makes about another: a guess that a suspect is only slow,
+because it still sends. The subject replaces the guess with its real rate limit, or denies it.
 """
 
 from __future__ import annotations

@@ -5,12 +5,12 @@ db-1. Its `key` names it on all nodes.
 
 An *audience* is a group of channels: those configured on single machines, or those of the whole
 cluster. Each audience has its own record of each incident. The record says whether the audience was
-notified that the incident fires, how often it has fired lately, and the severity and start time of
-the first notification. Later notifications repeat these, whichever node sends them.
+notified that the incident is firing, and how often it has fired recently. It also keeps the
+severity and start time from the first notification, so that any node can repeat them later.
 
 Before a node sends a resolution, it announces that in a second entry and leaves the record
-unchanged. So a node that turns out to be cut off has written nothing that contradicts the others
-when it returns.
+unchanged. If that node turns out to be cut off, its record therefore does not conflict with the
+rest of the cluster when it reconnects.
 
 notifier.py decides which node sends a notification, and outages.py decides which nodes are down.
 """
@@ -37,8 +37,8 @@ CLUSTER = "cluster "  # the audience of the cluster's shared channels
 MACHINE = "machine"  # kinds of subjects
 FILESYSTEM = "filesystem"
 
-MAX_SUBJECT_BYTES = 80  # of a subject's name in a key
-# Lifetime of a resolved incident's record; that of an open one is permanent.
+MAX_SUBJECT_BYTES = 80  # the longest subject name in an incident's key
+# How long the record of a resolved incident is kept. Records of open incidents never expire.
 RESOLVED_TTL_NS = 7 * 24 * 3600 * SECOND
 ANNOUNCEMENT_TTL_NS = 60 * SECOND  # lifetime of the announcement of a resolution
 # An incident that stays resolved for this long no longer counts as flapping.
@@ -224,7 +224,7 @@ class NotificationLog:
         now: int,
         said: Mapping[str, AlertDetails] | None = None,
     ) -> None:
-        """Record the new states of some incidents, and what the notifications about them `said`."""
+        """Record the new states of some incidents, and the details that were sent (`said`)."""
         open_texts: dict[str, str] = {}
         resolved_texts: dict[str, str] = {}
         for incident, state in incidents.items():
@@ -251,7 +251,7 @@ class NotificationLog:
     def take_over(self, incidents: Iterable[str], state: RecordState, now: int) -> None:
         """Change the state of some records and become their writer.
 
-        Their age stays the same, because nothing was sent.
+        The records keep their age, because no notification was sent.
         """
         texts_by_age: dict[int, dict[str, str]] = {}
         for incident in incidents:
@@ -326,5 +326,5 @@ def live_keys(node: GossipNode) -> list[int]:
 
 
 def is_missed(state: State, since: int, now: int) -> bool:
-    """Return whether to show a member as a problem, given its state and its start (ns)."""
+    """Return whether to show a member as a problem, given its state and when (ns) it began."""
     return state >= State.DEAD or (state == State.SUSPECT and now - since >= SUSPECT_GRACE_NS)

@@ -9,8 +9,8 @@ the member store (shared/stores.py), so that new nodes and nodes without a state
 The member deletes that entry when it returns.
 
 *Removals* are entries too. A removal names the last generation that it applies to and lasts for a
-year. An old member list therefore cannot bring the machine back, but its next start does. A live
-node that finds its own removal deletes it.
+year. An outdated member list therefore cannot add the machine again, but restarting its agent does.
+A live node that finds its own removal deletes it.
 
 *Guests* are ephemeral members, with the tag `guest=yes`. Their membership ends when they leave or
 have been absent for an hour. Every node applies this rule by itself, and entries about guests
@@ -20,7 +20,7 @@ expire by then.
 seen since this node started is only suspect at first. It counts as down after
 `RETURN_TIMEOUT_SECONDS`, or earlier if other nodes have missed it for that long or reported it.
 
-Members have Unix times in seconds, because these survive a restart. Clocks may differ by minutes.
+Timestamps are in Unix seconds, so they stay valid after a restart. Clocks may differ by minutes.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ from priomon_core.shared.stores import MISSING, REMOVED
 GUEST_TAG = "guest=yes"
 GUEST_TIMEOUT_SECONDS = 3600
 MAX_MEMBERS = 20_000  # beyond this, the members that have been missing longest are dropped
-RETURN_TIMEOUT_SECONDS = 180  # for a member to come back after a power cut
-SHARE_DELAY_SECONDS = 60  # until the first node writes the entry for a missing member
-SHARE_JITTER_SECONDS = 60  # the other nodes are due within this time, unless the entry exists
+RETURN_TIMEOUT_SECONDS = 180  # how long a member may take to come back after a power cut
+SHARE_DELAY_SECONDS = 60  # a missing member gets an entry after at least this long
+SHARE_JITTER_SECONDS = 60  # each node adds up to this much, so that usually only one writes it
 
 
 class Member(NamedTuple):
@@ -105,10 +105,10 @@ class MemberRegistry:
     def __init__(self, node: GossipNode, members: Iterable[Member] = ()) -> None:
         self.members = {member.name: member for member in members}
         self._node = node
-        self._states: dict[str, State] = {}  # of the nodes that the protocol knows, by name
-        self._inputs: object = None  # of the last `_refresh`
-        self._started_at: int | None = None  # `now` of the first update
-        self._now = 0  # of the last update
+        self._states: dict[str, State] = {}  # each known node's state, by name
+        self._inputs: object = None  # `_current_inputs` at the last `_refresh`
+        self._started_at: int | None = None  # the time of the first update (ns)
+        self._now = 0  # the time of the last update (ns)
         self._clock = 0
         self._share_at: dict[str, int] = {}  # when to write the entry of each missing member (s)
 
@@ -181,7 +181,7 @@ class MemberRegistry:
         if state < State.DEAD:
             self.members[name] = current._replace(joined=known.joined, heard=known.heard)
         elif known.generation <= identity.generation:
-            has_just_departed = self.is_present(name)  # `_states` is still the previous one
+            has_just_departed = self.is_present(name)  # `_states` is not updated yet
             self.members[name] = known._replace(
                 generation=identity.generation,
                 heard=clock if has_just_departed else known.heard,
@@ -222,7 +222,7 @@ class MemberRegistry:
         store.remove(obsolete, now)
 
     def _handle_missing(self, now: int, clock: int, may_share: bool) -> None:
-        """Drop the guests that are gone, and write the entries that are due."""
+        """Drop guests that are gone, and write the entries of long-missing members."""
         for name, due in list(self._share_at.items()):
             member = self.members.get(name)
             if member is None:
@@ -280,7 +280,7 @@ class MemberRegistry:
         return [member for name, member in self.members.items() if name not in self._states]
 
     def state(self, member: Member, now: int) -> State:
-        """Return the state of an absent member: left, dead, or suspect while it may yet return."""
+        """Return the state of an absent member: left, dead, or suspect if it may still return."""
         if member.away:
             return State.LEFT
         waited = 0 if self._started_at is None else now - self._started_at

@@ -6,23 +6,24 @@ one if that fails. No step depends on a node having seen the change happen.
 
 1. *Rank.* The node that sent the last notification comes first, because its channels work. The
    others follow by the distance of their keys from a hash of the rule. The first acts at once, the
-   second after one `RANK_STEP_NS`, the next two after two, the next four after three. A node that
-   doubts its own health waits longer.
+   second after one `RANK_STEP_NS`, the next two after two steps, the next four after three steps,
+   and so on. A node that may be cut off waits longer.
 2. *Lease.* The node takes a lease on the rule, which expires within seconds unless it is renewed.
    All others wait. If two nodes take the lease at once, the newer entry wins, and after
    `SETTLE_TIME_NS` both know the winner.
 3. *Send.* The node records that it is sending, sends, and records the result. If sending fails, it
-   gives up the lease, and if it dies, the lease expires. Either way the next node follows. While it
-   lives, the others leave these incidents to it, even if they missed its lease.
+   releases the lease, and if it dies, the lease expires. Either way the next node takes over. While
+   the sender is alive, other nodes do not send these notifications, even if they missed its lease.
 
 So a notification is sent twice only if its sender dies or is cut off after sending and before
 another node has the record. Before a node reports that nodes are down or back, or reports on a
 subject of the whole cluster, a majority must confirm that it is not cut off itself (outages.py).
 
 *Resolutions.* A resolution is sent after the condition has been clear for `RESOLVE_DELAY_NS`. The
-delay doubles each time the incident comes back, which prevents storms. The sender announces a
-resolution before the roll call. If it then disappears and the incident fires again, the others know
-that users may believe it resolved, and notify them again.
+delay doubles each time the incident comes back, which limits flapping. Before it checks for a
+majority, the sender announces the resolution to the cluster. If the sender then disappears and the
+incident fires again, the others know that users may have been told it was resolved, and notify them
+again.
 
 *Owners.* The node that sent a notification owns the incident and sends its resolution. This keeps
 nodes with different rules from contradicting each other. If the owner disappears, as in every
@@ -30,12 +31,12 @@ restart, a node that still sees the condition adopts the incident. If none does 
 period, any node may resolve it.
 
 *Batching.* All changes of one rule go out in one message, so a failed switch causes one list
-instead of twenty messages. Resolutions wait for each other without a lease, which would keep other
-nodes from reporting new incidents.
+instead of twenty messages. A node holds no lease while it collects resolutions for a batch, because
+the lease would keep other nodes from reporting new incidents.
 
-*Reminders.* A node that is down is reported again once a day, and once when the outage gets worse:
-first its agent died, now the machine. A disk, a check or a similar subject is also reported again
-when its severity rises.
+*Reminders.* A node that is down is reported again once a day, and once more if only its agent had
+stopped and now the whole machine is unreachable. A disk, a check or a similar subject is also
+reported again when its severity rises.
 
 There is no elected leader, because consensus needs fixed members and stored votes. Nor does each
 rank simply wait a fixed time, as in Alertmanager: a message that takes longer than that would be
@@ -75,30 +76,32 @@ STARTUP_DELAY_NS = 10 * SECOND  # a node that has just started may not have the 
 RANK_STEP_NS = 2 * SECOND  # longer than a lease takes to reach all nodes
 LEASE_PREFIX = "telling "
 LEASE_TIME_NS = 4 * SECOND
-LEASE_RENEWAL_SECONDS = 2  # before it expires
-SETTLE_TIME_NS = SECOND // 2  # minimum age of a lease and of a change
+LEASE_RENEWAL_SECONDS = 2  # a lease is renewed this long before it expires
+SETTLE_TIME_NS = SECOND // 2  # a lease and a change must be this old before sending
 PING_TIME_NS = 3 * SETTLE_TIME_NS  # how long a node must ignore pings before it is reported as down
 PING_TIMEOUT_NS = 6 * SECOND  # how long resolutions wait for all returned nodes to answer
 SEND_TIMEOUT_NS = 60 * SECOND
-RETRY_DELAY_NS = 30 * SECOND  # after this node failed to send
+RETRY_DELAY_NS = 30 * SECOND  # how long this node waits after it failed to send
 REMINDER_INTERVAL_NS = 24 * 3600 * SECOND
 # After a power cut, the machine that saved a removal or a silence may be the last to come back.
 # Daily reminders are not urgent, so a node that has just started waits for that machine.
 REMINDER_STARTUP_DELAY_NS = RETURN_TIMEOUT_SECONDS * SECOND
 
 BATCH_WAIT_NS = 3 * SECOND  # how long a new incident waits for undecided ones of its rule
-# The same for a resolution, and for new incidents in a mass failure.
+# How long resolutions, and new incidents in a mass failure, wait to be sent in one batch.
 MAX_BATCH_WAIT_NS = 20 * SECOND
-MASS_FAILURE = 10  # new and undecided incidents of one rule
+MASS_FAILURE = 10  # this many new or undecided incidents of one rule are a mass failure
 
 RESOLVE_DELAY_NS = 60 * SECOND
-MAX_DOUBLINGS = 5  # of RESOLVE_DELAY_NS: 32 minutes
+MAX_DOUBLINGS = 5  # RESOLVE_DELAY_NS doubles at most this often, to 32 minutes
 RESOLVE_WINDOW_NS = 60 * SECOND  # resolutions that fall due within this time share a message
 
-# After the owner disappeared; long enough for a minority to notice that it is one.
+# An incident is adopted this long after its owner disappeared. By then, a node that is cut off has
+# noticed it.
 ADOPTION_DELAY_NS = 15 * SECOND
-GRACE_PERIOD_NS = 60 * SECOND  # for adoption, before an incident without an owner is resolved
-# The same for a node that never saw the incident fire, and so may lack the owner's rule.
+# How long an ownerless incident waits for adoption before it is resolved.
+GRACE_PERIOD_NS = 60 * SECOND
+# The grace period on a node that never saw the incident fire, and may lack the owner's rule.
 LONG_GRACE_PERIOD_NS = 300 * SECOND
 
 
@@ -122,7 +125,7 @@ class RuleState:
     def __init__(self) -> None:
         self.other_lease_at = 0  # when another node last held the lease
         self.other_holder = 0  # that node's key
-        self.held_back_at = 0  # when resolutions last waited for each other
+        self.held_back_at = 0  # when resolutions were last delayed to form a batch
         self.leased_at = 0
         self.announced_at = 0  # when this node last announced a resolution
         self.failed_at = -RETRY_DELAY_NS
@@ -195,7 +198,7 @@ class Notifier:
     def mark_sent(
         self, changes: Collection[Change], now: int, said: Mapping[str, AlertDetails] | None = None
     ) -> None:
-        """Record that these changes were sent, and what the message `said` about each incident."""
+        """Record that these changes were sent, with the details of each incident (`said`)."""
         self._finish(changes, now)
         states = {
             incident: RecordState.FIRING if firing else RecordState.RESOLVED
@@ -267,7 +270,7 @@ class Notifier:
         for incident, _ in changes:
             state = self._rules[rule_of(incident)]
             state.sending.pop(incident, None)
-            # The lease is still valid for the next message, but that needs its own roll call.
+            # The next message can reuse the lease, but needs a new roll call.
             state.leased_at = now
 
     def _differences(
@@ -360,7 +363,7 @@ class Notifier:
         state = self._rules.setdefault(rule, RuleState())
         due = [each for each in differences if each.at <= now]
         if _resolutions_wait([each for each in differences if not each.firing], undecided, now):
-            # An announcement that is not followed by its resolution would only cause doubt.
+            # Do not announce resolutions that cannot be sent yet.
             due = [each for each in due if each.firing]
             if not due:
                 state.held_back_at = now
@@ -377,7 +380,7 @@ class Notifier:
         # Nodes that are back are pinged ahead of time, so that all their answers are in when the
         # message is ready.
         pinged = [each for each in due if is_ready or not each.firing]
-        # Hundreds of nodes are pinged in turns.
+        # Only MAX_PINGED nodes are pinged at a time, so a mass failure needs longer.
         extra_time = 2 * SECOND * (len(pinged) // MAX_PINGED)
         oldest_answer = max(state.leased_at, now - BATCH_WAIT_NS - extra_time)
         verified = self._outages.verify(
@@ -406,7 +409,7 @@ class Notifier:
         unannounced = [each.incident for each in due if not each.is_announced]
         if not unannounced:
             return
-        # A node that has since disappeared began to resolve these.
+        # Another node announced these resolutions, and then disappeared.
         interrupted = [key for key in unannounced if self.log.announcer_of(key, now) is not None]
         self.log.record(dict.fromkeys(interrupted, RecordState.UNCERTAIN), now)
         self.log.announce_resolution(unannounced, now)

@@ -1,4 +1,4 @@
-"""Decides which nodes are down, and whether this node is in a position to say so.
+"""Decides which nodes are down, and whether this node sees enough of the cluster to report them.
 
 A node that is cut off sees all others as dead. So only a node that sees a majority reports others
 as down; any other node reports that it is cut off. Nodes that left cleanly do not count towards the
@@ -16,12 +16,12 @@ Members that have not returned since this node started count like dead ones; see
 they count as down, no node reports being cut off, because machines take different times to start
 after a power cut.
 
-When a node sees a majority again, it stays quiet for as long as it saw none, at most
-`MAX_QUIET_PERIODS`, so that the others can return.
+When a node sees a majority again, it reports nothing for as long as it had been without one, up to
+`MAX_QUIET_PERIODS`. This gives the remaining nodes time to reconnect.
 
 Of two equal halves, the one with the smallest key is the majority. In a cluster of two, each node
-reports the other as down: if the network failed, users hear from both, and if a machine failed,
-they must hear from the one that is left.
+may report the other as down, because nothing else would report a failed machine. If the network
+between them fails, users get a notification from both.
 """
 
 from __future__ import annotations
@@ -44,14 +44,15 @@ from priomon_core.identity import KEY_BITS, origin_key
 from priomon_core.messages import State
 from priomon_core.node import GossipNode
 
-MAX_QUIET_PERIODS = 10  # after a node sees a majority again
-CUT_OFF_PERIODS = 15  # without a majority, before a node reports that it is cut off
-# Until a dead node stops counting; long enough for a minority to notice that it is one.
+MAX_QUIET_PERIODS = 10  # the longest pause in reporting after a node regains a majority
+CUT_OFF_PERIODS = 15  # a node reports that it is cut off after this long without a majority
+# A dead node counts towards the cluster size for this long. By then, a node that is cut off has
+# noticed it.
 SETTLED_PERIODS = 30
-MAX_AWAY_NS = 600 * SECOND  # until a node that left cleanly counts as down
-MAX_ROLL_CALL = 64  # nodes: all of a small cluster, and a sample of a large one
-# Nodes per call of `verify`; with the roll call, fewer than the contacts that the failure detector
-# remembers.
+MAX_AWAY_NS = 600 * SECOND  # a node that left cleanly counts as down after this long
+MAX_ROLL_CALL = 64  # the most nodes asked in a roll call; a larger cluster is sampled
+# The most nodes that one call of `verify` pings. Together with MAX_ROLL_CALL, this must stay below
+# detection.MAX_CONTACTS, or answers would be forgotten.
 MAX_PINGED = 100
 PINGS = 2  # per node and attempt, because datagrams get lost
 
@@ -231,7 +232,7 @@ class Outages:
     def _counted(
         self, alive: Collection[int], missing: Mapping[int, Missing], now: int
     ) -> list[int]:
-        """Return the keys of the nodes of which this node has to see a majority.
+        """Return the keys of the nodes that count when computing a majority.
 
         A member that has not been heard since this node started is left out once the others have
         missed it for a long time.

@@ -42,9 +42,7 @@ def add_fallback(module: ModuleType) -> None:
 
 
 def find_moved_name(module: ModuleType, name: str) -> object:
-    """Return the object that `module` used to define as `name`, or raise the error for a missing
-    name.
-    """
+    """Return the object that `module` used to define as `name`, or raise if it is gone."""
     # The import system probes for both during ordinary imports.
     if name.startswith("__") or _has_submodule(module, name):
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
@@ -89,9 +87,7 @@ class FallbackFinder:
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """See `importlib.abc.MetaPathFinder`, which is too slow to import for the sake of a base
-        class.
-        """
+        """See `importlib.abc.MetaPathFinder`. It is no base class here, as it imports slowly."""
         if path is None or not _is_ours(fullname):
             return None
         spec = PathFinder.find_spec(fullname, path, target)
@@ -162,10 +158,10 @@ class MovedModuleFinder:
 
 
 class _PackageThatKeepsItsNames(ModuleType):
-    """A package in which an old submodule has the name of a current object, such as
-    `priomon_node.cli.main`.
+    """A package that keeps old submodules from replacing its attributes.
 
-    Python binds each imported submodule in its package, which would replace that object.
+    Python binds each imported submodule in its package. Importing the old module
+    `priomon_node.cli.main` would otherwise replace the current object of that name.
     """
 
     def __setattr__(self, name: str, value: object) -> None:
@@ -174,9 +170,7 @@ class _PackageThatKeepsItsNames(ModuleType):
 
 
 def _forward(old_module: ModuleType, new_module: ModuleType, name: str) -> object:
-    """Return a name of a moved module: its own alias if it has one, otherwise the same name in the
-    new module.
-    """
+    """Resolve a name of a moved module through its alias, or else in the new module."""
     try:
         return find_moved_name(old_module, name)
     except AttributeError:

@@ -1,4 +1,4 @@
-"""The single table of *notes* in which releases before 0.3.0 share their state, and its protocol.
+"""The shared state of releases before 0.3.0: one replicated table of entries called *notes*.
 
 Current nodes use the stores in shared/. They keep a copy of this table only while old agents are in
 the cluster; see notes_bridge.py.
@@ -33,15 +33,15 @@ from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
 
 MAX_NOTES = 1024  # when the table is full, the note that expires first is dropped
-MAX_NOTE_BYTES = 192  # of key and text, so that a note fits the smallest datagram limit
-MAX_PIECES = 16  # of a long text
+MAX_NOTE_BYTES = 192  # for key and text together; fits the smallest datagram limit
+MAX_PIECES = 16  # the most notes into which a long text is split
 MAX_NOTE_LIFE_SECONDS = 366 * 24 * 3600
 MAX_COUNTER = (1 << 35) - 1
-OVERHEAD_BYTES = HEADER_BYTES + 1 + KEY_BYTES + 2  # of a message without notes
+OVERHEAD_BYTES = HEADER_BYTES + 1 + KEY_BYTES + 2  # the size of a message without notes
 FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
-EAGER_ROUNDS = 4  # with a comparison, after a change
-STARTUP_ROUNDS = 8  # in which a new node asks for notes, until it receives some
-IDLE_COMPARE_ROUNDS = 16  # between two comparisons while nothing changes
+EAGER_ROUNDS = 4  # after a change, a node compares notes in this many consecutive rounds
+STARTUP_ROUNDS = 8  # a new node asks for notes for this many rounds, or until it gets some
+IDLE_COMPARE_ROUNDS = 16  # the interval between comparisons while nothing changes
 # A note that expires this soon is not compared, because nodes do not drop it at the same instant.
 EXPIRY_MARGIN_NS = 10 * SECOND
 
@@ -228,7 +228,7 @@ class NoteTable(Receiver):
         ]
 
     def _aged(self, note: Note, now: int) -> Note:
-        """Return a note with its remaining life, rounded down so that forwarding cannot add any."""
+        """Return a note with its remaining life, rounded down so forwarding cannot extend it."""
         life = (self._expiry[note.key] - now) // SECOND
         if life != note.life:
             note = note._replace(life=life)

@@ -7,9 +7,9 @@ with their version unchanged.
 
 An old agent whose table is full stops sending alerts. The copy shows how full the table is, so new
 keys are exported only while there is room to spare. The node that writes an entry exports it at
-once. Entries that are older than the old agent's arrival, or found no room, follow when the table
-is quiet. All nodes export those in the same order, so together they add no more than one of them
-would.
+once. Entries that were written before the old agent joined, or that did not fit, are exported when
+the table has stopped changing. All nodes export them in the same order, so they choose the same
+entries and do not overfill the table together.
 """
 
 from __future__ import annotations
@@ -46,7 +46,8 @@ _GUEST_TAG, _GUEST_SECONDS = "guest=yes", 3600
 # A store's new keys are exported while the table has fewer notes than this. The rest is left for
 # leases and the old agents' own notes.
 EXPORT_LIMITS = {"members": 384, "custom": 384, "incidents": 768, "config": 896}
-# The table is compared in every round after a change, so after this many the copy is complete.
+# The table is compared in every round after a change, so the copy is complete after this many
+# rounds without one.
 QUIET_ROUNDS = 3
 
 

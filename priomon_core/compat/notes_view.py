@@ -17,17 +17,17 @@ from priomon_core.strategy import Peer
 class NotesView(NoteTable):
     """A `NoteTable` that keeps each note in the store that its key belongs to.
 
-    The `bridge` talks to old agents.
+    The `bridge` exchanges notes with agents of those releases.
     """
 
-    # It has no table of its own, so Notebook.__init__ is not called.
+    # The view has no table of its own, so `NoteTable.__init__` is not called.
     def __init__(self, stores: Stores, bridge: NotesBridge) -> None:
         self.bridge = bridge
         self.stores = stores
         self._viewed = [
             store for store in stores.all if store not in (stores.status.table, stores.pings)
         ]
-        self._now = 0  # of the last round
+        self._now = 0  # the time of the last round (ns)
 
     def __len__(self) -> int:
         return sum(map(len, self._viewed))
@@ -41,7 +41,7 @@ class NotesView(NoteTable):
 
     @property
     def changes(self) -> int:  # type: ignore[override]
-        """Grows whenever a note is stored or dropped."""
+        """A counter that increases whenever a note is stored or dropped."""
         return sum(store.changes for store in self._viewed)
 
     @property

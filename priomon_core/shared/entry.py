@@ -6,7 +6,7 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 MAX_KEY_BYTES = 255
-# Key and text together, so that an entry fits in a datagram of the default size.
+# The limit for key and text together, so that an entry fits in a datagram of the default size.
 MAX_ENTRY_BYTES = 800
 MAX_COUNTER = (1 << 35) - 1
 MAX_LIFE_SECONDS = 366 * 24 * 3600
@@ -32,7 +32,7 @@ class Entry(NamedTuple):
 
     @property
     def version(self) -> tuple[int, int]:
-        """Of two entries with the same key, the one with the higher version wins."""
+        """The entry's version. Of two entries with the same key, the higher version wins."""
         return self.counter, self.writer
 
     @property

@@ -17,7 +17,7 @@ from priomon_core.shared.status import StatusItem, StatusStore
 
 TOPIC = "fs"
 ERROR_BOUND = 0.5  # percentage points
-MAX_MOUNT_BYTES = 180  # what is left of a key after the longest machine name
+MAX_MOUNT_BYTES = 180  # the space in a key that remains after the longest machine name
 
 
 class FileSystem(NamedTuple):
@@ -49,7 +49,7 @@ def read_filesystems(status: StatusStore, machine: str) -> list[FileSystem]:
 def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], now: int) -> None:
     """Publish the file systems of the local machine.
 
-    If there are too many, the fullest ones are kept.
+    If they exceed the machine's quota, the fullest ones are kept.
     """
     published = {
         filesystem.mount: filesystem for filesystem in read_filesystems(status, status.own_name())
@@ -66,7 +66,7 @@ def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], 
 
 def _differs(published: FileSystem, measured: FileSystem) -> bool:
     """Return whether the published figures are out of their error bound."""
-    # For the size too: that of a ZFS dataset changes with every write to its pool.
+    # The size needs a tolerance too: a ZFS dataset's size changes with every write to its pool.
     tolerated_bytes = measured.size * ERROR_BOUND / 100
     return (
         published.metric != measured.metric
@@ -80,7 +80,7 @@ def _differs(published: FileSystem, measured: FileSystem) -> bool:
 def _printable(mount: str) -> str:
     """Return a mount point as a valid key.
 
-    One that had to be changed ends in a hash, so that it stays unique.
+    If the mount point has to be changed, a hash is appended to keep the key unique.
     """
     if mount.isprintable() and len(mount.encode()) <= MAX_MOUNT_BYTES:
         return mount

@@ -25,7 +25,7 @@ class PeerGroups(NamedTuple):
 class PeerSampler:
     """Picks live peers at random.
 
-    `locate` returns where the node with a key is, or None if it is not known to be alive.
+    `locate` maps a node's key to its peer address, or to None unless the node is alive.
     """
 
     def __init__(
@@ -34,12 +34,12 @@ class PeerSampler:
         self._replica = replica
         self._locate = locate
         self._random = random
-        self._roster: tuple[int, int] | None = None  # for which `_groups` holds
+        self._roster: tuple[int, int] | None = None  # the roster from which `_groups` was built
         self._groups = PeerGroups([], [], [])
 
     @property
     def groups(self) -> PeerGroups:
-        """The other nodes, by what they can be sent."""
+        """The other nodes, grouped by the messages that they may be sent."""
         replica = self._replica
         if self._roster != replica.roster:
             self._roster = replica.roster
@@ -57,7 +57,7 @@ class PeerSampler:
 
     def sample(self, keys: Sequence[int], count: int, exclude: Peer | None = None) -> list[Peer]:
         """Return up to `count` live peers from a group."""
-        # In a mass failure, most may be suspects.
+        # Draw extra candidates, because most nodes may be suspects in a mass failure.
         candidates = self._random.sample(keys, min(len(keys), 4 * count + 4))
         peers: list[Peer] = []
         for key in candidates:

@@ -1,8 +1,8 @@
-"""Hashes of ranges of a store, with which two nodes find the entries that only one of them has.
+"""Range hashes, which two nodes compare to find the entries that only one of them has.
 
 Entries are ordered by their 64-bit fingerprints. A range holds the fingerprints that start with the
 same hexadecimal digits, so it splits into 16 smaller ranges. The hash of a range is the sum of its
-fingerprints, which needs no tree to be kept up to date.
+fingerprints, so no Merkle tree has to be maintained.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ MAX_DEPTH = 8
 def short_hash(number: int) -> int:
     """Return the lower 32 bits of a fingerprint or of a sum of fingerprints.
 
-    Only these are sent.
+    Messages carry only these bits.
     """
     return number & 0xFFFF_FFFF
 
@@ -51,7 +51,7 @@ class RangeIndex:
         self._sum += fingerprint
 
     def remove(self, fingerprint: int) -> None:
-        """Remove an entry that was added."""
+        """Remove an entry from the index."""
         del self._fingerprints[bisect_left(self._fingerprints, fingerprint)]
         del self._keys[fingerprint]
         self._sum -= fingerprint

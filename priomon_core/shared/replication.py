@@ -8,8 +8,8 @@ round just after a change, and then less and less often. Where hashes differ, th
 the range until it is small, list its entries, and send each other the ones that are missing. The
 cost grows with the difference, not with the store.
 
-*Data budgets.* A node with a budget gets urgent entries like any other node, but is spared the
-rest: it fetches that by comparing, as far as its budget allows.
+*Data budgets.* A node with a budget gets urgent entries like any other node, but no other
+pushes. It fetches the remaining entries by comparing, as far as its budget allows.
 """
 
 from __future__ import annotations
@@ -36,9 +36,10 @@ MAX_LISTED = 32  # a range with more entries is split
 MAX_BURSTS_PER_ROUND = 4  # limits the answers to comparisons, in units of the setting `burst`
 MAX_ENTRIES_PER_ANSWER = 1024
 
-# The rounds from one comparison to the next. A change moves a node back to an earlier position, and
-# the last interval repeats. A node that missed an urgent push depends on being picked: with 20%
-# packet loss, eight comparisons by every node miss it 0.2% of the time.
+# The number of rounds between successive comparisons. A change restarts this sequence at an earlier
+# position, and the last interval repeats. A node that missed an urgent push catches up when a peer
+# compares with it. With 20% packet loss, eight comparisons per node fail to reach it in 0.2% of the
+# cases.
 COMPARE_INTERVALS = (1, 1, 1, 1, 1, 1, 1, 1, 4, 16, 64, 128)
 AFTER_URGENT_CHANGE, AFTER_OTHER_CHANGE = 0, 6
 BULK_SPREAD_ROUNDS = 8  # by then a bulk push has died out, and a comparison shows what it missed
@@ -54,7 +55,7 @@ COMPARISON_BYTES = PACKET_OVERHEAD_BYTES + 55
 class Allowance:
     """A token bucket for a `share` of the node's monthly data budget.
 
-    It holds three days' worth, and may be overdrawn once.
+    The bucket holds three days of that share. The last datagram may overdraw it.
     """
 
     def __init__(self, share: float) -> None:
@@ -62,7 +63,7 @@ class Allowance:
         self._repaid_at = 0
 
     def is_available(self, now: int) -> bool:
-        """Return whether anything is left."""
+        """Return whether the bucket has tokens left."""
         return self._repaid_at <= now + MONTH // 10
 
     def spend(self, size: int, budget: int, now: int) -> None:
@@ -105,11 +106,11 @@ class Replicator:
         self._settings = settings
         self._random = random
         self._roster = replica.roster
-        self._position = AFTER_OTHER_CHANGE  # in COMPARE_INTERVALS
+        self._position = AFTER_OTHER_CHANGE  # an index into COMPARE_INTERVALS
         self._countdown = 1  # rounds until the next comparison
-        self._routine_at = 0  # when a node with a data budget compares in any case (ns)
+        self._routine_at = 0  # when a node with a data budget next compares without a change (ns)
         self._answers_left = MAX_BURSTS_PER_ROUND * settings.burst  # datagrams in this round
-        self._bulk_queue: set[tuple[int, str]] = set()  # stores and keys
+        self._bulk_queue: set[tuple[int, str]] = set()  # pairs of store number and key
         self._batch: list[EntryItem] | None = None
         self._own_allowance = Allowance(OWN_SHARE)
         self._repair_allowance = Allowance(REPAIR_SHARE)
@@ -167,7 +168,7 @@ class Replicator:
             push=True,
             urgent=True,
         )
-        # Comparisons deliver the rest.
+        # Entries beyond the burst limit are left to later comparisons.
         for message in islice(messages, MAX_BURSTS_PER_ROUND * self._settings.burst):
             self._outbox += [(peer, message) for peer in peers]
 
@@ -227,7 +228,7 @@ class Replicator:
         self._countdown = COMPARE_INTERVALS[self._position]
         if budget := self._budget:
             # A node with a budget compares once after a change, and otherwise as often as
-            # ROUTINE_SHARE pays for.
+            # ROUTINE_SHARE of its budget allows.
             interval = round(MONTH * COMPARISON_BYTES / (ROUTINE_SHARE * budget))
             self._countdown = max(COMPARE_INTERVALS[-1], interval // self._settings.period)
             self._routine_at = now + self._countdown * self._settings.period
@@ -264,7 +265,7 @@ class Replicator:
             self._spread(merged, source)
             if message.urgent:
                 self._correct(items, source, now)
-        elif merged:  # there may be more, and other nodes may lack it too
+        elif merged:  # more entries may be missing, here or on other nodes
             self._compare_soon(AFTER_OTHER_CHANGE)
         if message.ranges and self._answers_left > 0:
             self._answer(message.ranges, source, now)

@@ -30,8 +30,8 @@ VOTE_TOPIC = "vote"
 MAX_VOTES = 100
 URGENT_MARK = "!"  # at the start of a vote that has to spread at once
 MAX_ENTRIES_PER_MACHINE = 256  # with tombstones
-# So that two machines that have the same name by mistake do not overwrite each other in every
-# round.
+# A machine repairs its entries at most this often. Otherwise two machines that have the same name
+# by mistake would overwrite each other in every round.
 REASSERT_INTERVAL_NS = 10 * SECOND
 _OWN_TOPIC, _DROPPED = "status", "dropped"
 _NO_TEXTS: Mapping[str, str] = MappingProxyType({})
@@ -195,7 +195,7 @@ class StatusStore:
 
     @property
     def changes(self) -> int:
-        """Grows whenever the status of any machine changes."""
+        """A counter that increases whenever any machine's status changes."""
         return self.table.changes
 
     def get(self, machine: str, topic: str) -> Mapping[str, str]:

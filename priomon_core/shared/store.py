@@ -1,5 +1,4 @@
-"""A key-value store that every node has a copy of. The last write to a key wins, so copies can
-merge in any order.
+"""A replicated key-value store. The last write to a key wins, so copies can merge in any order.
 
 *Versions* come from a hybrid logical clock (Kulkarni et al., 2014): the wall clock in tenths of a
 second, or one more than the highest counter seen if that is larger. So a write always wins over
@@ -8,8 +7,8 @@ wins, as far as the clocks agree.
 
 *Limits.* Each kind of store says which of its entries may be evicted. All others are *pinned*. A
 local write that would exceed the `quota` of pinned entries fails. Entries from peers are accepted
-up to the larger `capacity`, because both sides of a partition may have used their quota. At the
-capacity the evictable entry with the lowest version goes, so all nodes evict the same entries.
+up to the larger `capacity`, because both sides of a partition may have used their quota. A full
+store evicts the evictable entry with the lowest version, so all nodes evict the same entries.
 
 *Long texts* are stored as pieces under "KEY 0", "KEY 1" and so on, each of which starts with the
 number of pieces. Pieces belong together if they have the same version, so a reader never sees a
@@ -72,7 +71,7 @@ class Writer:
 
 
 class Change(NamedTuple):
-    """An entry before it has a version."""
+    """A pending write to one key. It gets its version when it is applied."""
 
     key: str
     text: str
@@ -81,7 +80,7 @@ class Change(NamedTuple):
 
 
 class _Record(NamedTuple):
-    """An entry as it arrived, with its life and age as times of the node's clock (ns)."""
+    """A stored entry, with its expiry and write times on the node's clock (ns)."""
 
     entry: Entry
     expires: int
@@ -151,7 +150,7 @@ class Store:
             return None
         life = FOREVER
         if record.expires != NEVER:
-            # Rounded down, or an entry could live on by travelling.
+            # Round down, so that forwarding an entry cannot extend its lifetime.
             life = (record.expires - now) // SECOND
         age = min(max(0, now - record.written) // SECOND, MAX_AGE_SECONDS)
         entry = record.entry
@@ -184,7 +183,7 @@ class Store:
 
     def _keys_with(self, prefix: str) -> list[str]:
         start = bisect_left(self._sorted_keys, prefix)
-        # Unprintable, so no key contains it.
+        # U+10FFFF sorts last, and no key contains it because it is unprintable.
         stop = bisect_left(self._sorted_keys, prefix + "\U0010ffff")
         return self._sorted_keys[start:stop]
 
@@ -294,7 +293,7 @@ class Store:
             if self.can_evict(entry) and (
                 victim is None or (entry.version, entry.key) < (victim.version, victim.key)
             ):
-                return False  # it would be the next one to go
+                return False  # it would be the first to be evicted
             if victim is None:
                 self.rejected += 1
                 return False
@@ -303,7 +302,7 @@ class Store:
         return True
 
     def expire(self, now: int) -> None:
-        """Drop the entries whose time is up."""
+        """Drop the expired entries."""
         while self._by_expiry and self._by_expiry[0][0] <= now:
             _, key = heappop(self._by_expiry)
             record = self._records.get(key)
@@ -311,7 +310,7 @@ class Store:
                 self._drop(key)
 
     def _is_full_for(self, entry: Entry) -> bool:
-        """Return whether a new key needs another entry to go."""
+        """Return whether adding a key requires evicting another entry."""
         return len(self._records) >= self.capacity
 
     def _victim_for(self, entry: Entry) -> Entry | None:
@@ -383,7 +382,7 @@ def _life_of(lifetime: int | None) -> int:
 def _excess_percent(length: int, limit: int) -> int:
     """Return by how many percent a text has to shrink.
 
-    Users never see the stored text, so a number of characters would mislead.
+    Errors give a percentage, because users never see the encoded text or its length.
     """
     return 100 - 100 * limit // length
 

@@ -21,7 +21,8 @@ from priomon_core.shared.sync import Sync
 from priomon_core.strategy import Outbox, Peer, Receiver
 
 MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store
-# As long as the cluster remembers that an incident was resolved.
+# After a longer downtime, saved open incidents are not restored. This is how long the cluster
+# remembers that an incident was resolved.
 MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
 
 
@@ -35,7 +36,8 @@ class ConfigStore(Store):
         "the cluster has no room for more rules, channels, silences and checks; "
         "remove some that you no longer need"
     )
-    # So a clock that is far ahead affects only the keys that its machine wrote.
+    # Keys are versioned separately, so a clock that is far ahead affects only the keys that its
+    # machine wrote.
     orders_all_keys = False
 
     def can_evict(self, entry: Entry) -> bool:
@@ -80,7 +82,8 @@ class MemberStore(Store):
         f"the cluster cannot track more than {quota:,} missing machines; "
         "remove retired ones with `priomon forget`"
     )
-    # A machine that is alive corrects an old entry that comes back later.
+    # Tombstones can expire early, because a live machine deletes any old entry about itself that
+    # reappears.
     max_tombstone_seconds = 3600
 
     def can_evict(self, entry: Entry) -> bool:
@@ -88,9 +91,9 @@ class MemberStore(Store):
         return not (entry.text and entry.key.startswith(MISSING))
 
     def is_urgent(self, entry: Entry) -> bool:
-        """Hundreds of machines may return at once, and each removes its own entry.
+        """Return whether a change is sent at once.
 
-        Those tombstones travel together.
+        The tombstones of returning machines wait for a batch, because hundreds may return at once.
         """
         return bool(entry.text) or not entry.key.startswith(MISSING)
 
@@ -133,7 +136,7 @@ class Usage(NamedTuple):
 class Stores(Receiver):
     """The stores of the node that owns `replica`.
 
-    `locate` returns where the node with a key is, or None unless it is alive.
+    `locate` maps a node's key to its peer address, or to None unless the node is alive.
     """
 
     def __init__(
@@ -188,7 +191,7 @@ class Stores(Receiver):
     def set_wall_clock(self, unix_ns: int, now: int) -> None:
         """Record that the wall clock shows `unix_ns` at the node's time `now`.
 
-        It orders writes that did not see each other.
+        The wall clock decides the order of concurrent writes.
         """
         self._writer.set_wall_clock(unix_ns, now)
 
@@ -240,9 +243,9 @@ class Stores(Receiver):
             self.merge(store, entries, now)
 
     def usage(self) -> list[Usage]:
-        """Return how full the stores are that can fill up.
+        """Return the fill level of each store that has a quota.
 
-        For status it is the local machine's quota.
+        For the status store, this is the use of the local machine's quota.
         """
         limited = (self.config, self.members, self.incidents)
         usage = [
@@ -260,6 +263,6 @@ class Stores(Receiver):
 
 
 def _aged(entry: Entry, seconds: int) -> Entry:
-    """Return an entry as it is some seconds later. One that has expired by then is invalid."""
+    """Return an entry aged by some seconds. The result is invalid if it has expired."""
     life = FOREVER if entry.life == FOREVER else entry.life - seconds
     return entry._replace(life=life, age=entry.age + seconds)

@@ -1,5 +1,4 @@
-"""The message with which nodes replicate their stores, and its encoding. docs/wire.md lists the
-bytes.
+"""The `Sync` message, which replicates the stores, and its encoding; see docs/wire.md.
 
 Entries that are written together tend to differ only in the end of their keys, such as the
 incidents of a mass failure. So an entry leaves out what it has in common with the one before it:
@@ -20,7 +19,7 @@ from priomon_core.shared.ranges import BRANCHES, MAX_DEPTH, Range
 
 FORMAT = 3  # the first wire format that has this message
 HEADROOM = HEADER_BYTES + 1 + 2 + 2  # the header, the flags and two counts
-_SAME_TEXT, _SAME_VERSION = 64, 128  # flags beside the number of an entry's store
+_SAME_TEXT, _SAME_VERSION = 64, 128  # flags in the byte with an entry's store number
 _NO_ENTRY = Entry("", "", 0, 0, 0)  # precedes the first entry of a message
 
 
