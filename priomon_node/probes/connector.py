@@ -50,6 +50,10 @@ class Connector:
         self.addresses: list[str] = []
         """See `ProbeResult.addresses`."""
 
+    def on_connected(self, timeout_reason: str) -> None:
+        """Note that the server has accepted a connection, and what a timeout means from now on."""
+        self.timeout_cause, self.timeout_reason = Cause.STALLED, timeout_reason
+
     async def resolve(self, host: str, port: int) -> list[Endpoint]:
         """Return the addresses of a host, alternating between IPv6 and IPv4.
 

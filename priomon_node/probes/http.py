@@ -10,6 +10,7 @@ Importing this module costs about 10 MB, so only `prober` does it, and only when
 
 from __future__ import annotations
 
+import asyncio
 import socket
 from base64 import b64encode
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -161,19 +162,29 @@ class HttpRequest:
     ) -> aiohttp.ClientResponse:
         self._peer = _describe_peer(url)
         self._proxy = _find_proxy(url) if self._use_proxy else None
+        self._connector.timeout_cause = Cause.TIMEOUT
         self._connector.timeout_reason = f"{self._peer} did not accept a connection"
         if self._proxy is not None:
             self._connector.timeout_reason += " through the proxy"
-        return await session.get(
-            url,
-            headers=headers,
-            allow_redirects=False,
-            proxy=self._proxy,
-            ssl=tls_context("http", self._options.verify_tls) if url.scheme == "https" else True,
-            # Some servers compress regardless. An unneeded body must not make the check fail.
-            auto_decompress=self._needs_body,
-            middlewares=(self._send_once,),
-        )
+        uses_tls = url.scheme == "https"
+        earlier_sockets = len(self._sockets)
+        try:
+            return await session.get(
+                url,
+                headers=headers,
+                allow_redirects=False,
+                proxy=self._proxy,
+                ssl=tls_context("http", self._options.verify_tls) if uses_tls else True,
+                # Some servers compress regardless. An unneeded body must not make the check fail.
+                auto_decompress=self._needs_body,
+                middlewares=(self._send_once,),
+            )
+        except asyncio.CancelledError:
+            # aiohttp has no hook between the TCP and TLS handshakes, so ask the sockets.
+            was_connecting = self._connector.timeout_cause == Cause.TIMEOUT and self._proxy is None
+            if uses_tls and was_connecting and any(map(_has_peer, self._sockets[earlier_sockets:])):
+                self._connector.on_connected(f"{self._peer} did not finish the TLS handshake")
+            raise
 
     async def _send_once(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
@@ -216,7 +227,7 @@ class HttpRequest:
         return Response
 
     def _on_connected(self, url: URL, connection: Connection) -> None:
-        self._connector.timeout_reason = f"{self._peer} did not answer"
+        self._connector.on_connected(f"{self._peer} did not answer")
         if url.scheme != "https" or connection.transport is None:
             return
         found = read_certificate(url.host or "", connection.transport.get_extra_info("ssl_object"))
@@ -270,6 +281,15 @@ class _Resolver(AbstractResolver):
 
     async def close(self) -> None:
         """Do nothing, because the resolver holds no resources."""
+
+
+def _has_peer(sock: socket.socket) -> bool:
+    """Return whether a socket is open and connected."""
+    try:
+        sock.getpeername()
+    except OSError:
+        return False
+    return True
 
 
 def _encode_url(text: str, base: URL | None = None) -> URL:

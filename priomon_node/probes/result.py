@@ -20,6 +20,7 @@ class Cause(StrEnum):
     UNREACHABLE = "unreachable"
     NO_ROUTE = "no_route"  # this machine has no network, or lacks the IP version of the target
     TIMEOUT = "timeout"
+    STALLED = "stalled"  # a timeout after the server accepted the connection, so the network works
     BLOCKED = "blocked"  # the address guard rejected the address
     CERTIFICATE = "certificate"
     TLS = "tls"

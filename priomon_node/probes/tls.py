@@ -52,7 +52,7 @@ async def fetch_certificate(
         with socket.socket(endpoint.family, socket.SOCK_STREAM) as sock:
             sock.setblocking(False)
             await loop.sock_connect(sock, endpoint.sockaddr)
-            connector.timeout_reason = f"{target} did not finish the TLS handshake"
+            connector.on_connected(f"{target} did not finish the TLS handshake")
             try:
                 transport, _ = await loop.create_connection(
                     asyncio.Protocol,

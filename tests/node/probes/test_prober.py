@@ -260,7 +260,41 @@ def test_broken_ipv6_falls_back_to_ipv4(serve, hosts, form, drops_packets):
 def test_silent_server_fails_at_the_deadline(serve):
     site = serve(lambda request: request.hang())
     reason = f"{site.address} did not answer within {WAIT_SECONDS:g} s"
-    assert outcome_at_deadline(site.url, lambda: site.requests) == (Cause.TIMEOUT, reason)
+    assert outcome_at_deadline(site.url, lambda: site.requests) == (Cause.STALLED, reason)
+
+
+@pytest.mark.parametrize("form", ["https://{}/", "tls:{}"])
+def test_timeout_in_the_tls_handshake_names_that_step(form):
+    with socket.create_server(("127.0.0.1", 0)) as server, ExitStack() as connections:
+        server.settimeout(WAIT_SECONDS)
+        address = f"127.0.0.1:{server.getsockname()[1]}"
+
+        def receive_client_hello():
+            connection = connections.enter_context(server.accept()[0])
+            connection.settimeout(WAIT_SECONDS)
+            return connection.recv(1)
+
+        result = outcome_at_deadline(form.format(address), receive_client_hello, verify_tls=False)
+    reason = f"{address} did not finish the TLS handshake within {WAIT_SECONDS:g} s"
+    assert result == (Cause.STALLED, reason)
+
+
+@linux_only
+def test_timeout_while_connecting_after_a_redirect_is_not_a_stall(serve, closed_port, monkeypatch):
+    site = serve(redirect_to(f"https://127.0.0.1:{closed_port}/"))
+    connect = asyncio.SelectorEventLoop.sock_connect
+    is_connecting = threading.Event()
+
+    async def hang_at_closed_port(loop, sock, address):
+        if address[1] == closed_port:
+            is_connecting.set()
+            await asyncio.Event().wait()
+        await connect(loop, sock, address)
+
+    monkeypatch.setattr(asyncio.SelectorEventLoop, "sock_connect", hang_at_closed_port)
+    reason = f"127.0.0.1:{closed_port} did not accept a connection within {WAIT_SECONDS:g} s"
+    result = outcome_at_deadline(site.url, is_connecting.is_set, verify_tls=False)
+    assert result == (Cause.TIMEOUT, reason)
 
 
 def test_deadline_includes_reading_the_response_body(serve):
@@ -269,7 +303,7 @@ def test_deadline_includes_reading_the_response_body(serve):
         request.hang()
 
     site = serve(respond)
-    assert outcome_at_deadline(site.url, lambda: site.requests, contains="end")[0] == Cause.TIMEOUT
+    assert outcome_at_deadline(site.url, lambda: site.requests, contains="end")[0] == Cause.STALLED
 
 
 def test_deadline_includes_the_dns_lookup(monkeypatch):
