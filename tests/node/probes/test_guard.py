@@ -57,6 +57,26 @@ def test_check_networks_decides_which_addresses_shared_checks_reach(setting, all
     assert allowed_by(setting) == allowed
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "100.100.100.200",
+        "168.63.129.16",
+        "192.0.0.192",
+        "fd00:ec2::254",
+        "fd00:ec2::23",
+        "fd20:ce::254",
+        "::ffff:168.63.129.16",
+        "64:ff9b::6464:64c8",
+    ],
+)
+def test_cloud_metadata_addresses_count_as_link_local(text):
+    address = parse_address(text)
+    for policy in (NetworkPolicy(), NetworkPolicy(("0.0.0.0/0", "::/0"))):
+        assert policy(address).endswith("does not include this link-local address")
+    assert NetworkPolicy(("link-local",))(address) is None
+
+
 def test_invalid_network_is_rejected():
     with pytest.raises(SettingsError, match="expected public, private, loopback, link-local, a"):
         allowed_by("lan")
