@@ -19,8 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_node.probes.target import HttpOptions, Target, parse_target
-from priomon_node.redaction import redact
+from priomon_node.probes.target import HttpOptions, Target, parse_target, quote_target
 from priomon_node.settings.metrics import HTTP_READERS
 from priomon_node.settings.rules import KEY_READERS
 from priomon_node.settings.values import (
@@ -217,6 +216,11 @@ def _to_raw_value(value: object, is_item: bool = False) -> RawValue:
 def _parse_shared_target(raw: RawValue) -> Target:
     text = parse_text(raw)
     if (target := parse_target(text)) is not None:
+        if target.has_split_login:  # the password would be shown as the path
+            raise SettingError(
+                "write /, ? and # in a password as %2F, %3F and %23, "
+                "or, if the URL has no password, write @ as %40"
+            )
         return target
     if _NAME.fullmatch(text):
         raise SettingError(
@@ -225,7 +229,7 @@ def _parse_shared_target(raw: RawValue) -> Target:
         )
     raise SettingError(
         "expected a URL that starts with https:// or http://, HOST:PORT, ping:HOST, dns:NAME or "
-        f"tls:HOST, found {redact(text)!r}; shared checks never run commands"
+        f"tls:HOST, found {quote_target(text)}; shared checks never run commands"
     )
 
 

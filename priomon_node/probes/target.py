@@ -27,6 +27,9 @@ RECORD_TYPES = ("A", "AAAA", "CAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "T
 _HOST_NAME = re.compile(r"[\w.-]+")
 _HOST_AND_PORT = re.compile(r"(?P<host>[\w.-]+|\[[^\]]+\]):(?P<port>[0-9]{1,9})")
 _DNS_TARGET = re.compile(r"(?://(?P<server>[^/]+)/)?(?P<name>[^/?]+)(?:\?type=(?P<type>\w+))?")
+_POSSIBLE_LOGIN = re.compile(r"\A(\w+://)?.*@", re.DOTALL)
+# In https://admin:12/34@nas/, the standard reads admin as the host and /34@nas/ as the path.
+_SPLIT_LOGIN = re.compile(r"\w+://[\w-]+:\d*[/?#][^@]*(?<!/)@")
 # The targets that accept each field of `HttpOptions`, and how to name them in an error.
 _OPTION_USES = {
     "status": (("http",), "a URL"),
@@ -83,6 +86,11 @@ class Target:
         """Whether the URL has the placeholder of `without_password` instead of a password."""
         parts = urlsplit(self.url)
         return HIDDEN in (parts.username, parts.password)
+
+    @property
+    def has_split_login(self) -> bool:
+        """Whether the URL seems to have a password with an unescaped /, ? or #."""
+        return _SPLIT_LOGIN.match(self.url) is not None
 
     @property
     def public_text(self) -> str:
@@ -156,8 +164,13 @@ def parse_url(url: str) -> Target:
     except ValueError:  # such as an unclosed bracket, or a port that is not a number
         pass
     raise SettingError(
-        f"expected an address such as https://example.org/status, found {redact(url)!r}"
+        f"expected an address such as https://example.org/status, found {quote_target(url)}"
     )
+
+
+def quote_target(text: str) -> str:
+    """Quote an invalid target for an error message, without anything that may be its login."""
+    return repr(redact(_POSSIBLE_LOGIN.sub(rf"\1{HIDDEN}@", text)))
 
 
 def is_ip_address(text: str) -> bool:

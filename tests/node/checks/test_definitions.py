@@ -81,6 +81,27 @@ def test_invalid_definition_is_rejected(fields, problem):
         parse_definition({"target": URL} | fields)
 
 
+@pytest.mark.parametrize(
+    "target",
+    [
+        "https://me:/secret@nas.test/",
+        "https://me:12#secret@nas.test/",
+        "https://me:secret with/slash@nas.test/",
+        "ftp://me:my secret@nas.test/",
+        "me:secret@nas.test/page",
+    ],
+)
+def test_malformed_login_is_rejected_without_showing_the_password(target):
+    with pytest.raises(SettingsError) as caught:
+        parse_definition({"target": target})
+    assert "secret" not in str(caught.value)
+
+
+@pytest.mark.parametrize("target", ["http://nas:3000/@me", "https://a.test:8443/?to=me@a.test"])
+def test_path_and_query_may_contain_an_at_sign(target):
+    assert parse_definition({"target": target}).target.url == target
+
+
 @pytest.mark.parametrize("name", ["", "my shop", "a/b", "-a", "a*", "a" * 64])
 def test_invalid_name_is_rejected(name):
     with pytest.raises(SettingsError, match="name: expected up to 63 bytes"):
