@@ -59,6 +59,7 @@ class EncryptedTable(Generic[Record]):
         self._seen_changes = -1
         self._seen_keyring: Keyring | None = None
         self._reencrypt_at = self._next_reencryption()
+        self._sees_majority = True
 
     def read(self) -> Mapping[str, Record]:
         """Return the records, sorted by name. The same object is returned until one changes."""
@@ -129,8 +130,10 @@ class EncryptedTable(Generic[Record]):
     def poll(self, sees_majority: bool) -> None:
         """Re-encrypt records that a current key cannot decrypt. Call this about once a second.
 
-        A machine that is cut off waits, because its write would undo changes that it has missed.
+        A machine that is cut off waits, because its write would undo changes that it has missed. It
+        makes an exception only for records that its new keys could not read at all.
         """
+        self._sees_majority = sees_majority
         self.read()
         keyring = self._keyring()
         if keyring is not None and sees_majority and self._agent.now_ns() >= self._reencrypt_at:
@@ -148,7 +151,9 @@ class EncryptedTable(Generic[Record]):
             return  # this agent has moved to another cluster
         for key, entry in self._store.find_long(f"{self._kind} ", self._agent.now_ns()).items():
             with suppress(ValueError, SettingError):
-                if entry is not None and not keyring.all_decrypt(entry.text):
+                if entry is None or keyring.all_decrypt(entry.text):
+                    continue
+                if self._sees_majority or self._decrypt(keyring, key, entry.text) is None:
                     self._write(key, old_keyring.decrypt(entry.text, key))
 
     def _decrypt(self, keyring: Keyring | None, key: str, text: str) -> tuple[str, Record] | None:

@@ -105,6 +105,29 @@ def test_check_from_an_agent_with_fewer_keys_is_reencrypted_only_with_a_majority
     )
 
 
+def test_new_key_on_a_machine_that_is_cut_off_does_not_bring_back_a_removed_check(catalogs):
+    catalogs.first.put(define())
+    catalogs.cluster.wait(1)
+    catalogs.cluster.cut = lambda source, target: True
+    catalogs.second.poll(sees_majority=False)
+    catalogs.first.remove("shop")
+    catalogs.cluster.wait(2)
+    catalogs.keyrings["n1"] = Keyring((OLD, NEW))
+    catalogs.second.poll(sees_majority=False)
+    assert "shop" in catalogs.second.definitions
+    catalogs.cluster.cut = lambda source, target: False
+    catalogs.cluster.until(lambda: not catalogs.second.definitions, 120)
+    assert not catalogs.first.definitions
+
+
+def test_machine_that_is_cut_off_keeps_its_checks_through_a_key_rotation(catalogs):
+    catalogs.second.put(define())
+    for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
+        catalogs.keyrings["n1"] = Keyring(keys)
+        catalogs.second.poll(sees_majority=False)
+        assert "shop" in catalogs.second.definitions
+
+
 def test_later_release_may_store_unknown_keys_and_kinds(catalogs):
     agent = catalogs.cluster.agents["n0"]
     table = EncryptedTable(agent, lambda: Keyring((OLD,)), "check", lambda _, fields: fields, 10)
