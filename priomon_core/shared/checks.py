@@ -7,12 +7,19 @@ describes every check, and is the first to go when a machine's status is over it
 from __future__ import annotations
 
 import json
-import math
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
-from priomon_core.shared.status import StatusItem, StatusStore, clean_text
+from priomon_core.shared.status import (
+    DECODE_ERRORS,
+    StatusItem,
+    StatusStore,
+    clean_text,
+    decode_amount,
+    decode_text,
+    encode_json,
+)
 
 TOPIC = "check_failures"
 MAX_REASON_BYTES = 300
@@ -36,9 +43,6 @@ class LocalCheck(NamedTuple):
     changed_at: float | None = None
     """When the check started to pass or to fail."""
     certificate_expires: float | None = None
-
-
-_TEXT_FIELDS = 4  # the fields of `LocalCheck` that come before its numbers
 
 
 def read_check_failures(status: StatusStore, machine: str) -> tuple[tuple[str, str], ...]:
@@ -65,7 +69,7 @@ def publish_local_checks(status: StatusStore, checks: Mapping[str, LocalCheck], 
             clean_text(value, MAX_DETAIL_BYTES) if isinstance(value, str) else value
             for value in check
         ]
-        texts[name] = json.dumps(values, ensure_ascii=False, separators=(",", ":"))
+        texts[name] = encode_json(values)
     _publish(status, DETAILS_TOPIC, texts, DETAILS_IMPORTANCE, now)
 
 
@@ -73,18 +77,23 @@ def _parse_details(texts: Mapping[str, str]) -> dict[str, LocalCheck]:
     """Parse the descriptions, skipping invalid ones and fields that later releases append."""
     checks = {}
     for name, text in texts.items():
-        with suppress(ValueError, TypeError, LookupError, RecursionError):
-            values = json.loads(text, parse_int=float)[: len(LocalCheck._fields)]
-            has_valid_texts = all(isinstance(value, str) for value in values[:_TEXT_FIELDS])
-            numbers = [value for value in values[_TEXT_FIELDS:] if value is not None]
-            if isinstance(values, list) and has_valid_texts and all(map(math.isfinite, numbers)):
-                checks[name] = LocalCheck(*values)
+        with suppress(*DECODE_ERRORS):
+            kind, target, warning, obstacle, every, response, changed, expiry, *_ = json.loads(text)
+            checks[name] = LocalCheck(
+                kind=decode_text(kind),
+                target=decode_text(target),
+                warning=decode_text(warning),
+                obstacle=decode_text(obstacle),
+                every_seconds=decode_amount(every),
+                response_seconds=decode_amount(response),
+                changed_at=decode_amount(changed),
+                certificate_expires=decode_amount(expiry),
+            )
     return checks
 
 
 def _publish(
     status: StatusStore, topic: str, texts: Mapping[str, str], importance: float, now: int
 ) -> None:
-    if texts != status.get(status.own_name(), topic):
-        items = {name: StatusItem(text, importance) for name, text in texts.items()}
-        status.publish(topic, items, now)
+    items = {name: StatusItem(text, importance) for name, text in texts.items()}
+    status.publish(topic, items, now)

@@ -117,7 +117,7 @@ class HealthCheck:
         return summary._replace(
             warning=warning,
             obstacle=result.reason if result.cause == Cause.UNAVAILABLE else "",
-            certificate_expires=None if certificate is None else certificate.not_after,
+            certificate_expires=None if certificate is None else max(0, certificate.not_after),
         )
 
     async def _run(self) -> ProbeResult:

@@ -9,7 +9,7 @@ from priomon_core.shared.checks import (
     read_check_failures,
     read_local_checks,
 )
-from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.shared.status import MAX_ITEMS, StatusItem, StatusStore
 from priomon_core.shared.store import Writer
 
 
@@ -29,6 +29,24 @@ def test_descriptions_survive_a_round_trip_and_invalid_ones_are_skipped():
     assert read_local_checks(status, "a") == {"blog": blog}
 
     invalid = ["{", "{}", "7", '"text"', '["tcp"]', "[1,2]", '["tcp","","","",NaN]']
+    invalid += [f'["tcp","","","",1,2,3,{number}]' for number in ("NaN", "-1", "1e308", '"4"')]
     texts = [*invalid, '["tcp","db:1","","",1,2,3,4,"from a later release"]']
     status.publish(DETAILS_TOPIC, {str(i): StatusItem(text) for i, text in enumerate(texts)}, now=1)
     assert [check.target for check in read_local_checks(status, "a").values()] == ["db:1"]
+
+
+def test_escapes_in_a_peers_description_are_made_printable():
+    status = StatusStore(Writer(lambda: 1, lambda *_: None), lambda: "a")
+    text = r'["tcp","\u001b[2J","\ud800","",null,null,null,null]'
+    status.publish(DETAILS_TOPIC, {"db": StatusItem(text)}, now=0)
+    assert read_local_checks(status, "a") == {"db": LocalCheck("tcp", "?[2J", "?")}
+
+
+def test_failure_that_ended_while_the_quota_was_full_does_not_appear_later():
+    status = StatusStore(Writer(lambda: 1, lambda *_: None), lambda: "a")
+    status.publish("other", {str(i): StatusItem("x", 99) for i in range(MAX_ITEMS)}, now=0)
+    publish_check_failures(status, {"blog": "HTTP 502"}, now=1)
+    publish_check_failures(status, {}, now=2)
+    assert status.dropped("a") == 0
+    status.publish("other", {}, now=3)
+    assert read_check_failures(status, "a") == ()
