@@ -45,7 +45,7 @@ def is_accepted(config: Store, machine: str, item: HealthItem, now: int) -> bool
     """Return whether a user has accepted an item's current health, or a worse one."""
     entry = config.get(_key(machine, item), now)
     acceptance = None if entry is None else _decode(entry.key, entry.text)
-    return acceptance is not None and not item.is_worse_than(acceptance.item)
+    return acceptance is not None and not item.may_be_worse_than(acceptance.item)
 
 
 def list_acceptances(config: Store, now: int, machine: str | None = None) -> list[Acceptance]:

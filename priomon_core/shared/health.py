@@ -1,8 +1,8 @@
 """The health of each machine's containers, services, arrays and disks, in the status store.
 
 A machine publishes one entry with the number of items of each kind in each state, and one entry for
-each item that is not ok. Healthy items therefore cost nothing. An item that has just recovered
-keeps its entry for a while, so that other machines can tell a recovery from a removal.
+each item that is not ok. Healthy items therefore cost nothing. An item that has just recovered or
+disappeared keeps an entry for a while, which says how its problem has ended.
 
 An item can lack an entry for other reasons too: the entry exceeded the quota, it has not arrived
 yet, or the item's source cannot be read. The counts reveal all three; see `Health.lists_all`.
@@ -31,6 +31,10 @@ ITEMS_TOPIC = "item"
 # in a large cluster, every machine may have some.
 PREEXISTING_TOPIC = "preexisting"
 COUNTS_IMPORTANCE = 100
+# A file system's importance is its usage in percent, so one that is nearly full comes first. The
+# entry of an item that is ok resolves an alert.
+IMPORTANCE_BY_STATE = {State.FAILING: 90, State.WARNING: 80, State.UNKNOWN: 60, State.OK: 60}
+PREEXISTING_IMPORTANCE = 20
 MAX_PREDICATE_BYTES = 200
 _COUNTS_KEY = "counts"
 
@@ -49,6 +53,10 @@ class HealthItem(NamedTuple):
     """Grows when the item gets worse without changing its state, as when a second disk fails."""
     preexisting: bool = False
     """Whether the item's problem is an old one, which must not raise a new alert."""
+    is_limited: bool = False
+    """Whether only the overall state is readable, as for a ZFS pool without rights."""
+    is_gone: bool = False
+    """Whether the item no longer exists or is no longer checked. Its state is then `OK`."""
 
     @property
     def key(self) -> ItemKey:
@@ -60,8 +68,20 @@ class HealthItem(NamedTuple):
         """The reason as a sentence."""
         return f"{self.name} {self.predicate}."
 
-    def is_worse_than(self, other: HealthItem) -> bool:
-        """Return whether this has a worse state, or the same state and more damage."""
+    @property
+    def is_clear(self) -> bool:
+        """Whether any earlier problem is over.
+
+        That includes a pool whose errors have never been readable and that is online again.
+        """
+        if self.state is State.UNKNOWN:
+            return self.is_limited and self.preexisting
+        return self.state is State.OK
+
+    def may_be_worse_than(self, other: HealthItem) -> bool:
+        """Return whether this has a worse state, has more damage, or has become unknown."""
+        if self.state is State.UNKNOWN:
+            return other.state is not State.UNKNOWN
         return (self.state.rank, self.damage) > (other.state.rank, other.damage)
 
 
@@ -134,9 +154,12 @@ def publish_health(
     topics: dict[str, dict[str, StatusItem]] = {ITEMS_TOPIC: {}, PREEXISTING_TOPIC: {}}
     for item in items:
         predicate = clean_text(item.predicate, MAX_PREDICATE_BYTES)
-        text = encode_json([item.state, predicate, item.damage])
-        topic = PREEXISTING_TOPIC if item.preexisting else ITEMS_TOPIC
-        topics[topic][f"{item.kind} {item.name}"] = StatusItem(text, item.state.rank)
+        flags = [int(item.is_limited), int(item.is_gone)]
+        text = encode_json([item.state, predicate, item.damage, *flags])
+        topic, importance = ITEMS_TOPIC, IMPORTANCE_BY_STATE[item.state]
+        if item.preexisting:
+            topic, importance = PREEXISTING_TOPIC, PREEXISTING_IMPORTANCE
+        topics[topic][f"{item.kind} {item.name}"] = StatusItem(text, importance)
     numbers = {kind: [*map(int, counts[kind])] for kind in sorted(counts)}
     topics[COUNTS_TOPIC] = {_COUNTS_KEY: StatusItem(encode_json(numbers), COUNTS_IMPORTANCE)}
     status.publish_topics(topics, now)
@@ -160,9 +183,15 @@ def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
     for key, text in texts.items():
         kind, _, name = decode_text(key).partition(" ")
         try:
-            state, predicate, damage, *_ = json.loads(text)
+            state, predicate, damage, is_limited, is_gone, *_ = json.loads(text)
             items[kind, name] = HealthItem(
-                kind, name, State(state), decode_text(predicate), _decode_count(damage)
+                kind,
+                name,
+                State(state),
+                decode_text(predicate),
+                _decode_count(damage),
+                is_limited=bool(is_limited),
+                is_gone=bool(is_gone),
             )
         except DECODE_ERRORS:
             continue

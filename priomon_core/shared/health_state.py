@@ -19,8 +19,7 @@ class State(StrEnum):
     @property
     def rank(self) -> int:
         """A number that is higher for a worse state."""
-        return _IMPORTANCE[self]
+        return _RANKS[self]
 
 
-# A file system's importance is its usage in percent, so one that is nearly full comes first.
-_IMPORTANCE = {State.FAILING: 90, State.WARNING: 80, State.UNKNOWN: 30, State.OK: 5}
+_RANKS = {state: rank for rank, state in enumerate(reversed(State))}

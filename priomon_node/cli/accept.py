@@ -63,6 +63,6 @@ def _format_list(entries: list[Json], machine: str | None) -> str:
         return f"no problem is accepted{where}; to accept one, run `priomon accept MACHINE ITEM`"
     rows = [("MACHINE", "KIND", "ACCEPTED AS")]
     for entry in entries:
-        remark = "" if entry["applies"] else " It has got worse since."
+        remark = "" if entry["applies"] else " It is now worse or unknown."
         rows.append((entry["node"], entry["kind"], entry["reason"] + remark))
     return format_columns(rows)

@@ -56,15 +56,18 @@ def judge_filesystem(devices: Mapping[str, Device], history: ErrorHistory, now: 
     """Return the health of a file system."""
     total = format_count(len(devices), "device")
     missing = sum(bool(device.is_missing) for device in devices.values())
+    is_limited = bool(devices) and all(
+        device.is_missing is not None and device.errors is None for device in devices.values()
+    )
     if missing:
-        return Verdict(State.WARNING, f"is degraded: {len(devices) - missing} of {total}", missing)
+        predicate = f"is degraded: {len(devices) - missing} of {total}"
+        return Verdict(State.WARNING, predicate, missing, is_limited)
     errors = sum(history.counts.values())
     if history.grew_at is not None and now - history.grew_at < ERROR_WARNING_SECONDS:
         return Verdict(State.WARNING, f"has new device errors: {errors:,} in total", errors)
     if not devices or any(None in device for device in devices.values()):
-        return Verdict(
-            State.UNKNOWN, "does not report its error counters, which requires Linux 5.14"
-        )
+        predicate = "does not report its error counters, which requires Linux 5.14"
+        return Verdict(State.UNKNOWN, predicate, is_limited=is_limited)
     if errors:
         return Verdict(State.OK, f"has {total} and {format_count(errors, 'earlier error')}")
     return Verdict(State.OK, f"has {total} and no errors")

@@ -16,6 +16,7 @@ class Verdict(NamedTuple):
     state: State
     predicate: str
     damage: int = 0
+    is_limited: bool = False
 
 
 class Item(NamedTuple):
@@ -23,6 +24,8 @@ class Item(NamedTuple):
 
     `name` and `reason` contain untrusted text, which must be escaped for display. `damage` counts
     lost disks, bad sectors or errors, so that it grows when a problem gets worse within one state.
+    `is_limited` means that only the overall state was readable, and not the error counters. If such
+    an item is `UNKNOWN`, its overall state is good.
     """
 
     kind: str
@@ -30,6 +33,7 @@ class Item(NamedTuple):
     state: State
     reason: str
     damage: int = 0
+    is_limited: bool = False
 
 
 class Report(NamedTuple):
@@ -45,8 +49,8 @@ class Report(NamedTuple):
 
 def make_item(kind: str, name: str, verdict: Verdict) -> Item:
     """Return an item whose reason is a complete sentence that starts with its name."""
-    state, predicate, damage = verdict
-    return Item(kind, name, state, f"{name} {predicate.rstrip('.')}.", damage)
+    state, predicate, damage, is_limited = verdict
+    return Item(kind, name, state, f"{name} {predicate.rstrip('.')}.", damage, is_limited)
 
 
 def unreadable(cause: object) -> Verdict:

@@ -191,7 +191,7 @@ def _last_verdict(saved: Reading, now: float) -> Verdict:
         return Verdict(State.UNKNOWN, saved["error"])
     if "verdict" not in saved:
         return Verdict(State.UNKNOWN, "may be asleep, and will be checked when it is in use")
-    state, predicate, damage = saved["verdict"]
+    state, predicate, damage, *_ = saved["verdict"]
     age = now - saved["judged_at"]
     if age >= MIN_SHOWN_AGE_SECONDS:
         predicate += f" (checked {format_duration(age)} ago; now idle)"

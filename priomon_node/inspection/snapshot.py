@@ -43,7 +43,8 @@ class Snapshot(NamedTuple):
 
 def _parse_item(entry: Any) -> Item:
     kind, name, reason = (str(entry[key]) for key in ("kind", "name", "reason"))
-    return Item(kind, name, State(entry["state"]), reason, int(entry["damage"]))
+    state, damage = State(entry["state"]), int(entry["damage"])
+    return Item(kind, name, state, reason, damage, bool(entry.get("is_limited")))
 
 
 def _parse_usage(entry: Any) -> Usage:

@@ -23,6 +23,7 @@ LIST_ARGUMENTS = ("list", "-H", "-p", "-d", "0", "-o", "name,used,available")
 _FAILED_STATES = ("FAULTED", "UNAVAIL", "SUSPENDED", "REMOVED", "OFFLINE")
 _HEALTHY_DEVICE_STATES = ("ONLINE", "AVAIL", "INUSE")  # the last two are for spares
 _USAGE_ERROR = 2
+_UNUSABLE_DAMAGE = 1_000_000  # worse than any number of damaged devices
 
 # A row of the device table: the name, the state and, except for spares, three error counters.
 _DEVICE_ROW = re.compile(r"^\s+(\S+) +([A-Z]+)((?: +\d\S*){3})?(?: .*)?$", re.MULTILINE)
@@ -101,12 +102,16 @@ def _walk_devices(parent: Mapping[str, Any]) -> Iterator[Device]:
 
 def judge_pool(pool: Pool, unread_cause: str = "zpool status does not report them") -> Verdict:
     """Return the health of a pool. `unread_cause` says why its errors may not be known."""
+    is_limited = pool.has_data_errors is None
+    damage = sum(
+        device.has_errors or device.state not in _HEALTHY_DEVICE_STATES for device in pool.devices
+    )
     if pool.state in _FAILED_STATES:
-        return Verdict(State.FAILING, f"is not usable: its state is {pool.state}")
+        predicate = f"is not usable: its state is {pool.state}"
+        return Verdict(State.FAILING, predicate, _UNUSABLE_DAMAGE, is_limited)
     if pool.has_data_errors:
-        return Verdict(
-            State.FAILING, "has permanent data errors; `zpool status -v` lists the files"
-        )
+        predicate = "has permanent data errors; `zpool status -v` lists the files"
+        return Verdict(State.FAILING, predicate, damage)
 
     problems = [
         f"{device.name} is {device.state}"
@@ -119,18 +124,16 @@ def judge_pool(pool: Pool, unread_cause: str = "zpool status does not report the
     if with_errors:
         problems.append(f"there were I/O or checksum errors on {format_names(with_errors)}")
 
-    damage = sum(
-        device.has_errors or device.state not in _HEALTHY_DEVICE_STATES for device in pool.devices
-    )
     if pool.state == "DEGRADED":
         details = f": {format_names(problems)}" if problems else ""
-        return Verdict(State.WARNING, f"is degraded{details}", damage)
+        return Verdict(State.WARNING, f"is degraded{details}", damage, is_limited)
     if pool.state != "ONLINE":
         return Verdict(State.UNKNOWN, f"is in the state {pool.state}")
     if problems:
         return Verdict(State.WARNING, f"is online, but {format_names(problems)}", damage)
-    if pool.has_data_errors is None:
-        return Verdict(State.UNKNOWN, f"is online, but its errors cannot be read: {unread_cause}")
+    if is_limited:
+        predicate = f"is online, but its errors cannot be read: {unread_cause}"
+        return Verdict(State.UNKNOWN, predicate, is_limited=True)
     return Verdict(State.OK, "is online, without errors")
 
 

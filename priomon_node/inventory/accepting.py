@@ -17,7 +17,7 @@ MAX_SUGGESTED_NAMES = 10
 def list_accepted(stores: Stores, now: int) -> list[Json]:
     """Return {node, kind, name, state, reason, applies} for each item, as it was accepted.
 
-    `applies` is False if the item has got worse since.
+    `applies` is False if the item has got worse or has become unknown since.
     """
     entries = []
     for acceptance in acceptances.list_acceptances(stores.config, now):
@@ -30,7 +30,7 @@ def list_accepted(stores: Stores, now: int) -> list[Json]:
             "name": item.name,
             "state": item.state.value,
             "reason": item.reason,
-            "applies": not current.is_worse_than(item),
+            "applies": not current.may_be_worse_than(item),
         }
         entries.append(entry)
     return entries

@@ -70,8 +70,8 @@ class HealthAlerts:
         item = health.items.get((kind, name))
         if item is None:
             return Reason.DELETED if health.lists_all(kind) else None
-        if item.state is State.OK:
-            return Reason.RECOVERED
+        if item.is_clear:
+            return Reason.DELETED if item.is_gone else Reason.RECOVERED
         if incident.rule == HEALTH_UNKNOWN and item.state is not State.UNKNOWN:
             return Reason.RECOVERED  # another rule reports what was found
         if is_accepted(self._stores.config, machine, item, context.now):

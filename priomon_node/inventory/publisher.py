@@ -110,7 +110,8 @@ class HealthPublisher:
         now = agent.now_ns()
         acceptances = list_acceptances(stores.config, now)
         accepted = {item.key: item for node, item in acceptances if node == agent.identity.name}
-        health = self._tracker.update(items, unread_kinds, self._read_published(), accepted, now)
+        published = self._read_published()
+        health = self._tracker.update(items, self.kinds, unread_kinds, published, accepted, now)
         if self._is_due(health, now):
             self._last_change = now, health
             publish_health(stores.status, health.counts, health.items.values(), now)
@@ -129,7 +130,11 @@ class HealthPublisher:
     def _has_ended(self, acceptance: Acceptance, now: int) -> bool:
         """Return whether an accepted problem is over, so that the next one must raise an alert."""
         if acceptance.machine == self._agent.identity.name:
-            return self._tracker.has_settled(acceptance.item.key, now)
+            health = self._read_published()
+            current = None if health is None else health.items.get(acceptance.item.key)
+            # An unknown item can count as clear, but may be the very thing that was accepted.
+            is_unchanged = current is not None and current.state is acceptance.item.state
+            return not is_unchanged and self._tracker.has_settled(acceptance.item.key, now)
         return self._agent.registry.is_removed(acceptance.machine, now)
 
     def warnings(self) -> Iterator[str]:

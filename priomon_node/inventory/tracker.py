@@ -20,10 +20,11 @@ from priomon_core.shared.health import Counts, Health, HealthItem, ItemKey, Stat
 from priomon_node.inspection import containers, systemd
 from priomon_node.inspection.items import Item
 
-# This leaves most of the status store's quota to the file systems.
+# The limit for problems, which leaves room in the status store for the file systems. As many items
+# whose problem has ended can be listed in addition, so that every alert can be resolved.
 MAX_LISTED_ITEMS = 40
-# How long an item stays listed after its recovery. This exceeds the longest delay of a resolution.
-RECOVERY_LISTED_NS = 3600 * SECOND
+# How long an item stays listed after its problem has ended: longer than any resolution is delayed.
+ENDING_LISTED_NS = 3600 * SECOND
 # After an item has been ok or gone for this long, its next problem counts as a new one. A unit that
 # fails again whenever its timer starts it does not get that far.
 SETTLED_NS = 600 * SECOND
@@ -37,7 +38,7 @@ class Memory(NamedTuple):
     known_kinds: frozenset[str] = frozenset()
     """The kinds of which an item has ever been read."""
     known_storage: frozenset[ItemKey] = frozenset()
-    """The arrays and disks that have been read since they appeared."""
+    """The arrays and disks that have been read completely since they appeared."""
     preexisting: Mapping[ItemKey, State] = {}
 
     def to_json(self) -> dict[str, Any]:
@@ -63,7 +64,7 @@ class Tracker:
 
     def __init__(self, memory: Memory) -> None:
         self.memory = memory
-        self._previous_items: dict[ItemKey, HealthItem] = {}  # including those that did not fit
+        self._previous_items: dict[ItemKey, HealthItem] = {}  # including those that no longer fit
         # Since when (ns) each item of interest has been ok or gone.
         self._clear_since: dict[ItemKey, int] = {}
 
@@ -74,6 +75,7 @@ class Tracker:
     def update(
         self,
         found: Iterable[Item],
+        kinds: Collection[str],
         unread_kinds: Collection[str],
         published: Health | None,
         accepted: Mapping[ItemKey, HealthItem],
@@ -81,7 +83,7 @@ class Tracker:
     ) -> Health:
         """Return the counts and items to publish.
 
-        `found` has all items, and `unread_kinds` the kinds of which some may be missing.
+        `found` has all items of the `kinds` that are checked, but may lack some of `unread_kinds`.
         `published` is what the status store has now, possibly from before a restart.
         """
         published = published or Health({}, {})
@@ -96,25 +98,30 @@ class Tracker:
         self._clear_since = {
             key: self._clear_since.get(key, now)
             for key in of_interest
-            if (items[key].state is State.OK if key in items else key[0] not in partial_kinds)
+            if (items[key].is_clear if key in items else key[0] not in partial_kinds)
         }
-        self._remember(items.values(), partial_kinds, now)
+        self._remember(items.values(), kinds, partial_kinds, now)
         for item in previous.problems:
             if item.kind in partial_kinds and item.key not in items:
                 items |= _mark_hidden(item)
 
         def priority(item: HealthItem) -> tuple[bool, bool, int, ItemKey]:
-            is_accepted = item.key in accepted and not item.is_worse_than(accepted[item.key])
+            is_accepted = item.key in accepted and not item.may_be_worse_than(accepted[item.key])
             can_wait = item.preexisting or is_accepted or item.state is State.UNKNOWN
             return can_wait, item.kind in SERVICE_KINDS, -item.state.rank, item.key
 
         problems = [item for item in items.values() if item.state is not State.OK]
-        listed = [*sorted(problems, key=priority), *self._recoveries(items, previous, now)]
-        self._previous_items = {item.key: item for item in listed}
-        return Health(
-            _count(items.values(), partial_kinds),
-            {item.key: item for item in listed[:MAX_LISTED_ITEMS]},
-        )
+        endings = self._endings(items, kinds, previous, now)
+        listed = {
+            item.key: item
+            for item in (
+                *sorted(problems, key=priority)[:MAX_LISTED_ITEMS],
+                *endings[:MAX_LISTED_ITEMS],
+            )
+        }
+        displaced = {item.key: item for item in problems if item.key in previous.items}
+        self._previous_items = displaced | listed
+        return Health(_count(items.values(), partial_kinds), listed)
 
     def _is_preexisting(self, item: HealthItem, unread_kinds: Collection[str]) -> bool:
         memory = self.memory
@@ -128,10 +135,16 @@ class Tracker:
         return item.key not in memory.known_storage
 
     def _remember(
-        self, items: Collection[HealthItem], partial_kinds: Collection[str], now: int
+        self,
+        items: Collection[HealthItem],
+        kinds: Collection[str],
+        partial_kinds: Collection[str],
+        now: int,
     ) -> None:
         memory = self.memory
-        known = {item.key for item in items if item.state is not State.UNKNOWN}
+        known = {
+            item.key for item in items if item.state is not State.UNKNOWN and not item.is_limited
+        }
         present = {item.key for item in items}
         storage = {key for key in known if key[0] not in SERVICE_KINDS}
         storage |= {
@@ -143,36 +156,54 @@ class Tracker:
             if not self.has_settled(key, now) and not (state is State.UNKNOWN and key in known)
         }
         preexisting |= {item.key: item.state for item in items if item.preexisting}
-        kinds = memory.known_kinds | {kind for kind, _ in known}
-        self.memory = Memory(kinds, frozenset(storage), preexisting)
+        # A source that is switched on again is seen as if for the first time.
+        known_kinds = memory.known_kinds.intersection(kinds) | {kind for kind, _ in known}
+        self.memory = Memory(known_kinds, frozenset(storage), preexisting)
 
-    def _recoveries(
-        self, items: Mapping[ItemKey, HealthItem], previous: Health, now: int
+    def _endings(
+        self,
+        items: Mapping[ItemKey, HealthItem],
+        kinds: Collection[str],
+        previous: Health,
+        now: int,
     ) -> list[HealthItem]:
-        """Return the items that are ok now, but recently had a problem."""
-        recoveries = []
+        """Return the items that recently had a problem and are now ok or gone, the latest first."""
+        endings = []
         for key, before in previous.items.items():
             since = self._clear_since.get(key)
-            if since is None or now - since >= RECOVERY_LISTED_NS:
+            if since is None or now - since >= ENDING_LISTED_NS:
                 continue
-            was_partial = previous.counts.get(before.kind, Counts()).is_partial
-            is_source = was_partial and before.state is State.UNKNOWN and not before.preexisting
-            if before.state is State.OK:
-                recoveries.append(before)
-            elif key in items:
-                recoveries.append(items[key])
-            elif is_source:  # a source such as Docker is listed only while it cannot be read
-                recoveries.append(HealthItem(*key, State.OK, "can be read again"))
-            elif before.kind == systemd.KIND:  # inactive units are not listed
-                recoveries.append(HealthItem(*key, State.OK, "is now inactive"))
-        return recoveries
+            current = items.get(key)
+            if current is not None and current.state is not State.OK:
+                continue
+            if before.state is State.OK and not (current and before.is_gone):
+                endings.append(before)  # unchanged, so that it need not be published again
+            elif current is not None:
+                endings.append(current)
+            else:
+                endings.append(_describe_absence(before, kinds, previous))
+        return sorted(endings, key=lambda item: -self._clear_since[item.key])
+
+
+def _describe_absence(before: HealthItem, kinds: Collection[str], previous: Health) -> HealthItem:
+    """Return how the problem of an item has ended that the collectors no longer report."""
+    if before.kind in kinds:
+        was_partial = previous.counts.get(before.kind, Counts()).is_partial
+        if was_partial and before.state is State.UNKNOWN and not before.preexisting:
+            # A source such as Docker is reported only while it cannot be read.
+            return HealthItem(*before.key, State.OK, "can be read again")
+        if before.kind == systemd.KIND:  # inactive units are not reported
+            return HealthItem(*before.key, State.OK, "is now inactive")
+    return HealthItem(*before.key, State.OK, "is gone", is_gone=True)
 
 
 def _convert(item: Item) -> HealthItem:
     """Return an item under the name that it has in alerts, which is short and printable."""
     predicate = item.reason.removeprefix(f"{item.name} ").removesuffix(".")
     name = Subject.part("", item.kind, item.name).name
-    return HealthItem(item.kind, name, item.state, predicate, max(item.damage, 0))
+    return HealthItem(
+        item.kind, name, item.state, predicate, max(item.damage, 0), is_limited=item.is_limited
+    )
 
 
 def _mark_hidden(item: HealthItem) -> dict[ItemKey, HealthItem]:

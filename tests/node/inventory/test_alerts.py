@@ -167,6 +167,29 @@ def test_accepted_problem_alerts_again_when_it_gets_worse(site):
     assert [each["applies"] for each in accepted(site)] == [False]
 
 
+def test_acceptance_does_not_cover_an_item_that_has_become_unreadable(site):
+    start(site, item("disk", "sdb", "warning", "has 304 reallocated sectors", damage=304))
+    site.wait_for_message()
+    accept(site, "sdb")
+    site.wait_for_message()
+    site.report("n1", item("disk", "sdb", "failing", "reports that it is failing", damage=304))
+    assert site.wait_for_message()["severity"] == "critical"
+    site.report("n1", item("disk", "sdb", "unknown", "cannot be read"))
+    site.wait(RESOLUTION_SECONDS)
+    assert len(site.titles) == 3
+    assert site.node("n1")["health"]["state"] == "unknown"
+
+
+def test_repair_of_a_pool_ends_its_alert_without_the_root_service(site):
+    state_file = "proc/spl/kstat/zfs/tank/state"
+    site.host("n1").write(state_file, "DEGRADED")
+    site.start(*NAMES)
+    assert site.wait_for_message()["title"] == "ZFS pool tank on n1 is degraded"
+    site.host("n1").write(state_file, "ONLINE")
+    message = site.wait_for_message(RESOLUTION_SECONDS)
+    assert message["title"] == "Resolved: ZFS pool tank on n1 has recovered"
+
+
 def test_acceptance_ends_when_undone_and_after_a_recovery(site):
     start(site, degraded(working=2))
     site.wait_for_message()

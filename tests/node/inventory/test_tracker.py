@@ -6,6 +6,9 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.shared.health import Counts, HealthItem, State
+from priomon_node.inspection.items import make_item
+from priomon_node.inspection.runner import KINDS
+from priomon_node.inspection.zfs import Device, Pool, judge_pool
 from priomon_node.inventory.tracker import MAX_LISTED_ITEMS, Memory, Tracker
 from priomon_node.machine_status import describe_health
 from tests.support.inspected_site import item
@@ -24,12 +27,15 @@ class Machine:
         self.tracker = Tracker(Memory())
         self.health = None
         self.accepted = {}
+        self.kinds = KINDS
         self._now = 0
 
     def see(self, *items, unread=(), after=30):
         """Run the tracker, and return the listed items by name."""
         self._now += after * SECOND
-        self.health = self.tracker.update(items, unread, self.health, self.accepted, self._now)
+        self.health = self.tracker.update(
+            items, self.kinds, unread, self.health, self.accepted, self._now
+        )
         return {each.name: each for each in self.health.items.values()}
 
     def restart(self):
@@ -91,7 +97,7 @@ def test_problem_behind_an_unreadable_source_is_unknown_until_it_is_seen_again(m
     assert hidden.state is State.UNKNOWN
     assert hidden.reason == "web cannot be checked now (last result: is unhealthy)."
     listed = machine.see(WEB)
-    assert listed["web"].state is State.OK and "job" not in listed
+    assert listed["web"].state is State.OK and listed["job"].is_gone
 
 
 def test_unreadable_disk_is_new_only_if_that_disk_was_readable_before(machine):
@@ -104,7 +110,7 @@ def test_unreadable_disk_is_new_only_if_that_disk_was_readable_before(machine):
 def test_engine_that_was_never_readable_does_not_hide_the_removal_of_a_container(machine):
     others = (item("container", "Podman", "unknown"), item("container", "db"))
     machine.see(UNHEALTHY, *others, unread=["container"])
-    assert "web" not in machine.see(*others, unread=["container"])
+    assert machine.see(*others, unread=["container"])["web"].is_gone
     assert machine.health.lists_all("container")
 
 
@@ -119,7 +125,50 @@ def test_recovery_is_listed_for_an_hour_even_across_a_restart(machine):
 def test_failed_unit_that_is_reset_has_recovered_but_a_vanished_disk_has_not(machine):
     machine.see(SSH)
     machine.see(SSH, FAILED_UNIT, item("disk", "sda", "failing"))
-    assert [each.reason for each in machine.see(SSH).values()] == ["old.service is now inactive."]
+    listed = machine.see(SSH)
+    assert listed["old.service"].reason == "old.service is now inactive."
+    assert listed["sda"].is_gone and not listed["old.service"].is_gone
+
+
+def test_unit_has_not_recovered_when_units_are_switched_off_and_is_old_afterwards(machine):
+    machine.see(SSH)
+    machine.see(SSH, FAILED_UNIT)
+    machine.kinds = ["md"]
+    assert machine.see()["old.service"].is_gone
+    machine.kinds = KINDS
+    assert machine.see(SSH, FAILED_UNIT)["old.service"].preexisting
+
+
+def test_end_of_a_problem_is_listed_however_many_problems_remain(machine):
+    crowd = [item("container", f"c{number:03}", "failing") for number in range(100)]
+    machine.see(UNHEALTHY, item("container", "x", "failing"))
+    assert "web" not in machine.see(*crowd, UNHEALTHY, item("container", "x", "failing"))
+    listed = machine.see(*crowd, WEB)
+    assert listed["web"].is_clear and listed["x"].is_gone
+
+
+def pool(state, has_data_errors=None):
+    return make_item("zfs", "tank", judge_pool(Pool("tank", state, (), has_data_errors)))
+
+
+def test_repaired_pool_is_clear_if_its_errors_have_never_been_readable(machine):
+    assert not machine.see(pool("DEGRADED"))["tank"].is_clear
+    machine.restart()
+    assert machine.see(pool("ONLINE"))["tank"].is_clear
+    assert not machine.see(pool("TRANSITIONING"))["tank"].is_clear
+
+
+def test_pool_with_errors_is_not_clear_when_its_errors_become_unreadable(machine):
+    machine.see(pool("ONLINE", has_data_errors=True))
+    tank = machine.see(pool("ONLINE"))["tank"]
+    assert not tank.is_clear and not tank.preexisting
+
+
+def test_pool_with_data_errors_gets_worse_with_a_lost_disk_and_when_it_is_unusable():
+    lost_disk = (Device("sda", "FAULTED", False),)
+    pools = [("ONLINE", ()), ("DEGRADED", lost_disk), ("SUSPENDED", ())]
+    first, second, third = (judge_pool(Pool("tank", *each, True)).damage for each in pools)
+    assert first < second < third
 
 
 def test_too_many_problems_keep_storage_and_unaccepted_ones_and_count_the_rest(machine):
