@@ -51,6 +51,8 @@ class Duration(click.ParamType):  # type: ignore[type-arg]
         return seconds
 
 
+# An unreadable file is reported when it is opened. `heartbeat run` still runs its job then.
+_FILE = click.Path(path_type=Path, readable=False)
 _CONNECTION_OPTIONS = (
     click.option(
         "--url",
@@ -62,19 +64,19 @@ _CONNECTION_OPTIONS = (
     ),
     click.option(
         "--token-file",
-        type=click.Path(path_type=Path),
+        type=_FILE,
         envvar=TOKEN_VARIABLES,
         show_envvar=True,
         help="A file with a token for the agent.",
     ),
     click.option(
         "--key-file",
-        type=click.Path(path_type=Path),
+        type=_FILE,
         help="The cluster's key file, instead of a token. It is usually found automatically.",
     ),
     click.option(
         "--ca-file",
-        type=click.Path(path_type=Path),
+        type=_FILE,
         envvar="PRIOMON_CA_FILE",
         show_envvar=True,
         help="The agent's certificate or its CA's, if the system does not trust it.",

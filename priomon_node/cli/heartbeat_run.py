@@ -5,6 +5,8 @@ Monitoring must never keep a job from running. A failure to report is therefore 
 
 from __future__ import annotations
 
+import errno
+import os
 import re
 import signal
 import subprocess
@@ -19,10 +21,10 @@ from urllib.parse import quote
 
 import click
 
-from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
 from priomon_node.cli.common import connection_options, open_client
 from priomon_node.client import Client, ClientError
+from priomon_node.platform import IS_WINDOWS
 
 START_TIMEOUT_SECONDS = 2.0  # short, because the job waits
 END_TIMEOUT_SECONDS = 10.0
@@ -31,18 +33,43 @@ END_RETRY_SECONDS = (2.0, 8.0)  # long enough for an agent to restart
 CANNOT_EXECUTE, NOT_FOUND, SIGNAL_BASE = 126, 127, 128
 MAX_EXIT_CODE = 255  # that a ping can report; Windows has larger ones
 FORWARDED_SIGNALS = ("SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2")
-TERMINAL_SIGNALS = ("SIGINT", "SIGQUIT", "SIGBREAK")  # the terminal sends these to the job too
+TERMINAL_SIGNALS = ("SIGINT", "SIGQUIT", "SIGBREAK")  # a terminal sends these to the job too
 PING_URL = re.compile(r"(?P<agent>https?://.+)(?P<path>/ping/\w+)/?")
 
 SendPing = Callable[[str, str, float], None]  # takes an agent's URL, an event and a timeout
 
 
+class JobCommand(click.Command):
+    """A command whose options end where the job's command begins, even without `--`."""
+
+    def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
+        """Parse the arguments, leaving options such as the -h of `df -h` to the job."""
+        has_name = False
+        index = 0
+        while index < len(arguments):
+            before, word, after = arguments[:index], arguments[index], arguments[index + 1 :]
+            if word == "--":
+                if not has_name:  # as with an unset $PING_URL; the job's first word is not a name
+                    arguments = [*before, "", "--", *after]
+                break
+            if word.startswith("-"):
+                index += 1 if "=" in word else 2  # every option but --help takes a value
+            elif has_name:
+                arguments = [*before, "--", word, *after]
+                break
+            else:
+                has_name = True
+                index += 1
+        return super().parse_args(context, arguments)
+
+
 @click.command(
+    cls=JobCommand,
     epilog=examples(
         "priomon heartbeat run backup -- restic backup /srv",
         "priomon heartbeat run backup --fallback http://nas:7947 -- ./backup.sh",
         'priomon heartbeat run "$PING_URL" -- ./backup.sh',
-    )
+    ),
 )
 @click.argument("name")
 @click.argument("command", nargs=-1, required=True)
@@ -98,7 +125,7 @@ def _report(send: SendPing, agents: Sequence[str], event: str, timeout: float) -
     for url in agents:
         try:
             send(url, event, timeout)
-        except (PriomonError, click.ClickException, OSError, ValueError) as error:
+        except Exception as error:  # whatever it is, the job must run and keep its exit code
             problems.append(str(error))
         else:
             return None
@@ -108,7 +135,7 @@ def _report(send: SendPing, agents: Sequence[str], event: str, timeout: float) -
 def _ping_by_name(
     name: str, connect: Callable[[str], Client], url: str, event: str, timeout: float
 ) -> None:
-    if "/" in name:  # do not send it anywhere or print it, because it may contain a token
+    if not name or "/" in name:  # do not send or print it, because it may contain a token
         raise ClientError("expected a heartbeat's name, or a URL that ends in /ping/TOKEN")
     path = f"/v1/heartbeats/{quote(name, safe='')}/ping"
     with closing(connect(url)) as client:
@@ -116,7 +143,10 @@ def _ping_by_name(
 
 
 def _ping_by_token(path: str, ca_file: Path | None, url: str, event: str, timeout: float) -> None:
+    url = url.rstrip("/").removesuffix(path)  # a fallback may be a whole ping URL
     try:
+        if not url.startswith(("http://", "https://")):
+            raise ClientError(f"--fallback {url}: expected something like http://nas:7947")
         with closing(Client(url, ca_file=ca_file)) as client:
             client.request("POST", f"{path}/{event}", "ok", timeout=timeout)
     except ClientError as error:  # cron mails the message, so it must not contain the token
@@ -131,13 +161,12 @@ def _run_job(command: Sequence[str]) -> int:
     def on_signal(number: int, _: FrameType | None) -> None:
         if process is None:
             unsent.append(number)
-        elif signal.Signals(number).name in FORWARDED_SIGNALS:
+        elif signal.Signals(number).name in FORWARDED_SIGNALS or not _is_in_foreground():
             process.send_signal(number)
 
     with _handling_signals(on_signal):
         try:
-            # Keep inherited descriptors open, such as a lock that the caller holds for the job.
-            process = subprocess.Popen(command, close_fds=False)
+            process = _start_job(command)
         except OSError as error:
             click.echo(f"priomon: cannot run {command[0]}: {error.strerror}", err=True)
             return NOT_FOUND if isinstance(error, FileNotFoundError) else CANNOT_EXECUTE
@@ -145,6 +174,29 @@ def _run_job(command: Sequence[str]) -> int:
             on_signal(number, None)
         code = process.wait()
     return code if code >= 0 else SIGNAL_BASE - code
+
+
+def _start_job(command: Sequence[str]) -> subprocess.Popen[bytes]:
+    """Start a command as a shell would. Raises `OSError`."""
+    try:
+        # Keep inherited descriptors open, such as a lock that the caller holds for the job.
+        return subprocess.Popen(command, close_fds=False)
+    except OSError as error:
+        if error.errno != errno.ENOEXEC or IS_WINDOWS:
+            raise
+    # A script without a #! line works in a crontab, because the shell then interprets it.
+    return subprocess.Popen(["/bin/sh", "-c", 'exec "$@"', "sh", *command], close_fds=False)
+
+
+def _is_in_foreground() -> bool:
+    """Return whether a terminal sends Ctrl-C to this process, and therefore to the job too."""
+    if sys.platform == "win32":
+        return True
+    try:
+        with Path("/dev/tty").open("rb", buffering=0) as terminal:
+            return os.tcgetpgrp(terminal.fileno()) == os.getpgrp()
+    except OSError:
+        return False
 
 
 @contextmanager
