@@ -8,7 +8,7 @@ from priomon_core.cluster.incidents import Incident, Subject
 from priomon_node.alerts.sources import Problem, SourceContext
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.heartbeats.definitions import KIND, Heartbeat
-from priomon_node.heartbeats.pings import SUCCESS
+from priomon_node.heartbeats.pings import RESUMED, SUCCESS
 from priomon_node.heartbeats.schedule import Cron
 from priomon_node.heartbeats.service import HeartbeatService
 
@@ -53,10 +53,10 @@ class HeartbeatAlerts:
         if heartbeat.paused:
             return Reason.PAUSED
         if incident.rule == FAILED:
-            has_recovered = self._service.pings(heartbeat).outcome == SUCCESS
-        else:
-            status = self._service.status(heartbeat)
-            has_recovered = status.due_in_seconds is not None and not status.lateness
+            outcome = self._service.pings(heartbeat).outcome
+            return {SUCCESS: Reason.RECOVERED, RESUMED: Reason.PAUSED}.get(outcome)
+        status = self._service.status(heartbeat)
+        has_recovered = status.due_in_seconds is not None and not status.lateness
         return Reason.RECOVERED if has_recovered else None
 
     def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:

@@ -4,7 +4,8 @@ A heartbeat has up to three entries, each of which any agent may overwrite:
 
     reset ID    the heartbeat was added, resumed or given a new schedule
     start ID    the latest run began
-    end ID      the latest run ended; the text is "ok", "fail" or an exit code
+    end ID      the latest run ended; the text is "ok", "fail" or an exit code, or "resumed" if
+                resuming the heartbeat has cleared a failure
 
 The entries contain no times. Their age is a duration that the store carries along, so the result is
 the same on machines whose clocks disagree.
@@ -17,7 +18,7 @@ from typing import NamedTuple
 from priomon_core.errors import SettingError
 from priomon_core.shared.store import Store
 
-START, SUCCESS, FAILURE = "start", "ok", "fail"
+START, SUCCESS, FAILURE, RESUMED = "start", "ok", "fail", "resumed"
 MAX_EXIT_CODE = 255
 # An age loses up to a second on each hop, so ages this close do not show which ping came first.
 AGE_TOLERANCE_SECONDS = 5
@@ -28,13 +29,18 @@ class Pings(NamedTuple):
 
     reset_age: int | None = None
     end_age: int | None = None
-    outcome: str = ""  # of the latest run: `SUCCESS`, `FAILURE`, or an exit code other than 0
+    outcome: str = ""  # `SUCCESS`, `FAILURE`, an exit code other than 0, or `RESUMED`
     running_seconds: int | None = None  # the age of a start that no end has followed
 
     @property
     def has_failed(self) -> bool:
         """Whether the latest run failed."""
-        return self.outcome not in ("", SUCCESS)
+        return self.outcome not in ("", SUCCESS, RESUMED)
+
+    @property
+    def waiting_seconds(self) -> int | None:
+        """The time since the latest end or reset, or None if there is neither."""
+        return min((age for age in (self.reset_age, self.end_age) if age is not None), default=None)
 
 
 def parse_event(text: str) -> str:
@@ -67,7 +73,7 @@ class PingLog:
                 running_seconds = start.age
         return Pings(
             reset_age=None if reset is None else reset.age,
-            end_age=None if end is None else end.age,
+            end_age=None if end is None or end.text == RESUMED else end.age,
             outcome="" if end is None else end.text,
             running_seconds=running_seconds,
         )
@@ -85,8 +91,10 @@ class PingLog:
     def clear_problems(self, job: str, now: int) -> None:
         """Forget a run that has failed or has not ended."""
         _, start_key, end_key = _keys(job)
-        has_failed = self.read(job, now).has_failed
-        self._store.remove([start_key, end_key] if has_failed else [start_key], now)
+        self._store.remove([start_key], now)
+        if self.read(job, now).has_failed:
+            # Removing the entry would not resolve the alert, because missing data is no recovery.
+            self._store.put({end_key: RESUMED}, now, None)
 
     def remove(self, job: str, now: int) -> None:
         """Remove all entries of a job."""

@@ -126,7 +126,7 @@ class HeartbeatService:
         if not self.sees_majority():
             return
         for heartbeat in self.heartbeats.values():
-            if self.pings(heartbeat) == Pings():
+            if self.pings(heartbeat).waiting_seconds is None:
                 since = self._without_pings_since[heartbeat.id] = previous.get(heartbeat.id, now)
                 if now - since >= LOST_PINGS_NS:
                     self._log.reset(heartbeat.id, now)

@@ -8,7 +8,7 @@ from priomon_core.errors import SettingError
 from priomon_core.formatting import format_duration
 from priomon_node.checks.views import CheckState
 from priomon_node.heartbeats.definitions import Heartbeat
-from priomon_node.heartbeats.pings import FAILURE, Pings
+from priomon_node.heartbeats.pings import FAILURE, RESUMED, Pings
 
 
 class JobStatus(NamedTuple):
@@ -30,11 +30,10 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
     """
     if heartbeat.paused:
         return JobStatus("paused", "")
-    ages = [age for age in (pings.reset_age, pings.end_age) if age is not None]
-    if not ages:
+    if pings.waiting_seconds is None:
         return JobStatus("unknown", "this machine has not received the job's pings yet")
     try:
-        due_in = heartbeat.schedule.next_due(unix_now - min(ages)) - unix_now
+        due_in = heartbeat.schedule.next_due(unix_now - pings.waiting_seconds) - unix_now
     except SettingError as error:  # such as a time zone that only the other machines know
         return JobStatus("unknown", f"this machine cannot use the schedule: {error}")
 
@@ -43,6 +42,8 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
         activity = f"started {_ago(running)} and has not finished"
     elif pings.end_age is not None:
         activity = f"last ran {_ago(pings.end_age)}"
+    elif pings.outcome == RESUMED:
+        activity = "has not reported since it was resumed"
     else:
         activity = "has never reported"
     late_seconds = max(-due_in, running or 0) - heartbeat.grace_seconds

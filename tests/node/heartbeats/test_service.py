@@ -190,6 +190,16 @@ def test_resuming_forgets_failed_and_missed_runs(site):
     assert (service.rows()[0]["reason"], site.titles) == ("waiting for the first ping", [])
 
 
+def test_resuming_resolves_a_failure_even_if_no_agent_saw_the_pause(site):
+    site.add()
+    site.ping("/3")
+    site.wait(8)
+    site.services["n0"].set_paused("job", True)
+    site.services["n0"].set_paused("job", False)
+    site.wait(70)
+    assert site.titles == [FAILED, "Resolved: job was paused"]
+
+
 def test_quick_job_that_pings_two_agents_is_not_left_running(site):
     site.add()
     site.ping("/0", node="n1")
@@ -208,13 +218,17 @@ def test_url_survives_a_new_schedule_and_a_key_rotation(site):
     assert [site.ping(node=name) for name in NAMES] == [200] * 3
 
 
-def test_job_whose_pings_were_lost_can_still_become_late(site, monkeypatch):
+@pytest.mark.parametrize("has_started", [False, True])
+def test_job_whose_pings_were_lost_can_still_become_late(site, monkeypatch, has_started):
     monkeypatch.setattr(service_module, "LOST_PINGS_NS", 5 * 10**9)
     site.add(every="10s")
     agent = site.agents["n0"]
     agent.node.stores.pings.remove([f"reset {site.job.id}"], agent.now_ns())
+    if has_started:
+        site.ping("/start")
     site.wait(60)
-    assert site.titles == ["job is late: it has never reported"]
+    [title] = site.titles
+    assert title.startswith("job is late")
 
 
 def test_token_is_shown_only_to_admins_and_allows_nothing_else(site):

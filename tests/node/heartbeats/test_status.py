@@ -50,6 +50,7 @@ def test_next_cron_run(expression, last_ping, due):
         (Pings(), "unknown", "this machine has not received the job's pings yet"),
         (Pings(reset_age=HOUR + 600), "unknown", "waiting for the first ping"),
         (Pings(reset_age=HOUR + 601), "down", "late, has never reported"),
+        (Pings(2 * HOUR, None, "resumed"), "down", "late, has not reported since it was resumed"),
         (Pings(9 * HOUR, HOUR + 600, "ok"), "up", "last ran 70 min ago"),
         (Pings(9 * HOUR, HOUR + 601, "ok"), "down", "late, last ran 70 min ago"),
         (Pings(60, 9 * HOUR, "ok"), "up", "last ran 9 h ago"),
