@@ -214,7 +214,10 @@ class Sources:
             return None
         for source in self._sources:
             if incident.rule in source.rules:
-                return source.describe_resolution(incident, reason)
+                try:
+                    return source.describe_resolution(incident, reason)
+                except Exception as error:
+                    self._report_failure(source, error)
         return None
 
     def _report_failure(self, source: AlertSource, error: Exception) -> None:

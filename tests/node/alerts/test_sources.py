@@ -195,6 +195,17 @@ def test_failing_source_leaves_other_alerts_working(site):
     assert set(failures) == {"alerts of FakeSource"}
 
 
+def test_resolution_is_sent_even_if_its_source_fails_to_describe_it(site):
+    for name in NAMES:
+        site.agents[name].on_error = lambda part, error: None
+        site.sources[name].describe_resolution = lambda incident, reason: 1 / 0
+    site.states[JOB] = "critical"
+    site.wait(8)
+    site.states[JOB] = "ok"
+    site.wait(75)
+    assert site.titles[1].startswith("Resolved: job ")
+
+
 def test_rule_for_cluster_subjects_refuses_nodes():
     with pytest.raises(SettingError, match="use `subjects`"):
         read_rule(RULE, raw_value({"nodes": "db-*"}))
