@@ -115,8 +115,9 @@ class Inspector:
 def _with_service_error(own: Snapshot, error: ReadError) -> Snapshot:
     """Add to the agent's own results that the root service has stopped reporting."""
     items = own.items
-    if not any(item.name == SERVICE_NAME and item.state is not State.OK for item in items):
-        others = [item for item in items if item.name != SERVICE_NAME]
+    unit = [item for item in items if (item.kind, item.name) == (systemd.KIND, SERVICE_NAME)]
+    if all(item.state is State.OK for item in unit):  # otherwise systemd's reason says more
+        others = [item for item in items if item not in unit]
         items = [*others, make_item(systemd.KIND, SERVICE_NAME, unreadable(error))]
     # The service may have seen items that this process cannot see at all.
     return own._replace(items=sort_worst_first(items), unread_kinds=frozenset(KINDS))

@@ -11,6 +11,7 @@ for each start of a service.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -28,6 +29,10 @@ PROPERTIES = (
 # systemd restarts these after every logout.
 LOGIN_PROMPTS = ("getty@", "serial-getty@", "container-getty@", "console-getty.")
 
+# The name and two states in a row of `systemctl list-units`. Some versions mark failed units with a
+# bullet even in plain output. The rest of a row is a description, which can contain line breaks.
+_ROW = re.compile(r"^[*● ]? ?([\w:.@\\-]+\.[a-z]+) +\S+ +(\S+) +(\S+)", re.MULTILINE | re.ASCII)
+
 _CAUSES = {
     "core-dump": "it dumped core",
     "oom-kill": "it was killed for lack of memory",
@@ -42,14 +47,11 @@ Unit = Mapping[str, str]  # values by property name
 
 def parse_listing(text: str) -> dict[str, str]:
     """Return the states of the services and of all failed units, from `systemctl list-units`."""
-    states = {}
-    for line in text.splitlines():
-        if line.strip():
-            # Some versions mark failed units with a bullet even in plain output.
-            name, _, active_state, sub_state, *_ = line.lstrip("*● ").split()
-            if name.endswith(".service") or active_state == "failed":
-                states[name] = f"{active_state} {sub_state}"
-    return states
+    return {
+        name: f"{active_state} {sub_state}"
+        for name, active_state, sub_state in _ROW.findall(text)
+        if name.endswith(".service") or active_state == "failed"
+    }
 
 
 def parse_units(text: str) -> list[Unit]:

@@ -110,6 +110,14 @@ def test_old_or_unusable_file_is_reported_and_proves_no_recovery(host, text, rea
     assert snapshot.unread_kinds == set(KINDS)
 
 
+def test_item_of_another_kind_with_the_name_of_the_service_does_not_hide_its_failure(host):
+    host.write(SNAPSHOT_PATH, "[]")
+    host.write("sys/fs/btrfs/data/label", SERVICE_NAME)
+    host.write(f"{BTRFS_DEVICE}/missing", "1")
+    items = Inspector(host).inspect().items
+    assert {item.kind: item.state for item in items} == {"btrfs": "warning", "unit": "unknown"}
+
+
 def test_without_the_service_the_agent_runs_each_collector_at_its_own_interval(host):
     host.write("run/systemd/system/marker")
     host.programs["systemctl"] = lambda *_: Output(1, "", "Access denied")

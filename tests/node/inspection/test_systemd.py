@@ -5,6 +5,7 @@ import os
 import pytest
 
 from priomon_node.inspection.host import Output
+from priomon_node.inspection.systemd import parse_listing
 
 
 def serve(host, name="app.service", active="active", sub="running", uptime=9000, **properties):
@@ -102,3 +103,18 @@ def test_failed_unit_is_read_on_every_run_because_reset_failed_leaves_no_trace(h
     assert host.inspect()["app.service"][0] == "failing"
     serve(host, active="inactive", sub="dead")
     assert host.inspect(after=30)["app.service"][0] == "ok"
+
+
+@pytest.mark.parametrize("line_break", ["\n", "\n" + 40 * " ", "\u2028", "\x0c"])
+@pytest.mark.parametrize("rest", ["b", "*.service loaded failed failed"])
+def test_line_break_in_a_description_is_not_taken_for_a_unit(line_break, rest):
+    # The description of a mount is its path, which any user can choose with FUSE.
+    listing = (
+        f"tmp-a.mount loaded active mounted /tmp/a{line_break}{rest}\n"
+        "* srv-my\\x2ddata.mount loaded failed failed /srv/my-data\n"
+        "  user@0.service loaded active running User Manager\n"
+    )
+    assert parse_listing(listing) == {
+        "srv-my\\x2ddata.mount": "failed failed",
+        "user@0.service": "active running",
+    }
