@@ -52,7 +52,7 @@ def test_agent_reads_what_the_service_found(host):
     host.commands.clear()
     snapshot = Inspector(host).inspect()
     assert snapshot.from_service
-    assert snapshot.items[0] == ("md", "md0", "warning", "md0 is degraded: 1 of 2 disks.", 1)
+    assert snapshot.items[0][:5] == ("md", "md0", "warning", "md0 is degraded: 1 of 2 disks.", 1)
     assert snapshot.busiest == [("service", "db.service", 0.0, 700)]
     assert snapshot.pool_space == {"tank": (90, 10)}
     assert host.commands == []

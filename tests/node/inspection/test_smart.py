@@ -52,7 +52,7 @@ def nvme(**log):
     ],
 )
 def test_smart_data_maps_to_the_expected_disk_verdict(data, expected, reason):
-    state, text, _ = judge_disk(data, {}, 0)
+    state, text, *_ = judge_disk(data, {}, 0)
     assert state == expected
     assert reason in text
 
