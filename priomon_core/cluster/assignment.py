@@ -12,11 +12,12 @@ votes in its stead.
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Sequence
 from enum import IntEnum
 from functools import lru_cache
 from hashlib import blake2b
+from heapq import nsmallest
 from ipaddress import IPv4Address, ip_address, ip_network
 from typing import NamedTuple
 
@@ -39,6 +40,9 @@ class Tier(IntEnum):
     # A machine that has just stopped. It casts no vote, but if nothing can replace it, it still
     # counts towards the majority, so that a restart does not leave the decision to a minority.
     DEPARTED = 2
+    # One HTTPS probe a minute takes hundreds of megabytes a month, so a machine with a data budget
+    # is used only if there is no other candidate at all.
+    METERED = 3
 
 
 class Candidate(NamedTuple):
@@ -49,7 +53,7 @@ class Candidate(NamedTuple):
     tier: Tier = Tier.PREFERRED
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=1 << 15)
 def public_network_of(host: str) -> str:
     """Return the public network that an announced address is in or behind, such as "192.0.2.0/24".
 
@@ -68,17 +72,22 @@ def public_network_of(host: str) -> str:
 def shortlist(check: str, candidates: Iterable[Candidate], votes: int) -> list[Candidate]:
     """Return the machines that `assign` may choose from, the best first.
 
-    The result does not depend on any vote, so it can be cached until the candidates change.
+    The result does not depend on any vote. Removing a candidate that is not in it changes nothing,
+    and a new candidate needs to be ranked only against the previous result.
     """
     seed = _hash(check)
-    by_hash = sorted(candidates, key=lambda each: (_mix(seed ^ _hash(each.name)), each.name))
-    seen: Counter[tuple[Tier, str]] = Counter()
-    ranked = []
-    for position, candidate in enumerate(by_hash):
-        group = candidate.tier, candidate.location
-        ranked.append((candidate.tier, seen[group], position))
-        seen[group] += 1
-    return [by_hash[position] for *_, position in sorted(ranked)[: MAX_MACHINES_PER_VOTE * votes]]
+    length = MAX_MACHINES_PER_VOTE * votes
+    groups: defaultdict[tuple[Tier, str], list[tuple[int, Candidate]]] = defaultdict(list)
+    for candidate in candidates:
+        score = _mix(seed ^ _hash(candidate.name))
+        groups[candidate.tier, candidate.location].append((score, candidate))
+    # Within a tier, the best machine of every location comes before any location's second best.
+    ranked = [
+        (candidate.tier, position, score, candidate)
+        for group in groups.values()
+        for position, (score, candidate) in enumerate(nsmallest(length, group))
+    ]
+    return [candidate for *_, candidate in nsmallest(length, ranked)]
 
 
 def assign(
@@ -88,7 +97,7 @@ def assign(
 
     The result includes the abstaining machines that were chosen on the way.
     """
-    remaining = list(candidates)
+    remaining = [each for each in candidates if each.tier != Tier.METERED] or list(candidates)
     assigned = []
     voters: Counter[str] = Counter()  # by location
     while remaining and voters.total() < votes:
@@ -112,7 +121,7 @@ def next_probe_delay(
     return (phase * interval - unix_seconds) % interval
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(maxsize=1 << 15)
 def _hash(name: str) -> int:
     return int.from_bytes(blake2b(name.encode(), digest_size=8).digest(), "big")
 

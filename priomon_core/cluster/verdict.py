@@ -1,8 +1,8 @@
 """Decides from the votes of the assigned machines whether the target of a shared check is down.
 
 The *voters* are the assigned machines that do not abstain. If they are in several locations, each
-location has one vote, and fails if more of its machines fail than pass. Otherwise each machine has
-one vote.
+location has one vote, which its voters decide by the same rules. Otherwise each machine has one
+vote.
 
     down       more than half of the votes fail
     partial    at least half pass, but some machine fails
@@ -126,9 +126,9 @@ def decide(ballots: Sequence[Ballot]) -> Status:
 
     failing = passing = 0
     for outcomes in groups.values():
-        if outcomes[Outcome.FAILING] > outcomes[Outcome.PASSING]:
+        if 2 * outcomes[Outcome.FAILING] > outcomes.total():
             failing += 1
-        elif outcomes[Outcome.PASSING]:
+        elif 2 * outcomes[Outcome.PASSING] >= outcomes.total():
             passing += 1
     if 2 * failing > len(groups):
         return Status.DOWN

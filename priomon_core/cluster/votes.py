@@ -8,7 +8,7 @@ votes from current ones, each carries a hash of the check's revision and the mac
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 from zlib import crc32
@@ -103,9 +103,9 @@ def publish_opt_out(status: StatusStore, opts_out: bool, now: int) -> None:
     status.publish(OPT_OUT_TOPIC, items, now)
 
 
-def has_opted_out(status: StatusStore, machine: str) -> bool:
-    """Return whether a machine refuses all shared checks."""
-    return machine in status.machines_with(OPT_OUT_TOPIC)
+def opted_out_machines(status: StatusStore) -> Collection[str]:
+    """Return the machines that refuse all shared checks."""
+    return status.machines_with(OPT_OUT_TOPIC)
 
 
 def _encode(stamp: str, vote: Vote) -> str:

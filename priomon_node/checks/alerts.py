@@ -117,7 +117,7 @@ class CheckAlerts:
             unknown = [check for check in by_check if _is_offline(self._verdicts[check])]
             if not offline or (not unknown and any(map(_shows_connection, ballots))):
                 continue
-            details = f"{format_names(sorted(offline))} cannot reach any public address."
+            details = f"{format_names(sorted(offline))} cannot look up or reach any public target."
             severity: Severity | None = "warning"
             if unknown:
                 names = format_names(unknown)

@@ -23,8 +23,8 @@ from priomon_core.cluster.assignment import public_network_of
 from priomon_core.cluster.outages import PINGS, Outages
 from priomon_core.identity import origin_key
 from priomon_node.agent import Agent
+from priomon_node.checks.candidates import location_of
 from priomon_node.checks.definitions import CheckDefinition
-from priomon_node.checks.verdicts import location_of
 from priomon_node.machines import Machine
 from priomon_node.probes.guard import parse_address
 from priomon_node.probes.result import Cause, ProbeResult
@@ -51,6 +51,11 @@ class Connectivity(Enum):
 def is_unanswered(result: ProbeResult) -> bool:
     """Return whether a probe failed in a way that this machine's own network could cause."""
     return result.cause in (Cause.TIMEOUT, Cause.UNREACHABLE)
+
+
+def needs_test(result: ProbeResult) -> bool:
+    """Return whether a lost uplink could explain a result. Resolvers usually fail with it."""
+    return is_unanswered(result) or result.cause == Cause.RESOLVER
 
 
 def has_public_address(result: ProbeResult) -> bool:
@@ -109,7 +114,7 @@ class ConnectivityTester:
         """
         if self._outages.lacks_majority or (roll_call and not await self._hears_majority(since)):
             return Connectivity.CUT_OFF
-        if not has_public_address(failure):
+        if failure.cause != Cause.RESOLVER and not has_public_address(failure):
             return Connectivity.CONNECTED
         if self._online_at >= since or await self._hears_remote_member(since):
             return Connectivity.CONNECTED

@@ -16,7 +16,7 @@ from priomon_core.cluster.verdict import Verdict
 from priomon_core.cluster.votes import Outcome, Vote
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
-from priomon_node.checks.connectivity import ConnectivityTester, Probe, is_unanswered
+from priomon_node.checks.connectivity import ConnectivityTester, Probe, is_unanswered, needs_test
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.checks.voter import Voter
 
@@ -139,10 +139,11 @@ class Scheduler:
             return  # it was removed while it waited in the queue
         voter = job.voter
         connectivity = None
-        if voter.last_result is not None and is_unanswered(voter.last_result):
+        if voter.last_result is not None and needs_test(voter.last_result):
             # Test between two probes. A test after the second could succeed only because the
             # connection has just come back.
-            roll_call = voter.outcome not in (Outcome.FAILING, Outcome.OFFLINE)
+            is_settled = voter.outcome in (Outcome.FAILING, Outcome.OFFLINE)
+            roll_call = is_unanswered(voter.last_result) and not is_settled
             connectivity = await self._connectivity.test(
                 job.check, voter.last_result, job.finished, roll_call
             )

@@ -33,7 +33,7 @@ class Voter:
         self.last_result: ProbeResult | None = None
         self._check = check
         self._failures = 0  # consecutive ones
-        self._is_public = False
+        self._is_public: bool | None = None  # until the name has been resolved
         self._response_times: deque[float] = deque(maxlen=REMEMBERED_PROBES)
         self._settled_outcome: Outcome | None = None  # the last one other than `RETRYING`
 
@@ -62,26 +62,31 @@ class Voter:
             return  # one such failure is no reason to hand the check to another machine
         if result.addresses:
             self._is_public = has_public_address(result)
+        # A name that this machine cannot look up is probably public.
+        is_public = result.cause == Cause.RESOLVER if self._is_public is None else self._is_public
         if result.cause is None:
             self._failures = 0
             vote = self._passing_vote(result, unix_seconds)
         elif result.cause.is_inconclusive:
             self._failures = 0
-            outcome = Outcome.OFFLINE if lacks_default_route(result) else Outcome.ABSTAINING
-            vote = Vote(outcome, result.reason)
+            is_offline = is_public and connectivity == Connectivity.OFFLINE
+            if is_offline or lacks_default_route(result):
+                vote = Vote(Outcome.OFFLINE, result.reason)
+            else:
+                vote = Vote(Outcome.ABSTAINING, result.reason)
         elif is_unanswered(result) and connectivity in _ABSTENTIONS:
             self._failures = 0
             vote = Vote(*_ABSTENTIONS[connectivity])
         else:
             self._failures += 1
             vote = self._failing_vote(result, connectivity, required_failures)
-        self._cast(vote._replace(is_public=self._is_public))
+        self._cast(vote._replace(is_public=is_public))
 
     def _failing_vote(
         self, result: ProbeResult, connectivity: Connectivity | None, required_failures: int
     ) -> Vote:
-        needs_test = is_unanswered(result) and connectivity is None
-        is_confirmed = self._failures >= required_failures and not needs_test
+        is_untested = is_unanswered(result) and connectivity is None
+        is_confirmed = self._failures >= required_failures and not is_untested
         if not is_confirmed and self.outcome != Outcome.FAILING:
             return Vote(Outcome.RETRYING, result.reason)
         may_be_offline = is_unanswered(result) and connectivity == Connectivity.UNTESTABLE

@@ -113,10 +113,10 @@ class CheckScenario(Scenario):
 
     async def internet_outage(self):
         """Take the whole cluster offline. Its notification receiver is in the local network."""
-        self.world.internet.is_down = True
+        self.world.internet.outage = self.random.choice((Cause.TIMEOUT, Cause.RESOLVER))
         self.record("internet", value=False)
         await asyncio.sleep(self.random.uniform(3 * MINUTE, 5 * MINUTE))
-        self.world.internet.is_down = False
+        self.world.internet.outage = None
         self.record("internet", value=True)
 
 

@@ -48,12 +48,13 @@ class FakeInternet:
     """Answers probes from `sites`, by host name.
 
     The machines in `offline` reach no public address, and those in `without_resolver` resolve no
-    name. The machines in `unplugged` reach nothing. With `is_down`, all machines are offline.
+    name. The machines in `unplugged` reach nothing. If `outage` is set, all probes of public
+    sites fail with that cause.
     """
 
     def __init__(self):
         self.sites = {}
-        self.is_down = False
+        self.outage = None
         self.offline = set()
         self.without_resolver = set()
         self.unplugged = set()
@@ -71,10 +72,11 @@ class FakeInternet:
         if objection := policy(address):
             return ProbeResult(Cause.BLOCKED, objection)
         cause = site.failures_by_machine.get(machine, site.failure)
-        is_offline = self.is_down or machine in self.offline
-        if machine in self.without_resolver:
+        if self.outage is not None and address.is_global:
+            cause = self.outage
+        elif machine in self.without_resolver:
             cause = Cause.RESOLVER
-        elif machine in self.unplugged or (is_offline and address.is_global):
+        elif machine in self.unplugged or (machine in self.offline and address.is_global):
             cause = Cause.TIMEOUT
         seconds = timeout if cause == Cause.TIMEOUT else site.seconds
         await asyncio.sleep(seconds)

@@ -1,4 +1,5 @@
 from collections import Counter
+from random import Random
 
 import pytest
 
@@ -70,6 +71,26 @@ def test_lower_tiers_only_fill_the_remaining_votes():
     for check in CHECKS[:20]:
         assert choose(check, candidates) == candidates[::-1]
         assert choose(check, candidates, votes=1) == candidates[2:]
+
+
+def test_metered_machine_probes_only_if_there_is_no_other():
+    metered = Candidate("boat", tier=Tier.METERED)
+    assert choose("shop", [metered, MACHINES[0]]) == [MACHINES[0]]
+    assert choose("shop", [metered]) == [metered]
+
+
+def test_shortlist_can_be_updated_without_ranking_all_machines_again():
+    random = Random(1)
+    for check in CHECKS:
+        locations = "abcdefgh"[: random.randint(1, 8)]
+        candidates = [
+            Candidate(f"n{number}", random.choice(locations), random.choice(list(Tier)))
+            for number in range(40)
+        ]
+        old, new = candidates[:35], candidates[35:]
+        kept = shortlist(check, old, 2)
+        remaining = [each for each in old if each in kept or random.random() < 0.5]
+        assert shortlist(check, kept + new, 2) == shortlist(check, remaining + new, 2)
 
 
 def test_turns_are_evenly_spaced_and_repeat_with_the_interval():

@@ -4,7 +4,7 @@ from priomon_core.cluster.votes import (
     MAX_REASON_BYTES,
     Outcome,
     Vote,
-    has_opted_out,
+    opted_out_machines,
     publish_opt_out,
     publish_votes,
     read_vote,
@@ -80,4 +80,4 @@ def test_later_releases_may_add_fields_and_flags(status):
 def test_machine_can_opt_out_and_in_again(status):
     for opts_out in (True, False):
         publish_opt_out(status, opts_out, 0)
-        assert has_opted_out(status, "web") == opts_out
+        assert ("web" in opted_out_machines(status)) == opts_out

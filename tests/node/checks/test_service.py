@@ -218,16 +218,20 @@ def test_machines_with_a_broken_network_abstain_and_are_replaced(cluster, fault,
 
 
 @pytest.mark.verify
-def test_location_without_internet_causes_one_alert_and_no_outage(cluster):
-    start(cluster, 3, "shop", "blog")
+@pytest.mark.parametrize("cause", [Cause.TIMEOUT, Cause.RESOLVER])
+def test_location_without_internet_causes_one_alert_and_no_outage(cluster, cause):
+    start(cluster, 2, "shop", "blog")
     cluster.add_check("nas", is_public=False)
-    cluster.internet.offline.update(cluster.agents)
+    cluster.internet.outage = cause
     cluster.wait(150)
     assert cluster.check_alerts == ["the local network seems to be offline"]
     assert "these checks are down: blog and shop." in cluster.channel.messages[0]["text"]
     assert cluster.channel.messages[0]["severity"] == "critical"
     assert [row["state"] for row in cluster.any_service.rows()] == ["unknown", "up", "unknown"]
-    cluster.internet.offline.clear()
+    cluster.power_cycle(*cluster.agents)
+    cluster.wait(100)
+    assert len(cluster.check_alerts) == 1
+    cluster.internet.outage = None
     assert wait_for_alerts(cluster, 2, 120)[1:] == ["Resolved: the local network is online again"]
 
 

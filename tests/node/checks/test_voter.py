@@ -48,6 +48,10 @@ CASES = {
     ),
     "cut off": ([timeout(), timeout(Connectivity.CUT_OFF)], [RETRYING, ABSTAINING]),
     "one failed lookup is tolerated": ([OK, NO_LOOKUP, NO_LOOKUP], [PASSING, PASSING, ABSTAINING]),
+    "failed lookups while offline": (
+        [NO_LOOKUP, (NO_LOOKUP[0], Connectivity.OFFLINE)],
+        [ABSTAINING, OFFLINE],
+    ),
     "blocked address": ([OK, BLOCKED], [PASSING, ABSTAINING]),
     "no default route": ([NO_IPV4], [OFFLINE]),
     "no IPv6": ([NO_IPV6], [ABSTAINING]),
