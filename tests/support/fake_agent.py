@@ -20,12 +20,14 @@ from priomon_core.identity import Address, Identity
 from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.replica import AgentReplica
+from priomon_core.shared.busiest import read_busiest
 from priomon_core.shared.stores import Stores
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.checks.service import CheckService
 from priomon_node.logs import Log
+from priomon_node.machine_status import describe_busiest
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.errors import DatagramErrors
@@ -130,6 +132,10 @@ def fake_program(agent: Any, *channels: str) -> Any:
         agent, alerts, [Channel.parse(channel) for channel in channels], cast(Log, log), str
     )
     keyring = Keyring((Key(b"k" * 32),))
+
+    async def describe_recorded_busiest(machine: str) -> dict[str, Any]:
+        return describe_busiest(read_busiest(agent.node.stores.status, machine))
+
     return SimpleNamespace(
         shared=SharedConfig(agent, alerts, messenger, lambda: keyring),
         checks=CheckService(agent, alerts, lambda: keyring, NetworkPolicy()),
@@ -142,6 +148,7 @@ def fake_program(agent: Any, *channels: str) -> Any:
         state=SimpleNamespace(failure=None),
         shared_state=SharedState(agent, StateDirectory(None, cast(Log, log))),
         data_usage=spending,
+        inventory=SimpleNamespace(busiest=SimpleNamespace(describe=describe_recorded_busiest)),
         invitations=None,
         http=None,
         supervisor=SimpleNamespace(status=list, counters=dict),
