@@ -31,8 +31,9 @@ REMINDER_INTERVAL = DAY
 # The time that the cluster gets to measure, spread and send a change, while nothing prevents
 # delivery.
 DELIVERY_SECONDS = 90
-# The time for which a notification may lag behind the truth: disks are measured every 10 s, and
-# detection and sending take a few more.
+DISK_INTERVAL = 10  # between two measurements of a file system
+# The time for which a notification may lag behind the truth: one DISK_INTERVAL, and a few seconds
+# for detection and sending.
 STALE_SECONDS = 30
 TICK_SECONDS = 5
 
@@ -52,6 +53,10 @@ class Alert(NamedTuple):
     rule: str
     machine: str
     subject: str = ""
+
+    @property
+    def is_about_disk(self):
+        return bool(self.machine and self.subject)
 
     @property
     def probe_lag(self):
@@ -224,6 +229,8 @@ class Track:
 
     holds: bool = False
     changed: float = -math.inf  # when `holds` last changed
+    # Since when the condition has held, apart from breaks that can fall between two measurements.
+    measured_since: float = -math.inf
     # The last time at which the condition had held for long enough to fire.
     last_firing: float = -math.inf
     due_since: float | None = None  # since when a notification has been due and deliverable
@@ -274,14 +281,15 @@ class Judge:
         for alert in sorted(self.active):
             track = self.tracks.setdefault(alert, Track())
             if track.holds != (alert in conditions):
-                track.holds, track.changed, track.due_since, track.reported_lost = (
-                    not track.holds,
-                    time,
-                    None,
-                    False,
-                )
+                is_short_break = alert.is_about_disk and time - track.changed < DISK_INTERVAL
+                if not track.holds and not is_short_break:
+                    track.measured_since = time
+                track.holds = not track.holds
+                track.changed = time
+                track.due_since = None
+                track.reported_lost = False
             held = time - track.changed
-            if track.holds and held >= conditions[alert] - TICK_SECONDS:
+            if track.holds and time - track.measured_since >= conditions[alert] - TICK_SECONDS:
                 track.last_firing = time
 
             if track.holds:
