@@ -385,10 +385,12 @@ class AlertEvaluator:
         }
         for incident, reason in self._end_reasons.items():
             alert = self.alerts.get(incident)
-            # A recovery that this agent saw still counts after the machine has died.
+            # A recovery that this agent saw still counts after the machine has died. A check whose
+            # state is unknown, on the other hand, may be about to fail again.
             saw_recovery = (
                 alert is not None
                 and alert.state == "resolved"
+                and not alert.subject.is_cluster_wide
                 and cut_off is False
                 and incident not in outages
             )

@@ -96,6 +96,19 @@ def test_outage_is_notified_within_a_minute_and_resolved(cluster, cause, title):
     assert wait_for_alerts(cluster, 2, 120) == [title, SHOP_IS_UP]
 
 
+def test_resolution_is_not_sent_while_a_new_failure_is_being_confirmed(cluster):
+    site = start(cluster, 1, every="20s", timeout="20s")
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 70)
+    site.failure = None
+    cluster.until(lambda: cluster.row("shop")["state"] == "up", 30)
+    cluster.wait(2)
+    site.failure = Cause.TIMEOUT  # three probes take until after the resolution would be due
+    cluster.wait(100)
+    assert cluster.row("shop")["state"] == "down"
+    assert len(cluster.check_alerts) == 1
+
+
 @pytest.mark.verify
 def test_first_failure_makes_the_others_probe_at_once(cluster):
     site = start(cluster, 3, every="1h")
