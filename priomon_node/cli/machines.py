@@ -23,7 +23,7 @@ from priomon_node.cli.common import (
     print_result,
 )
 from priomon_node.cluster import choose_node, describe_address, host_of
-from priomon_node.display.checks import natural_check_width, render_checks
+from priomon_node.display.checks import MARKS, natural_check_width, render_checks
 from priomon_node.display.status import (
     describe_capacity,
     render_busiest,
@@ -145,7 +145,10 @@ def _health_problem_sections(machines: list[Json]) -> list[list[Line]]:
 
 def _check_section(agent: Client) -> list[Line]:
     checks = _get_if_supported(agent, "/v1/checks", "checks")
-    return render_checks(checks, natural_check_width(checks)) if checks else []
+    if not checks:
+        return []
+    checks.sort(key=lambda check: [*MARKS].index(check["state"]))
+    return render_checks(checks, natural_check_width(checks))
 
 
 def _get_if_supported(agent: Client, path: str, field: str) -> Any:

@@ -24,7 +24,7 @@ from priomon_node.display.text import (
 
 Json = dict[str, Any]
 
-# The symbol and style of each state. A row has a symbol only if it needs attention.
+# The symbol and style of each state, in the order in which checks are listed.
 MARKS = {
     "down": ("✗", BAD),
     "warning": ("!", WARN),
@@ -81,7 +81,7 @@ def _render_days(check: Json) -> Line:
     bars: list[Span] = []
     for uptime in check["days"][-DAYS:]:
         if uptime is None:
-            bars.append((" ", PLAIN))
+            bars.append(("·", DIM))
         elif uptime >= MIN_FINE_UPTIME:
             bars.append(("▂", DIM))
         else:

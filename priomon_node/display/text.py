@@ -24,7 +24,7 @@ Span = tuple[str, str]  # text and style
 Line = Sequence[Span]
 
 # For the Linux console and for locales other than UTF-8.
-ASCII_FALLBACKS = str.maketrans("━╾╸─╴✗✓▾…↑↓←→▁▂▃▄▅▆▇█", "==---x+^~^v<>__..::##")
+ASCII_FALLBACKS = str.maketrans("━╾╸─╴✗✓·▾…↑↓←→▁▂▃▄▅▆▇█", "==---x+ ^~^v<>__..::##")
 
 HALVES = {"━━": "━", "━─": "╾", "━ ": "╸", "──": "─", "─ ": "╴", "  ": " "}  # pairs of half cells
 EIGHTHS = " ▁▂▃▄▅▆▇█"

@@ -65,6 +65,7 @@ if TYPE_CHECKING:
     from priomon_node.alerts.evaluator import AlertEvaluator
     from priomon_node.alerts.shared_config import SharedConfig
     from priomon_node.checks.service import CheckService
+    from priomon_node.checks.views import CheckView
     from priomon_node.history.service import History
     from priomon_node.inventory.service import Inventory
     from priomon_node.measure.samples import Sampler
@@ -214,7 +215,7 @@ class Api:
     ) -> tuple[int, Json]:
         program = self._program
         revision, changes = self._tracker.changes_since(
-            revision, self._agent, _notices(program), program.alerts.exempt, program.checks.rows()
+            revision, self._agent, _notices(program), program.alerts.exempt, _check_rows(program)
         )
         return revision, changes | {
             "version": __version__,
@@ -379,7 +380,7 @@ class Api:
             "data_spent": program.data_usage.spent_bytes,
             "data_budget": program.data_usage.budget,
         }
-        machine, checks = program.samples.machine, program.checks.rows()
+        machine, checks = program.samples.machine, _check_rows(program)
         chunks = []
         for chunk in prometheus.render_chunks(self._agent, counters, machine, checks):
             chunks.append(chunk)
@@ -589,9 +590,18 @@ def _notices(program: Components) -> list[Json]:
     return [*program.alerts.notices(), *program.slow_line_notices.notices()]
 
 
+def _check_rows(program: Components) -> list[CheckView]:
+    """Return the rows of all checks. If that fails, the machines must still be shown."""
+    try:
+        return program.checks.rows()
+    except Exception as error:
+        program.supervisor.record_failure("list of checks", error)
+        return []
+
+
 def _overview(program: Components) -> Json:
     _, overview = Overview().changes_since(
-        0, program.agent, _notices(program), program.alerts.exempt, program.checks.rows()
+        0, program.agent, _notices(program), program.alerts.exempt, _check_rows(program)
     )
     return overview
 

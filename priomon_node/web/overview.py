@@ -12,6 +12,7 @@ This adds the following to the overview of `priomon_node.machines.build_overview
 from __future__ import annotations
 
 from collections.abc import Container, Sequence
+from functools import lru_cache
 from math import floor
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -99,14 +100,15 @@ def _sorted(checks: Sequence[CheckView]) -> list[CheckView]:
 
 def _round_uptime(check: CheckView) -> Json:
     """Round uptimes down to the precision that is shown, or a row would change every second."""
+    uptime = {period: _round_down(value) for period, value in check["uptime"].items()}
+    return {**check, "uptime": uptime, "days": [*map(_round_down, check["days"])]}
 
-    def round_down(uptime: float | None) -> float | None:
-        if uptime is None:
-            return None
-        return floor(round(uptime * UPTIME_STEPS, 6)) / UPTIME_STEPS
 
-    uptime = {period: round_down(value) for period, value in check["uptime"].items()}
-    return {**check, "uptime": uptime, "days": [round_down(day) for day in check["days"]]}
+@lru_cache(maxsize=1024)  # most days have the same uptime, and past days never change
+def _round_down(uptime: float | None) -> float | None:
+    if uptime is None:
+        return None
+    return floor(round(uptime * UPTIME_STEPS, 6)) / UPTIME_STEPS
 
 
 def _link_to_check(notice: Json, checks: Container[CheckKey]) -> Json:

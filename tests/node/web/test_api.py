@@ -584,3 +584,13 @@ def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) 
     turns, (status, body) = asyncio.run(count_turns())
     assert (status, body) == (200, {"nodes": machines.describe_nodes(agent)})
     assert turns > 4
+
+
+def test_overview_shows_the_machines_if_listing_the_checks_fails(agent: Any) -> None:
+    program, failed_parts = fake_program(agent), []
+    program.checks.row_sources.append(lambda: 1 / 0)
+    program.supervisor.record_failure = lambda part, error: failed_parts.append(part)
+    app = create_app(program, Tokens(), EventSource(), lambda: None)
+    status, overview = asyncio.run(call_app(app, "GET", "/v1/overview"))
+    assert (status, len(overview["nodes"]), overview["checks"]) == (200, 2, [])
+    assert failed_parts == ["list of checks"]

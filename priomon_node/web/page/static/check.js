@@ -5,7 +5,13 @@ import { agentUrl, get, isAdmin, pathSegment, send } from "./api.js";
 import { MetricCard, drawEvents } from "./card.js";
 import { loadChartLibrary } from "./charts.js";
 import { checkKey } from "./checks.js";
-import { button, copyableCommand, machineLink, readOnlyAlternative, shellQuote } from "./controls.js";
+import {
+  button,
+  copyableCommand,
+  machineLink,
+  readOnlyAlternative,
+  shellQuote,
+} from "./controls.js";
 import { make, setText } from "./elements.js";
 import { formatDuration, formatResponseTime, formatTime, formatUptime } from "./format.js";
 import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./uptime.js";
@@ -13,7 +19,8 @@ import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./u
 const REFRESH_MS = 30000;
 const HISTORY_SECONDS = 86400;
 const CHART_POINTS = 240;
-const RESPONSE_TIME = { name: "response_time", unit: "ms", scale: "log" };
+const PING_HELP = "Let the job run this when it has succeeded:";
+const RESPONSE_TIME = { name: "response_time", unit: "ms", bound: 1 };
 
 // Describe a check in the line below its name. With `hasNotice`, a notice gives the reason.
 export function describeCheck(check, hasNotice) {
@@ -61,7 +68,8 @@ class CheckActions {
     this.controls = make("p", { role: "group", ariaLabel: "Change this check" });
     this.pingCommand = make("p");
     this.error = make("p", { role: "alert" });
-    this.element = make("div", { className: "actions" }, this.controls, this.pingCommand, this.error);
+    this.element = make("div", { className: "actions" });
+    this.element.append(this.controls, this.pingCommand, this.error);
   }
 
   async open(check) {
@@ -80,13 +88,13 @@ class CheckActions {
   }
 
   #drawControls() {
-    const { name, node } = this.#check;
+    const { name, node, paused } = this.#check;
     if (node) {
-      this.controls.replaceChildren(`To change or remove this check, edit the settings of ${node}.`);
+      setText(this.controls, `To change or remove this check, edit the settings of ${node}.`);
     } else if (this.#isAdmin) {
       this.controls.replaceChildren(this.pause, this.remove);
     } else {
-      const command = `priomon check ${this.#check.paused ? "resume" : "pause"} ${shellQuote(name)}`;
+      const command = `priomon check ${paused ? "resume" : "pause"} ${shellQuote(name)}`;
       this.controls.replaceChildren(...readOnlyAlternative(command));
     }
   }
@@ -95,8 +103,8 @@ class CheckActions {
     const response = await get("v1/heartbeats");
     const path = response?.heartbeats.find((heartbeat) => heartbeat.name === name)?.ping_path;
     if (!path || name !== this.#check.name) return;
-    const command = `curl -fsS -m 10 ${shellQuote(agentUrl(path.slice(1)))}`;
-    this.pingCommand.replaceChildren("At its end, the job runs:", ...copyableCommand(command));
+    const command = `curl -fsS -m 10 --retry 5 -o /dev/null ${shellQuote(agentUrl(path.slice(1)))}`;
+    this.pingCommand.replaceChildren(PING_HELP, ...copyableCommand(command));
   }
 
   #askToConfirm() {
@@ -113,10 +121,16 @@ class CheckActions {
 
   // Send a change, show any error, and return whether the change succeeded.
   async #change(suffix, body, method = "POST") {
-    const { error } = await send(`v1/checks/${pathSegment(this.#check.name)}${suffix}`, body, method);
+    const path = `v1/checks/${pathSegment(this.#check.name)}${suffix}`;
+    const { error } = await send(path, body, method);
     setText(this.error, error ?? "");
     return !error;
   }
+}
+
+// Return the index of the first response time in a history, or -1 if it has none.
+function firstResponseIndex({ metrics }) {
+  return metrics[RESPONSE_TIME.name]?.mean.findIndex((value) => value !== null) ?? -1;
 }
 
 // The response time and the events of a shared check or heartbeat in the last 24 hours.
@@ -148,22 +162,27 @@ class CheckHistory {
   }
 
   async #refresh(name) {
-    const query = `seconds=${HISTORY_SECONDS}&points=${CHART_POINTS}`;
-    const [history] = await Promise.all([
-      get(`v1/checks/${pathSegment(name)}/history?${query}`),
-      loadChartLibrary(),
-    ]);
-    if (!history || name !== this.#name) return;
-    const timeLabel = (time, step) => formatTime(time, HISTORY_SECONDS, step);
-    drawEvents(this.eventCard, history.events, timeLabel);
+    const fetchHistory = (seconds) =>
+      get(`v1/checks/${pathSegment(name)}/history?seconds=${seconds}&points=${CHART_POINTS}`);
+    const [day] = await Promise.all([fetchHistory(HISTORY_SECONDS), loadChartLibrary()]);
+    if (!day) return;
+    // A new check has few points in a day, so fetch the time since its first one in more detail.
+    let history = day;
+    const emptyShare = firstResponseIndex(day) / day.times.length;
+    if (emptyShare > 0.5) {
+      history = (await fetchHistory(Math.ceil((1 - emptyShare) * HISTORY_SECONDS))) ?? day;
+    }
+    if (name !== this.#name) return;
 
-    const series = history.metrics[RESPONSE_TIME.name];
-    const first = series?.mean.findIndex((value) => value !== null) ?? -1;
+    const timeLabel = (time, step) => formatTime(time, HISTORY_SECONDS, step);
+    drawEvents(this.eventCard, day.events, timeLabel);
+    const first = firstResponseIndex(history);
     if (first < 0) return;
     if (!this.#chartCard) {
       this.#chartCard = new MetricCard(RESPONSE_TIME);
       this.element.prepend(this.#chartCard.element);
     }
+    const series = history.metrics[RESPONSE_TIME.name];
     this.#chartCard.drawHistory(history.times, series, first, timeLabel);
   }
 }
@@ -182,13 +201,14 @@ export class CheckView {
       make("div", {}, make("dt", { textContent: label }), this.uptimes[index]),
     );
     this.bars = new DailyBars();
+    const axisLabels = ["30 days ago", "today"].map((text) => make("span", {}, text));
     const uptimeCard = make(
       "section",
       { className: "card" },
       make("h2", { textContent: "Uptime" }),
       make("dl", { className: "periods" }, ...periods),
       this.bars.element,
-      make("p", { className: "axis", ariaHidden: "true" }, make("span", {}, "30 days ago"), "today"),
+      make("p", { className: "axis", ariaHidden: "true" }, ...axisLabels),
     );
 
     this.actions = new CheckActions(onRemoved);
@@ -214,8 +234,10 @@ export class CheckView {
 
     this.resultCard.hidden = check.results.length === 0;
     const results = JSON.stringify(check.results);
-    if (results !== this.#drawnResults) this.results.replaceChildren(...check.results.map(resultItem));
-    this.#drawnResults = results;
+    if (results !== this.#drawnResults) {
+      this.#drawnResults = results;
+      this.results.replaceChildren(...check.results.map(resultItem));
+    }
 
     UPTIME_PERIODS.forEach(({ key }, index) => {
       setText(this.uptimes[index], formatUptime(check.uptime[key]));

@@ -105,7 +105,7 @@ export class CheckTable {
     );
     const shown = this.#isExpanded ? sorted : sorted.slice(0, COLLAPSED_ROWS);
     this.toggle.hidden = sorted.length <= COLLAPSED_ROWS;
-    setText(this.toggle, this.#isExpanded ? "Show fewer checks" : `Show all ${sorted.length} checks`);
+    setText(this.toggle, this.#isExpanded ? "Show fewer" : `Show all ${sorted.length} checks`);
 
     const keys = new Set(shown.map(checkKey));
     for (const [key, { element }] of this.#rows) {

@@ -17,7 +17,7 @@ export const machineHash = (name) => `#${new URLSearchParams({ machine: name })}
 
 export const machineLink = (name) => make("a", { textContent: name, href: machineHash(name) });
 
-// Return the URL fragment that opens a check or heartbeat. Only a machine's own checks have a `node`.
+// Return the URL fragment that opens a check or heartbeat. Only local checks have a `node`.
 export function checkHash({ name, node }) {
   return `#${new URLSearchParams(node ? { check: name, node } : { check: name })}`;
 }

@@ -60,6 +60,7 @@ export class MachineView {
   #metricsWithHistory = new Set();
 
   constructor(element) {
+    this.element = element;
     this.spanButtons = make("div", { className: "choice", role: "group", ariaLabel: "Time" });
     for (const [textContent, value] of Object.entries(SPAN_SECONDS)) {
       this.spanButtons.append(make("button", { type: "button", name: "span", textContent, value }));
@@ -74,8 +75,8 @@ export class MachineView {
     this.metricCards = make("div", { id: "metrics", className: "cards" });
     this.listCards = make("div", { className: "cards" });
     this.listCards.append(this.filesystemCard, this.eventCard, this.contactCard);
-    this.topCards = make("div", { className: "cards" }, this.healthCard.element, this.factCard);
-    element.append(this.topCards, this.spanButtons, this.metricCards, this.listCards);
+    const topCards = make("div", { className: "cards" }, this.healthCard.element, this.factCard);
+    element.append(topCards, this.spanButtons, this.metricCards, this.listCards);
   }
 
   close() {
@@ -89,10 +90,9 @@ export class MachineView {
     const key = `${node.name} ${span}`;
     if (key !== this.#key) this.#open(key, metrics, hasHistory);
     if (node.name !== this.#name) {
-      // Only the charts depend on the time span, so the other cards stay when that changes.
+      // Hide the previous machine's cards until they are filled again.
       this.#name = node.name;
-      const cards = [...this.topCards.children, this.busiestCard.element, ...this.listCards.children];
-      for (const card of cards) card.hidden = true;
+      for (const card of this.element.querySelectorAll(".card")) card.hidden = true;
     }
 
     const now = performance.now();
@@ -106,7 +106,8 @@ export class MachineView {
       const reading = node.values[index];
       card.element.hidden = reading === null && !this.#metricsWithHistory.has(name);
       const filesystem = filesystemOf(name, this.#filesystems);
-      card.show(reading, age, severities.get(name) ?? "", filesystem, capacityOf(name, this.#facts));
+      const capacity = capacityOf(name, this.#facts);
+      card.show(reading, age, severities.get(name) ?? "", filesystem, capacity);
     });
 
     if (now - this.#lastRefresh < REFRESH_MS) return;
@@ -125,7 +126,8 @@ export class MachineView {
     this.#metricsWithHistory = new Set();
     this.#cards = metrics.map((metric) => new MetricCard(metric));
     this.metricCards.replaceChildren(...this.#cards.map(({ element }) => element));
-    this.#cards.find(({ metric }) => metric.name === "memory")?.element.after(this.busiestCard.element);
+    const memoryCard = this.#cards.find(({ metric }) => metric.name === "memory");
+    memoryCard?.element.after(this.busiestCard.element);
     this.spanButtons.hidden = !hasHistory;
   }
 

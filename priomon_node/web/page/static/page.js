@@ -173,7 +173,8 @@ function render() {
 }
 
 function noticesAbout(check) {
-  return cluster.notices.filter((notice) => notice.check && checkKey(notice.check) === checkKey(check));
+  const key = checkKey(check);
+  return cluster.notices.filter((notice) => notice.check && checkKey(notice.check) === key);
 }
 
 // Show the notices and silences of the open check or machine. The front page has all notices.

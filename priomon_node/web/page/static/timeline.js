@@ -13,7 +13,7 @@ const MAX_NAMES = 3; // per event
 function describeEvent({ nodes, subject, text }) {
   if (!nodes.length) {
     if (!["check", "heartbeat"].includes(subject?.kind)) return make("span", { textContent: text });
-    return make("a", { className: "sentence", textContent: text, href: checkHash({ name: subject.name }) });
+    return make("a", { className: "sentence", textContent: text, href: checkHash(subject) });
   }
   const description = make("span");
   nodes.slice(0, MAX_NAMES).forEach((name, index) => {

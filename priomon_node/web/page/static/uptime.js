@@ -21,7 +21,7 @@ const DAYS = 30;
 const DAY_MS = 86400e3;
 const MIN_FINE_UPTIME = 0.999; // about 90 s of downtime in a day
 const MIN_WARN_UPTIME = 0.95;
-const DATE_FORMAT = new Intl.DateTimeFormat([], { day: "numeric", month: "short", timeZone: "UTC" });
+const UTC_DATE = new Intl.DateTimeFormat([], { day: "numeric", month: "short", timeZone: "UTC" });
 
 // Describe a check or one machine's result, such as "Down: HTTP 502".
 export function describeState({ state, reason }) {
@@ -55,7 +55,7 @@ export class DailyBars {
     [...this.element.children].forEach((bar, index) => {
       const daysAgo = DAYS - 1 - index;
       const uptime = days[days.length - 1 - daysAgo] ?? null;
-      const date = DATE_FORMAT.format(Date.now() - daysAgo * DAY_MS);
+      const date = UTC_DATE.format(Date.now() - daysAgo * DAY_MS);
       bar.className = daySeverity(uptime);
       bar.title = `${date}: ${uptime === null ? "no data" : formatUptime(uptime)}`;
       if (uptime !== null && uptime < MIN_FINE_UPTIME) outages.push(bar.title);
