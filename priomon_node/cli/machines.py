@@ -116,31 +116,26 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
             rows.append((machine["name"], metric, value, *others))
     click.echo(format_columns(rows))
 
+    # Each section is printed before the next one is requested, which can be slow or fail.
     if node or len(machines) == 1:
-        sections = _machine_sections(agent, machines[-1])
+        machine = machines[-1]
+        _print_section(render_facts(machine.get("facts")))  # agents before 0.3.0 have none
+        _print_section(render_health(machine.get("health")))
+        path = f"/v1/busiest/{quote(machine['name'], safe='')}"
+        _print_section(render_busiest(_get_if_supported(agent, path, "busiest")))
     else:
-        sections = _health_problem_sections(machines)
+        for machine in machines:
+            if machine.get("health") and machine["health"]["items"]:
+                _print_section([[(machine["name"], BOLD)], *render_health(machine["health"])])
     if not node:
-        sections.append(_check_section(agent))
+        _print_section(_check_section(agent))
+
+
+def _print_section(lines: list[Line]) -> None:
+    """Print an empty line and then `lines`, unless there are none."""
     format_line = line_formatter(os.environ, sys.stdout.encoding, sys.stdout.isatty())
-    for section in filter(None, sections):
-        click.echo("\n".join(["", *map(format_line, section)]))
-
-
-def _machine_sections(agent: Client, machine: Json) -> list[list[Line]]:
-    """Return a machine's facts, health and busiest processes. Agents before 0.3.0 have none."""
-    busiest = _get_if_supported(agent, f"/v1/busiest/{quote(machine['name'], safe='')}", "busiest")
-    facts = render_facts(machine.get("facts"))
-    return [facts, render_health(machine.get("health")), render_busiest(busiest)]
-
-
-def _health_problem_sections(machines: list[Json]) -> list[list[Line]]:
-    """Return the health of each machine that has items that are not ok."""
-    return [
-        [[(machine["name"], BOLD)], *render_health(machine["health"])]
-        for machine in machines
-        if machine.get("health") and machine["health"]["items"]
-    ]
+    if lines:
+        click.echo("\n".join(["", *map(format_line, lines)]))
 
 
 def _check_section(agent: Client) -> list[Line]:

@@ -124,6 +124,7 @@ def test_show_command_prints_a_machines_facts_and_health(agent: Any) -> None:
         "Processor  Intel N100, 4 cores",
         "Reboot     pending",
         "✗ failing  md0 is degraded: 1 of 2 disks.",
+        "By memory  jellyfin (container) 1.2 GB, postgres (container) 910 MB, dockerd 130 MB",
     } <= set(lines)
 
 
