@@ -22,6 +22,7 @@ REASONS = {
     Cause.STATUS: "HTTP 502",
     Cause.REFUSED: "{host} refused the connection",
     Cause.TIMEOUT: "{host} did not answer",
+    Cause.STALLED: "{host} did not answer",
     Cause.UNKNOWN_HOST: "the name {host} does not exist",
     Cause.RESOLVER: "the lookup of {host} failed",
 }

@@ -272,6 +272,15 @@ def test_sites_on_one_dead_server_are_down_and_share_a_message(cluster):
 
 
 @pytest.mark.verify
+def test_servers_that_hang_after_connecting_are_not_a_lost_uplink(cluster):
+    start(cluster, 2, "shop", "blog")
+    for site in cluster.internet.sites.values():
+        site.failure = Cause.STALLED
+    titles = sorted(title.partition(":")[0] for title in wait_for_alerts(cluster, 2, 90))
+    assert titles == ["blog is down", "shop is down"]
+
+
+@pytest.mark.verify
 def test_site_that_is_known_to_be_down_does_not_hide_the_next_outage(cluster):
     start(cluster, 3, "shop", "blog")
     for count, site in enumerate(cluster.internet.sites.values(), 1):

@@ -1,5 +1,7 @@
 """Tests for the health inspection of btrfs file systems."""
 
+from priomon_node.inspection.btrfs import Device, ErrorHistory, judge_filesystem
+
 
 def write_mirror(host, errors=0, missing=0, uuid="1111"):
     host.write("sys/fs/btrfs/features/raid1c34")
@@ -33,6 +35,17 @@ def test_resetting_the_counters_ends_the_warning(host):
 def test_status_is_unknown_if_the_kernel_has_no_error_counters(host):
     host.write("sys/fs/btrfs/1111/devinfo/1/missing", "0")
     assert host.inspect()["1111"][0] == "unknown"
+
+
+def test_result_is_limited_if_only_missing_devices_are_reported():
+    def judge(device):
+        verdict = judge_filesystem({"1": device}, ErrorHistory({}), now=0)
+        return verdict.state, verdict.is_limited
+
+    assert judge(Device(is_missing=True, errors=None)) == ("warning", True)
+    assert judge(Device(is_missing=False, errors=None)) == ("unknown", True)
+    assert judge(Device(is_missing=None, errors=None)) == ("unknown", False)
+    assert judge(Device(is_missing=True, errors=0)) == ("warning", False)
 
 
 def test_file_systems_with_the_same_label_are_named_by_uuid(host):
