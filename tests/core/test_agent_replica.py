@@ -49,7 +49,7 @@ def test_replica_keeps_only_the_highest_generation_of_each_node_name(
         assert values.introduction[slot] == introduction_overhead(values.identity(slot))
 
 
-def test_rejecting_an_old_generation_frees_its_slot() -> None:
+def test_rejecting_an_old_generation_frees_its_storage_in_the_replica() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     old, new = Identity("other", 1, HOME), Identity("other", 2, Address("10.9.9.9", 1))
     introduce(replica, new, 1)
@@ -111,7 +111,7 @@ def test_full_replica_refuses_new_origins(monkeypatch: pytest.MonkeyPatch) -> No
     assert introduce(replica, Identity("a", 2, HOME), 1) is not None
 
 
-def test_origin_with_a_slot_but_no_data_is_not_counted_as_known() -> None:
+def test_origin_whose_key_is_stored_without_data_is_not_counted_as_known() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     assert replica.roster == (0, 0)
     replica.publish(((0, 1),), 0)
@@ -238,7 +238,7 @@ def test_shared_address_maps_to_the_most_recently_added_origin() -> None:
     assert replica.key_at(address) == second.key
 
 
-def test_tidy_frees_slots_whose_identity_never_arrived() -> None:
+def test_replica_drops_origins_whose_identity_never_arrived() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
     introduce(replica, Identity("other", 1, HOME), 1)

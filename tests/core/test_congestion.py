@@ -169,7 +169,7 @@ def test_newer_congestion_report_replaces_older_and_second_hand_reports():
     assert not reports.limited
 
 
-def test_guess_that_a_node_is_slow_replaces_only_an_old_denial():
+def test_estimate_that_a_node_is_slow_overrides_its_own_report_only_if_that_is_old():
     reports = LineReports()
     reports.add(report(1, 0), 0)
     assert not reports.add(report(HEARSAY, 300), REFRESH_NS)

@@ -487,7 +487,7 @@ def test_memory_stays_bounded_under_churn() -> None:
     assert node.claims.count <= 2 * (TOMBSTONE // SECOND) + 30
 
 
-def test_unconfirmed_suspicion_is_announced_again_after_self_doubt_ends() -> None:
+def test_unconfirmed_suspicion_is_announced_again_when_local_health_recovers() -> None:
     membership = new_membership()
     membership.doubt_itself(0)
     membership.suspect(A, 0, "no answer")

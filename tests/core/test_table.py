@@ -62,7 +62,7 @@ def test_row_slice_checks_bounds_and_shares_memory_with_the_row() -> None:
 
 
 @given(st.lists(VERSION, max_size=40), st.randoms(use_true_random=False))
-def test_copy_versions_and_compute_roster_count_known_origins(
+def test_version_copy_and_roster_checksum_count_only_known_origins(
     versions: list[int], random: Any
 ) -> None:
     row, out = row_of(versions), Row(len(versions))
@@ -113,7 +113,7 @@ def test_serve_requests_sends_only_newer_versions(pairs: list[tuple[int, int]]) 
 
 
 @given(st.lists(st.tuples(ENTRY, ENTRY, st.booleans()), max_size=40))
-def test_drop_introductions_removes_only_departed_origins_unknown_to_the_recipient(
+def test_delta_omits_departed_origins_only_if_the_recipient_does_not_know_them(
     entries: list[tuple[int, int, bool]],
 ) -> None:
     """Requests, and updates of origins that the recipient knows, are kept."""
@@ -137,7 +137,7 @@ def test_drop_introductions_removes_only_departed_origins_unknown_to_the_recipie
 
 
 @given(st.lists(st.tuples(VERSION, st.booleans()), max_size=40))
-def test_origins_marked_as_absent_or_barred_get_version_zero(
+def test_absent_or_refused_origins_are_listed_with_version_zero(
     pairs: list[tuple[int, bool]],
 ) -> None:
     versions, marks, out = (
@@ -380,7 +380,7 @@ def test_drop_superseded_keeps_only_the_newest_generation(origins: list[tuple[in
     assert list(dropped)[:count] == [i for i, v in enumerate(known) if v and not expected[i]]
 
 
-def test_find_silent_keeps_a_moving_average_of_the_intervals_between_updates() -> None:
+def test_silence_detection_keeps_a_moving_average_of_the_intervals_between_updates() -> None:
     """Only the first of two origins keeps publishing."""
     heard, last, mean, deviation = (long_row_of([fill] * 2) for fill in (1, 0, 5000, 2500))
     silent = Row(2)

@@ -132,7 +132,7 @@ def test_trim_to_budget_keeps_urgent_entries_first(
 
 
 @given(st.lists(st.integers(1, 30), min_size=1, max_size=40), st.integers(0, 100))
-def test_take_part_returns_the_entries_that_fit_the_budget_but_at_least_one(
+def test_partial_push_has_the_entries_that_fit_its_byte_budget_but_at_least_one(
     sizes: list[int], budget: int
 ) -> None:
     begin = len(sizes) // 3
@@ -218,7 +218,7 @@ def test_bucket_hashes_differ_exactly_where_the_version_vectors_differ(
 @given(
     st.lists(st.integers(0, 300), min_size=1, max_size=40), st.integers(1, 6), st.integers(0, 2**64)
 )
-def test_copy_marked_and_fill_unmarked_together_restore_the_version_vector(
+def test_version_vector_can_be_split_by_a_bitmap_and_restored(
     versions: list[int], bits: int, chosen: int
 ) -> None:
     own, keys, shift, row = (
@@ -388,7 +388,7 @@ def test_updates_of_a_delta_go_to_all_neighbours_but_its_sender(
 
 
 @given(COLUMNS, st.integers(0, 3))
-def test_neighbour_split_from_a_group_inherits_its_logs_except_the_updates_it_sent(
+def test_neighbour_that_gets_its_own_update_log_inherits_all_updates_except_its_own(
     columns: Columns, link: int
 ) -> None:
     versions, before, sources, _ = columns

@@ -372,7 +372,7 @@ def test_wrong_address_is_corrected_by_a_peer_that_receives_datagrams_from_the_n
     )
 
 
-def test_restarted_node_raises_its_generation_above_that_of_a_run_with_a_fast_clock(
+def test_generation_increases_after_a_restart_even_if_the_clock_was_ahead_before(
     cluster: VirtualCluster,
 ) -> None:
     cluster.crash("n3")

@@ -58,11 +58,11 @@ def test_abstaining_machine_keeps_probing_and_is_replaced_from_its_own_location(
         assert substitute.location == before[0].location
 
 
-def test_check_that_all_refuse_is_not_passed_to_the_whole_cluster():
+def test_number_of_probing_machines_stays_limited_if_all_of_them_abstain():
     assert len(choose("shop", MACHINES, 2, {each.name for each in MACHINES})) == 6
 
 
-def test_lower_tiers_only_fill_the_remaining_votes():
+def test_less_suitable_machines_probe_only_if_there_are_too_few_others():
     candidates = [
         Candidate("stopped", "a", Tier.DEPARTED),
         Candidate("guest", "b", Tier.AVOIDED),
@@ -79,7 +79,7 @@ def test_metered_machine_probes_only_if_there_is_no_other():
     assert choose("shop", [metered]) == [metered]
 
 
-def test_shortlist_can_be_updated_without_ranking_all_machines_again():
+def test_probing_candidates_are_updated_without_ranking_all_machines_again():
     random = Random(1)
     for check in CHECKS:
         locations = "abcdefgh"[: random.randint(1, 8)]
@@ -93,7 +93,7 @@ def test_shortlist_can_be_updated_without_ranking_all_machines_again():
         assert shortlist(check, kept + new, 2) == shortlist(check, remaining + new, 2)
 
 
-def test_turns_are_evenly_spaced_and_repeat_with_the_interval():
+def test_probe_times_of_machines_are_evenly_spaced_within_the_check_interval():
     now = 1_800_000_000
     first, second, third = sorted(next_probe_delay("shop", turn, 3, 30, now) for turn in range(3))
     assert 0 <= first < 10
@@ -115,5 +115,5 @@ def test_turns_are_evenly_spaced_and_repeat_with_the_interval():
         (hashed_address("laptop", 7946).host, ""),
     ],
 )
-def test_public_network_of_an_announced_address(host, network):
+def test_public_network_is_derived_from_the_announced_address(host, network):
     assert public_network_of(host) == network

@@ -52,12 +52,12 @@ CASES = {
 
 
 @pytest.mark.parametrize(("votes", "status"), CASES.values(), ids=CASES)
-def test_decide(votes, status):
+def test_verdict_follows_from_the_votes(votes, status):
     assert decide(ballots(votes)) == status
 
 
 @pytest.mark.parametrize(("votes", "failures"), [("+", 3), ("+a", 3), ("+?", 2), ("+++", 2)])
-def test_single_voter_needs_one_more_failure(votes, failures):
+def test_single_probing_machine_needs_an_extra_failed_probe_to_report_an_outage(votes, failures):
     assert Verdict(Status.UP, ballots(votes)).required_failures == failures
 
 

@@ -41,7 +41,7 @@ def test_vote_on_another_revision_or_from_another_run_is_not_current(status):
     assert read_vote(status, "web", "shop", vote_stamp("revision", 2)) is None
 
 
-def test_votes_and_other_items_do_not_displace_each_other(status):
+def test_votes_and_other_status_items_have_separate_quotas(status):
     status.publish("fs", {str(number): StatusItem("full") for number in range(MAX_ITEMS)}, 0)
     vote = Vote(Outcome.FAILING, '"\n' * 1000)
     publish_votes(status, {f"{number:063}": (STAMP, vote) for number in range(MAX_VOTES + 1)}, 0)
@@ -77,7 +77,7 @@ def test_later_releases_may_add_fields_and_flags(status):
     assert read_vote(status, "web", "shop", "S") == Vote(Outcome.PASSING)
 
 
-def test_machine_can_opt_out_and_in_again(status):
+def test_machine_can_disable_shared_checks_and_enable_them_again(status):
     for opts_out in (True, False):
         publish_opt_out(status, opts_out, 0)
         assert ("web" in opted_out_machines(status)) == opts_out

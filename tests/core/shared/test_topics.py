@@ -48,7 +48,7 @@ def test_long_and_unprintable_facts_still_fit_in_an_entry(status):
     assert status.dropped("nas") == 0
 
 
-def test_health_survives_encoding_and_lists_its_machine_only_while_it_has_items(status):
+def test_health_round_trips_and_a_machine_is_listed_only_while_it_has_health_items(status):
     publish_health(status, {"md": Counts(warning=1, ok=2)}, [DEGRADED], 0)
     health = read_health(status, "nas")
     assert health == ({"md": Counts(warning=1, ok=2)}, {("md", "md0"): DEGRADED})
@@ -74,13 +74,13 @@ def test_item_over_the_quota_is_counted_as_omitted(status):
     assert not health.lists_all("md") and health.lists_all("disk")
 
 
-def test_unreadable_source_may_hide_items(status):
+def test_items_of_an_unreadable_health_source_count_as_possibly_hidden(status):
     engine = HealthItem("container", "Docker", State.UNKNOWN, "cannot be read")
     publish_health(status, {"container": Counts(unknown=1, is_partial=True)}, [engine], 0)
     assert not read_health(status, "nas").lists_all("container")
 
 
-def test_busiest_are_ranked_cut_to_three_and_withdrawn(status):
+def test_top_three_processes_are_published_in_order_and_can_be_withdrawn(status):
     consumers = [Consumer("process", f"p{n}", n + 0.04, 100 - n) for n in range(5)]
     publish_busiest(status, rank_consumers([*consumers, Consumer("service", "idle")], 10), 0)
     busiest = read_busiest(status, "nas")
@@ -97,7 +97,7 @@ def test_busiest_are_ranked_cut_to_three_and_withdrawn(status):
 @pytest.mark.parametrize(
     "text", ["{", "7", "[]", '"abcdefghi"', '{"md":7}', '{"md":[-1]}', "[[1,2,3,4]]", "[" * 700]
 )
-def test_malformed_texts_read_as_unknown(status, text):
+def test_malformed_status_entries_are_read_as_unknown(status, text):
     for topic, key in [("facts", "all"), ("health", "counts"), ("busiest", "cpu")]:
         status.publish(topic, {key: StatusItem(text)}, 0)
     assert read_facts(status, "nas") is None

@@ -80,7 +80,7 @@ def titles_about(site, name):
     return [part["title"] for part in parts if part["subject"]["name"] == name]
 
 
-def test_cluster_subject_is_sent_once_and_resolved_once_across_restarts(site):
+def test_cluster_wide_alert_is_sent_once_and_resolved_once_across_restarts(site):
     site.states[JOB] = "critical"
     site.wait(8)
     assert site.titles == [BROKEN]
@@ -93,7 +93,7 @@ def test_cluster_subject_is_sent_once_and_resolved_once_across_restarts(site):
     assert site.titles == [BROKEN, FIXED]
 
 
-def test_cluster_subject_has_no_machine_in_messages_and_notices(site):
+def test_cluster_wide_alert_names_no_machine_in_messages_and_notices(site):
     site.states[JOB] = "critical"
     site.wait(8)
     [part] = site.channels[0].last_alerts
@@ -132,7 +132,7 @@ def test_old_data_right_after_a_restart_is_not_reported(site):
     assert not site.alerting["n2"].evaluator.alerts
 
 
-def test_new_agent_does_not_take_an_unknown_subject_for_deleted(site):
+def test_new_agent_does_not_resolve_an_alert_whose_subject_it_has_not_received_yet(site):
     site.states[JOB] = "critical"
     site.wait(8)
     site.own_states["n3"] = {}
@@ -144,7 +144,7 @@ def test_new_agent_does_not_take_an_unknown_subject_for_deleted(site):
     assert site.titles == [BROKEN, "Resolved: job is deleted"]
 
 
-def test_part_of_a_dead_machine_keeps_its_alert(site):
+def test_alert_about_a_component_stays_open_while_its_machine_is_dead(site):
     site.states[ARRAY] = "critical"
     site.wait(8)
     site.crash("n1")
@@ -154,7 +154,7 @@ def test_part_of_a_dead_machine_keeps_its_alert(site):
     assert site.alerting["n0"].evaluator.alerts[Incident(RULE, ARRAY).key].state == "firing"
 
 
-def test_part_keeps_its_own_incident_beside_older_agents(site):
+def test_component_keeps_its_own_incident_in_a_cluster_with_older_agents(site):
     site.start("n3", release=THIS_RELEASE._replace(version="0.2.0"))
     site.set_disks(srv=99)
     site.states[ARRAY] = "critical"

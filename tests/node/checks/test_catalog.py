@@ -90,7 +90,7 @@ def test_longest_check_survives_a_key_rotation(catalogs):
         assert catalogs.second.get("shop").revision == paused.revision
 
 
-def test_check_from_an_agent_with_fewer_keys_is_reencrypted_only_with_a_majority(catalogs):
+def test_check_is_reencrypted_for_new_keys_only_while_the_agent_sees_a_majority(catalogs):
     catalogs.keyrings["n0"] = Keyring((OLD, NEW))
     catalogs.first.poll(sees_majority=True)
     catalogs.second.put(define())
@@ -149,7 +149,7 @@ def test_apply_reports_its_changes_and_a_dry_run_makes_none(catalogs):
     assert catalog.apply([]) == ([], [], [], [])
 
 
-def test_nothing_is_applied_beyond_the_limit(catalogs, monkeypatch):
+def test_apply_changes_nothing_if_the_file_exceeds_the_limit_on_checks(catalogs, monkeypatch):
     monkeypatch.setattr(catalog_module, "MAX_CHECKS", 2)
     catalog = CheckCatalog(catalogs.cluster.agents["n0"], lambda: Keyring((OLD,)))
     catalog.put(define("a"))

@@ -108,7 +108,7 @@ def test_invalid_name_is_rejected(name):
         parse_definition({"target": URL}, name)
 
 
-def test_file_may_give_a_target_alone(tmp_path):
+def test_check_in_a_file_may_consist_of_only_its_target(tmp_path):
     (tmp_path / "checks.yaml").write_text("checks:\n  db: db:5432\n  shop: {target: " + URL + "}")
     checks = read_definitions_file(tmp_path / "checks.yaml")
     assert [(check.name, check.kind) for check in checks] == [("db", "tcp"), ("shop", "http")]

@@ -262,7 +262,7 @@ def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
 
 
 @pytest.mark.verify
-def test_sites_on_one_dead_server_are_down_and_share_a_message(cluster):
+def test_sites_on_one_dead_server_are_reported_down_in_one_notification(cluster):
     start(cluster, 3, "shop", "blog", "wiki")
     for site in cluster.internet.sites.values():
         site.address, site.failure = "93.184.216.1", Cause.TIMEOUT
@@ -292,7 +292,7 @@ def test_site_that_is_known_to_be_down_does_not_hide_the_next_outage(cluster):
 
 
 @pytest.mark.verify
-def test_member_in_another_network_shows_that_the_internet_works(cluster):
+def test_answer_from_a_member_in_another_network_rules_out_a_lost_uplink(cluster):
     cluster.start("n0")
     cluster.start("n1", network="93.184.1.")
     cluster.start("n2", network="93.184.2.")
@@ -309,7 +309,7 @@ def test_member_in_another_network_shows_that_the_internet_works(cluster):
 
 @pytest.mark.verify
 @pytest.mark.parametrize("seconds", [22, 45])
-def test_minority_that_was_unplugged_causes_no_outage(cluster, seconds):
+def test_disconnected_minority_causes_no_false_check_alert(cluster, seconds):
     start(cluster, 5, is_public=False, every="10s", timeout="2s")
     minority = cluster.probers("shop")[:2]
     cluster.isolate(*minority)
@@ -435,7 +435,9 @@ def test_expiring_certificate_is_a_warning_until_it_is_renewed(cluster):
     ("action", "arguments", "outcome"),
     [("remove", (), "removed"), ("set_paused", (True,), "paused")],
 )
-def test_alert_ends_and_probes_stop_when_the_check_does(cluster, action, arguments, outcome):
+def test_alert_ends_and_probes_stop_when_the_check_is_paused_or_removed(
+    cluster, action, arguments, outcome
+):
     site = start(cluster, 3)
     site.failure = Cause.STATUS
     wait_for_alerts(cluster, 1, 60)
@@ -457,7 +459,7 @@ def test_check_can_be_silenced_by_name(cluster):
     assert cluster.check_alerts == ["blog is down: HTTP 502 (seen from 2 of 2 machines)"]
 
 
-def test_first_results_wait_for_every_machine(cluster):
+def test_adding_a_check_waits_for_a_result_from_every_probing_machine(cluster):
     cluster.start("n0", "n1", "n2")
     cluster.wait(5)
     cluster.add_check("shop").failures_by_machine["n2"] = Cause.TIMEOUT
@@ -472,7 +474,7 @@ def test_first_results_wait_for_every_machine(cluster):
 
 
 @pytest.mark.verify
-def test_first_results_name_a_machine_that_does_not_report(cluster):
+def test_adding_a_check_names_a_probing_machine_that_does_not_report(cluster):
     cluster.start("n0", "n1", "n2")
     cluster.wait(5)
     cluster.crash("n2")
@@ -481,7 +483,7 @@ def test_first_results_name_a_machine_that_does_not_report(cluster):
     assert [each["reason"] for each in row["results"]] == ["", "", "no result yet"]
 
 
-def test_time_in_a_state_survives_a_moment_without_a_verdict(cluster):
+def test_duration_of_a_check_state_is_not_reset_by_a_briefly_missing_verdict(cluster):
     start(cluster, 1)
     assert cluster.row("shop")["since_seconds"] is None  # it may have been up before the start
     cluster.wait(40)
@@ -495,7 +497,7 @@ def test_time_in_a_state_survives_a_moment_without_a_verdict(cluster):
 
 
 @pytest.mark.verify
-def test_one_machine_runs_the_most_checks_with_bounded_concurrency(cluster):
+def test_one_machine_runs_the_maximum_number_of_checks_with_bounded_concurrency(cluster):
     cluster.start("n0")
     for number in range(MAX_CHECKS):
         cluster.add_check(f"site{number}").seconds = 9

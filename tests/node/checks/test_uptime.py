@@ -69,7 +69,7 @@ def test_each_period_covers_only_its_own_days(harness):
     assert result["days"] == [None] * 27 + [1.0, None, 1.0]
 
 
-def test_own_checks_of_different_machines_are_separate(harness):
+def test_local_checks_of_different_machines_have_separate_uptime(harness):
     harness.spend(100, row("up", node="a"), row("down", node="b"))
     uptimes = [harness.read(node=node)["uptime"]["1d"] for node in ("a", "b", None)]
     assert uptimes == [1.0, 0.0, None]
@@ -91,7 +91,7 @@ def test_wrong_clock_does_not_erase_the_record(harness):
     assert harness.read()["uptime"]["90d"] == 0.0
 
 
-def test_removed_check_makes_room_and_the_limit_is_reported(harness, monkeypatch):
+def test_uptime_log_evicts_removed_checks_and_reports_when_it_is_full(harness, monkeypatch):
     monkeypatch.setattr(uptime_module, "MAX_CHECKS", 2)
     harness.spend(30, row("up", "old"))
     harness.spend(30, *(row("up", name) for name in "abc"))

@@ -59,7 +59,7 @@ CASES = {
 
 
 @pytest.mark.parametrize(("probes", "outcomes"), CASES.values(), ids=CASES)
-def test_outcome_after_each_probe(voter, probes, outcomes):
+def test_vote_follows_from_the_sequence_of_probe_results(voter, probes, outcomes):
     assert [record(voter, *probe).outcome for probe in probes] == outcomes
 
 

@@ -43,7 +43,7 @@ def accept(service, token_file):
     return lambda *words: run("accept", *words, *options)
 
 
-def test_accept_list_and_undo(accept):
+def test_accept_command_accepts_lists_and_withdraws_a_problem(accept):
     assert accept("me", "md0").output == (
         "Accepted on me: md0 is degraded: 1 of 2 disks. It alerts again if it gets worse.\n"
     )

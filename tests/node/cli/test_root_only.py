@@ -54,14 +54,16 @@ def check(top):
         (lambda path: path.chmod(0o757), "is writable by all users"),
     ],
 )
-def test_any_step_that_another_user_can_change_is_refused(top, path, change, problem):
+def test_path_is_refused_if_another_user_can_change_any_of_its_components(
+    top, path, change, problem
+):
     check(top)
     change(top / path)
     with pytest.raises(NotRootOnlyError, match=re.escape(f"{top / path} {problem}")):
         check(top)
 
 
-def test_sticky_directory_is_accepted_only_on_the_way_to_an_entry_of_root(top):
+def test_sticky_parent_directory_is_accepted_only_if_root_owns_the_entry_in_it(top):
     (top / "links").chmod(0o1777)
     check(top)
     os.lchown(top / "links/python", USER, 0)

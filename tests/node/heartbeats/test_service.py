@@ -98,7 +98,7 @@ def test_job_that_never_reports_is_late_once_and_recovers_once(site):
     assert site.titles[1:] == ["Resolved: job is no longer late"]
 
 
-def test_failure_is_sent_although_the_agent_that_took_the_ping_dies(site):
+def test_job_failure_is_notified_even_if_the_agent_that_received_the_ping_dies(site):
     site.add()
     assert site.ping("/3", node="n1") == 200
     site.crash("n1")
@@ -169,7 +169,7 @@ def test_pausing_or_removing_resolves_the_alert(site, method, path, title):
     assert site.titles == [FAILED, title]
 
 
-def test_unreadable_definition_is_not_taken_for_removed(site):
+def test_unreadable_heartbeat_definition_does_not_count_as_removed(site):
     site.add()
     site.ping("/3")
     site.wait(8)
@@ -231,7 +231,7 @@ def test_job_whose_pings_were_lost_can_still_become_late(site, monkeypatch, has_
     assert title.startswith("job is late")
 
 
-def test_token_is_shown_only_to_admins_and_allows_nothing_else(site):
+def test_ping_token_is_shown_only_to_admins_and_authorizes_only_pings(site):
     site.add()
     token = site.job.token
     _, as_admin = site.request("GET", "/v1/heartbeats", token="admin")
@@ -257,7 +257,7 @@ def test_ping_errors_have_their_own_status(site):
     assert site.request("GET", "/ping/wrong", node="n3")[0] == 503
 
 
-def test_name_of_a_check_and_unknown_names_are_refused(site):
+def test_heartbeat_commands_refuse_the_name_of_a_check_and_unknown_names(site):
     site.add()
     body = {"name": "shop", "every": "1d"}
     assert site.request("POST", "/v1/heartbeats", body, "admin")[0] == 409

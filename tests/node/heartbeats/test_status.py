@@ -40,7 +40,7 @@ def unix(text):
         ("30 * * * *", "2026-10-25 02:31+02:00", "2026-10-25 02:30+01:00"),
     ],
 )
-def test_next_cron_run(expression, last_ping, due):
+def test_next_run_follows_from_the_cron_schedule(expression, last_ping, due):
     assert Cron(expression, "Europe/Berlin").next_due(unix(last_ping)) == unix(due)
 
 

@@ -556,7 +556,9 @@ def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
     )
 
 
-def test_check_has_values_across_spans_and_events_without_a_machine(harness: Harness) -> None:
+def test_history_of_a_check_spans_several_blocks_and_its_events_name_no_machine(
+    harness: Harness,
+) -> None:
     harness.history.record_subjects(CHECK_METRICS, {("check", "shop"): (100.0, 20.0)})
     harness.wait(400)
     harness.history.record_subjects(CHECK_METRICS, {("check", "shop"): (0.0, None)})

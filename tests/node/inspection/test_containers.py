@@ -147,7 +147,7 @@ def test_crash_loop_continues_while_docker_waits_to_restart_the_container(host):
     assert host.inspect()["web"][0] == "failing"
 
 
-def test_containers_of_an_engine_whose_socket_disappears_are_unread_for_a_day(host):
+def test_containers_are_unknown_for_a_day_after_the_socket_of_their_engine_disappears(host):
     serve(host, "exited", code=1)
     assert (host.inspect()["web"][0], host.unread_kinds) == ("failing", set())
     (host.root / DOCKER).unlink()

@@ -97,7 +97,7 @@ def test_damaged_counters_are_replaced_but_those_of_a_later_release_are_kept(
         ('{"version": 99}', "a later release"),
     ],
 )
-def test_old_or_unusable_file_is_reported_and_proves_no_recovery(host, text, reason):
+def test_stale_or_damaged_results_file_is_reported_and_resolves_no_problem(host, text, reason):
     run_service(host)
     host.write("proc/mdstat", DEGRADED)
     if text is None:

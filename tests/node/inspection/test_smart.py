@@ -195,5 +195,5 @@ def test_smartctl_is_not_started_without_access_to_the_disk(host, monkeypatch):
         (nvme(percentage_used=90), nvme(percentage_used=91)),
     ],
 )
-def test_damage_grows_when_a_warning_gets_worse(before, after):
+def test_damage_score_of_a_disk_grows_when_its_warning_gets_worse(before, after):
     assert judge_disk(before, {}, 0).damage < judge_disk(after, {}, 0).damage

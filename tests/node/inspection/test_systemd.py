@@ -97,7 +97,7 @@ def test_systemctl_is_asked_only_about_services_that_have_restarted(host):
     assert host.commands[-1].endswith(" -- app.service")
 
 
-def test_failed_unit_is_read_on_every_run_because_reset_failed_leaves_no_trace(host):
+def test_failed_unit_is_queried_on_every_run_so_that_a_reset_is_noticed(host):
     serve(host, active="failed", sub="failed")
     record_start(host, "cron.service")
     assert host.inspect()["app.service"][0] == "failing"

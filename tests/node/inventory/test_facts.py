@@ -79,7 +79,7 @@ def test_missing_files_give_unknown_facts(tmp_path):
     ],
     ids=["no evidence", "marker", "kernel installed since boot", "automount"],
 )
-def test_pending_reboot(read, files, expected):
+def test_pending_reboot_is_detected(read, files, expected):
     assert read(files).reboot_pending is expected
 
 
@@ -106,7 +106,7 @@ def test_kernel_installed_before_boot_needs_no_reboot(read, monkeypatch):
         ("", None),
     ],
 )
-def test_processor_name(cpuinfo, expected):
+def test_processor_name_is_read_from_cpuinfo(cpuinfo, expected):
     assert parse_processor(cpuinfo) == expected
 
 

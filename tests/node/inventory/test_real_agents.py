@@ -20,7 +20,7 @@ pytestmark = pytest.mark.verify
 BUSIEST = [Usage("process", "<b>postgres", 40.0, 10**9)]
 
 
-def test_degraded_array_is_notified_shown_elsewhere_and_accepted(tmp_path):
+def test_degraded_array_raises_an_alert_that_a_peer_can_show_and_accept(tmp_path):
     root = tmp_path / "nas"
     key_file = write_secret(tmp_path, Key.generate().text, "cluster.key")
     webhook = WebhookServer()

@@ -53,7 +53,7 @@ def test_healthy_items_are_only_counted(machine):
     assert machine.health.counts == {"unit": Counts(ok=1), "container": Counts(ok=2)}
 
 
-def test_only_units_are_preexisting_at_first_sight(machine):
+def test_only_systemd_units_count_as_already_failed_when_first_inspected(machine):
     listed = machine.see(FAILED_UNIT, UNHEALTHY, item("disk", "sda", "failing"))
     assert [name for name, each in listed.items() if each.preexisting] == ["old.service"]
 
@@ -65,7 +65,7 @@ def test_unit_that_fails_during_a_restart_of_the_agent_is_new(machine):
     assert listed["old.service"].preexisting and not listed["ssh.service"].preexisting
 
 
-def test_first_sight_of_units_is_when_they_become_readable(machine):
+def test_units_count_as_first_inspected_when_systemd_becomes_readable(machine):
     machine.see(item("unit", "systemd", "unknown"), unread=["unit"])
     assert machine.see(SSH, FAILED_UNIT)["old.service"].preexisting
 
@@ -78,7 +78,7 @@ def test_preexisting_unit_alerts_after_a_lasting_recovery(machine, seconds_ok, i
     assert machine.see(SSH, FAILED_UNIT)["old.service"].preexisting is is_preexisting
 
 
-def test_unreadable_source_is_new_only_if_it_was_readable_before(machine):
+def test_unreadable_source_is_a_new_problem_only_if_it_was_readable_before(machine):
     assert machine.see(NO_DOCKER, unread=["container"])["Docker"].preexisting
     machine.see(WEB)
     machine.see(WEB, after=600)
@@ -100,7 +100,7 @@ def test_problem_behind_an_unreadable_source_is_unknown_until_it_is_seen_again(m
     assert listed["web"].state is State.OK and listed["job"].is_gone
 
 
-def test_unreadable_disk_is_new_only_if_that_disk_was_readable_before(machine):
+def test_unreadable_disk_is_a_new_problem_only_if_that_disk_was_readable_before(machine):
     machine.see(item("disk", "sda"))
     machine.restart()
     listed = machine.see(item("disk", "sda", "unknown"), item("disk", "sdb", "unknown"))
@@ -130,7 +130,7 @@ def test_failed_unit_that_is_reset_has_recovered_but_a_vanished_disk_has_not(mac
     assert listed["sda"].is_gone and not listed["old.service"].is_gone
 
 
-def test_unit_has_not_recovered_when_units_are_switched_off_and_is_old_afterwards(machine):
+def test_disabling_the_systemd_source_neither_resolves_nor_renews_a_failed_unit(machine):
     machine.see(SSH)
     machine.see(SSH, FAILED_UNIT)
     machine.kinds = ["md"]
@@ -171,7 +171,7 @@ def test_pool_with_data_errors_gets_worse_with_a_lost_disk_and_when_it_is_unusab
     assert first < second < third
 
 
-def test_too_many_problems_keep_storage_and_unaccepted_ones_and_count_the_rest(machine):
+def test_storage_and_unaccepted_problems_are_kept_first_when_there_are_too_many(machine):
     crowd = [item("container", f"c{number:03}", "failing") for number in range(100)]
     machine.accepted = {
         ("container", "c000"): HealthItem("container", "c000", State.FAILING, "is running")

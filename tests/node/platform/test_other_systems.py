@@ -46,7 +46,9 @@ def commands_in_another_thread(monkeypatch):
     monkeypatch.setattr(event_loop, "IS_WINDOWS", True)
 
 
-def test_command_in_another_thread_polls_the_caller_in_its_own(commands_in_another_thread):
+def test_command_run_in_a_worker_thread_polls_its_callback_in_the_calling_thread(
+    commands_in_another_thread,
+):
     threads = []
 
     def keep_stdin_open():

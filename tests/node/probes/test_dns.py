@@ -75,7 +75,7 @@ def test_missing_name_and_missing_record_are_different_failures(server):
     assert outcome("dns:a..test") == (Cause.UNKNOWN_HOST, "a..test is not a valid host name")
 
 
-def test_error_counts_against_a_named_server_but_not_against_the_name(server):
+def test_dns_server_error_fails_the_check_only_if_the_target_names_that_server(server):
     server.rcode = dns.rcode.SERVFAIL
     assert outcome("dns:shop.test") == (Cause.RESOLVER, "the lookup of shop.test failed: SERVFAIL")
     reason = f"the DNS server 127.0.0.1:{server.port} answered with SERVFAIL for shop.test"

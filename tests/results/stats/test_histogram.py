@@ -88,7 +88,7 @@ def test_value_beyond_the_last_bin_is_still_the_maximum() -> None:
     assert counted.maximum == counted.quantile(1.0) == 10 * MAX_VALUE
 
 
-def test_add_spans_rounding_never_gives_negative_or_misplaced_counts() -> None:
+def test_rounding_of_time_weighted_values_never_gives_negative_or_misplaced_counts() -> None:
     """A total of half a microsecond can round either way, depending on the order of summation."""
     for seed in range(50):
         random = np.random.default_rng(seed)

@@ -174,7 +174,7 @@ def test_sweeps_without_a_common_run_are_refused(make_sweep: MakeSweep) -> None:
         compared(first, second)
 
 
-def test_is_sweep_store_distinguishes_sweeps_from_runs(
+def test_database_of_sweeps_is_distinguished_from_a_database_of_runs(
     make_sweep: MakeSweep, tmp_path: Path
 ) -> None:
     with (

@@ -18,7 +18,7 @@ GENERATIONS = st.lists(st.integers(1, 4), min_size=2, max_size=30)
 
 
 @given(GENERATIONS)
-def test_every_generation_has_a_slot_sorted_by_key(
+def test_every_node_generation_has_a_storage_index_in_key_order(
     generations: Sequence[int],
 ) -> None:
     table = Generations.of(generations)
@@ -39,7 +39,7 @@ def test_every_generation_has_a_slot_sorted_by_key(
     assert table.has_restarts == (max(generations) > 1)
 
 
-def test_slots_equal_node_indexes_without_restarts() -> None:
+def test_storage_index_of_a_node_equals_its_number_if_no_node_restarts() -> None:
     table = Generations.of([1] * 7)
     assert table.slots == [[node] for node in range(7)]
     assert table.origins == node_identities(7)

@@ -92,7 +92,7 @@ def test_random_loss_sets_no_rate_limit():
         assert not any(node.congestion.rate for node in driver.nodes)
 
 
-def test_fast_node_promptly_denies_a_guess_that_it_is_slow():
+def test_fast_node_promptly_corrects_a_false_report_that_its_link_is_slow():
     driver = cluster(nodes=12, network={"latency": "20 ms"})
     driver.clock.run_to(20 * SECOND)
     guesser, subject = driver.nodes[:2]

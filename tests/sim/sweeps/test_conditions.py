@@ -95,7 +95,7 @@ def test_evaluation_error_names_the_point(text: str) -> None:
         ({"a": 1}, ('{"a": 1}', "")),
     ],
 )
-def test_to_plain_value_converts_quantities_to_numbers(
+def test_quantities_with_units_are_converted_to_plain_numbers(
     value: object, expected: tuple[object, str]
 ) -> None:
     assert to_plain_value(value) == expected

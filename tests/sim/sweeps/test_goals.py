@@ -65,7 +65,9 @@ def test_arbitrary_text_parses_or_raises_a_goal_error(text: str) -> None:
 
 
 @given(goals(), st.floats(allow_nan=False))
-def test_shortfall_is_zero_exactly_when_the_goal_is_met(goal: Goal, value: float) -> None:
+def test_distance_from_a_goal_is_zero_exactly_when_the_goal_is_met(
+    goal: Goal, value: float
+) -> None:
     met = value <= goal.limit if goal.relation == "<=" else value >= goal.limit
     assume(met or abs(value - goal.limit) > 1e-300)  # smaller distances vanish in a share
     assert (goal.shortfall(value) == 0) == met
