@@ -202,7 +202,7 @@ class Agent(asyncio.DatagramProtocol):
 
     @property
     def identity(self) -> Identity:
-        """The node's current identity, which `ConflictResolver` may replace."""
+        """This node's current name, address and generation. `ConflictResolver` may change them."""
         return self.replica.identity
 
     @property
@@ -245,7 +245,10 @@ class Agent(asyncio.DatagramProtocol):
         self._codec = Codec(cluster)
 
     def set_description(self, metrics: Sequence[Metric], about: str) -> None:
-        """Publish these metrics from now on, and announce `about` as the node's description."""
+        """Publish these metrics from now on, and announce the node's new description.
+
+        `about` is the description: the node's metrics and tags, encoded as text.
+        """
         self.metrics = tuple(metrics)
         self.node.set_metrics(metrics)
         if about != self.identity.about:
@@ -261,13 +264,13 @@ class Agent(asyncio.DatagramProtocol):
         self.refresh_peers()
 
     def refresh_peers(self) -> None:
-        """Pass the current peer list to the node. Call this after changing `peers`."""
+        """Pass the peer list to the gossip protocol. Call this after changing `self.peers`."""
         self.node.peers = self.peers.list
 
     # Starting and stopping
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Store the transport, and start unless `start_deferred` is set."""
+        """Store the transport, and start gossiping unless `self.start_deferred` is set."""
         self._transport = cast(asyncio.DatagramTransport, transport)
         if not self.start_deferred:
             self.start()
@@ -308,7 +311,7 @@ class Agent(asyncio.DatagramProtocol):
         """
         target = self.replica.latest.current(name)
         if target is None:
-            raise QueryError(f"this agent knows no node {name!r}")
+            raise QueryError(f"this agent does not know a node named {name!r}")
         if self._transport is None:
             raise QueryError("this agent is not gossiping")
         number = self.node.query(target.key, level, within, self.now_ns())
@@ -332,7 +335,10 @@ class Agent(asyncio.DatagramProtocol):
         return self._encrypt(self._codec.encode(ping, self.replica, self.now_ns()))
 
     def send_nat_probes(self, peers: Sequence[Address]) -> None:
-        """Ask peers which source address they see for this node. Replies go to `nat_probes`."""
+        """Ask peers which source address they see for this node.
+
+        Their replies are collected in the attribute `nat_probes`.
+        """
         sends_trials = {}
         for peer in peers:
             key = self.replica.key_at(peer)
@@ -450,7 +456,7 @@ class Agent(asyncio.DatagramProtocol):
     def _record_source(
         self, message: Message, announced: Address | None, source: Address, now: int
     ) -> Address:
-        """Record the source of a message that was not relayed, and return the peer that sent it."""
+        """Record where a direct (not relayed) message came from. Return its sender's address."""
         # Another node may have taken over the sender's announced address.
         if announced is None or self.replica.key_at(announced) != message.sender:
             return self.routes.record_source(None, source)
@@ -494,7 +500,7 @@ class Agent(asyncio.DatagramProtocol):
         )
 
     def _update_known_peers(self) -> None:
-        """Update the peer list after nodes were added to or removed from the replica."""
+        """Update the peer list after this agent has learned of new nodes or dropped old ones."""
         identities = self.replica.latest.identities()
         others = [identity for identity in identities if identity.key != self.replica.key]
         self.peers.set_known(identity.address for identity in others)
@@ -554,7 +560,10 @@ class Agent(asyncio.DatagramProtocol):
             self.last_round = now
 
     def _renew_identity(self, now: int) -> None:
-        """Switch to a new identity if the address changed or peers reject the current one."""
+        """Announce this node anew if its address changed or peers reject its current identity.
+
+        A node's identity consists of its name, address, generation number and description.
+        """
         previous = self.identity
         was_rate_limited = self._resolver.is_rate_limited
         reason = self._resolver.renew(now)
@@ -657,9 +666,9 @@ class Agent(asyncio.DatagramProtocol):
         self.send_from_new_port(self._encrypt(payload), peer)
 
     def _send_challenge(self, payload: bytes, address: Address) -> None:
-        """Send a path challenge or response to exactly this address.
+        """Send a challenge or response that tests a network path to exactly this address.
 
-        Errors are ignored, because they only show that the path does not work.
+        Send errors are ignored, because they only show that the path does not work.
         """
         if self._transport is not None:
             data = self._encrypt(payload)

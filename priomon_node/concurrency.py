@@ -41,26 +41,26 @@ _tick_offset = 0.0  # the fraction of a second, in event loop time, at which tic
 
 
 def align_ticks(when: float) -> None:
-    """Align the ticks of periodic tasks (see `next_tick`) with the event loop time `when`.
+    """Shift the wake-up times of periodic tasks so that one falls on the event loop time `when`.
 
-    Pass a time at which the process has to wake up anyway.
+    Pass a time at which the process has to wake up anyway. See `next_tick`.
     """
     global _tick_offset
     _tick_offset = when % 1.0
 
 
 def next_tick(seconds: float) -> float:
-    """Return the event loop time of the tick that is closest to `seconds` from now.
+    """Return the event loop time at which a task with a period of `seconds` should next wake up.
 
-    Ticks are multiples of `seconds`. Periodic tasks that wait for ticks share their wake-ups, which
-    saves CPU time on an idle machine.
+    The result is the multiple of `seconds` (a "tick") that is closest to one period from now.
+    Periodic tasks thus wake up together, which saves CPU time on an idle machine.
     """
     now = asyncio.get_running_loop().time() - _tick_offset
     return (now / seconds + 1.5) // 1 * seconds + _tick_offset
 
 
 async def sleep_until_tick(seconds: float) -> None:
-    """Sleep for about `seconds`, until the time given by `next_tick`."""
+    """Sleep for about `seconds`, waking together with other periodic tasks; see `next_tick`."""
     await asyncio.sleep(next_tick(seconds) - asyncio.get_running_loop().time())
 
 
@@ -342,5 +342,5 @@ async def _read_until_exit(
 def check_output_size(output: bytes) -> bytes:
     """Return `output`, or raise `ValueError` if it is longer than `MAX_OUTPUT_BYTES`."""
     if len(output) > MAX_OUTPUT_BYTES:
-        raise ValueError(f"found more than {MAX_OUTPUT_BYTES} bytes")
+        raise ValueError(f"the output has more than {MAX_OUTPUT_BYTES} bytes")
     return output

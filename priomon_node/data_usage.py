@@ -73,7 +73,7 @@ class DataUsage:
         self._has_warned = False
 
     def set_budget(self, budget: int) -> None:
-        """Change the budget, and lift the throttle until the next `update`."""
+        """Set the monthly data budget in bytes, and stop throttling until the next `update`."""
         self.budget = budget
         self._agent.node.strategy.thrift = 1
 
@@ -84,7 +84,7 @@ class DataUsage:
 
     @property
     def required_budget(self) -> int | None:
-        """The smallest budget that this cluster needs, or None if the current budget is enough."""
+        """The smallest monthly data budget that would suffice, or None if the current one does."""
         replica = self._agent.replica
         if replica.pace(replica.key) <= MAX_VALUE_AGE_NS:
             return None

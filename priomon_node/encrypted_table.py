@@ -130,8 +130,9 @@ class EncryptedTable(Generic[Record]):
     def poll(self, sees_majority: bool) -> None:
         """Re-encrypt records that a current key cannot decrypt. Call this about once a second.
 
-        A machine that is cut off waits, because its write would undo changes that it has missed. It
-        makes an exception only for records that its new keys could not read at all.
+        A machine that cannot reach a majority (`sees_majority`) postpones this, because its write
+        could undo changes that it has missed. Only records that none of its new keys can decrypt
+        are re-encrypted regardless.
         """
         self._sees_majority = sees_majority
         self.read()
@@ -144,7 +145,7 @@ class EncryptedTable(Generic[Record]):
         return self._agent.now_ns() + round(uniform(*REENCRYPT_INTERVAL_SECONDS) * SECOND)
 
     def _reencrypt(self, old_keyring: Keyring) -> None:
-        """Encrypt the records for all current keys, reading them with `old_keyring`."""
+        """Decrypt the records with `old_keyring`, and encrypt them again for all current keys."""
         keyring = self._keyring()
         old_ids = {key.id for key in old_keyring.keys}
         if keyring is None or old_ids.isdisjoint(key.id for key in keyring.keys):

@@ -51,8 +51,8 @@ async def raise_when_broken(get_agent: Callable[[], Agent]) -> None:
         limit = max(MAX_MISSED_PERIODS * agent.period, MAX_FAILING_NS)
         if agent.failing_since is not None and agent.now_ns() - agent.failing_since > limit:
             raise PriomonError(
-                f"the protocol has failed for {limit / SECOND:.0f} s; "
-                "see the log, and restart the agent"
+                f"gossip rounds have been failing for {limit / SECOND:.0f} s; see the log, "
+                "and restart the agent"
             )
 
 

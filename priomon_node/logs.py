@@ -52,10 +52,11 @@ def event_type_name(event: Event) -> str:
 
 
 def logged_event_name(event: Event, identity: Identity | None) -> str:
-    """Return the name under which an event is logged. `identity` is the node's current identity.
+    """Return the name under which a membership event is logged.
 
-    A node that changes its identity while running, for example after moving to another address, is
-    logged as "renewed" instead of "restarted".
+    `identity` is the affected node's current name, address and generation. A node that gets a new
+    generation while running, for example after an address change, is logged as "renewed" instead of
+    "restarted".
     """
     # A renewal increments the generation by one, whereas a restart adds at least two.
     if (
@@ -79,7 +80,7 @@ def event_fields(event: Event) -> dict[str, Any]:
 def describe_identity_change(
     previous: Identity, current: Identity, conflicting: Identity | None, reason: str
 ) -> tuple[str, dict[str, Any]]:
-    """Return the event name and fields that report a change of this node's identity.
+    """Return the log event (name, fields) for a change of this node's address or generation.
 
     `conflicting` is another node with the same name, if there is one.
     """

@@ -87,7 +87,10 @@ def _join(*texts: str | None) -> str:
 
 
 def describe_health(health: Health, accepted: Callable[[HealthItem], bool]) -> Json:
-    """Return a machine's counts, and its items that are not ok: worst first, accepted ones last."""
+    """Return a machine's number of items per kind, and a list of its unhealthy items.
+
+    The list has the worst items first and the accepted problems last.
+    """
     problems = sorted(health.problems, key=lambda item: (accepted(item), -item.state.rank))
     states = [item.state for item in problems if not accepted(item)]
     if health.omitted:
@@ -122,7 +125,7 @@ def _describe_item(item: HealthItem, accepted: bool) -> Json:
 
 
 def _in_display_order(counts: Mapping[str, Counts]) -> list[tuple[str, Counts]]:
-    """Return the kinds that have items, with their counts."""
+    """Return (kind, counts) for each kind of item that the machine has, in display order."""
     known_first = ((kind, counts.get(kind, Counts())) for kind in {**NOUNS, **counts})
     return [(kind, each) for kind, each in known_first if each.ok or each.not_ok]
 
@@ -153,7 +156,7 @@ def _summarize_kind(noun: str, counts: Counts) -> str:
 
 
 def describe_busiest(busiest: Busiest, note: str = "") -> Json:
-    """Return {cpu, memory, note}. Both lists have the fields of `Consumer`."""
+    """Return the busiest processes as {cpu, memory, note}. Entries have `Consumer`'s fields."""
     lists = {
         metric: [consumer._asdict() for consumer in busiest.get(metric, ())]
         for metric in FIELD_BY_METRIC

@@ -233,7 +233,7 @@ def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
 
 
 def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
-    """Return a machine's identity and state, without its values.
+    """Return a machine's name, address and state as JSON, without its metric values.
 
     These keys can be None: `release` if the node is too old to report it, `age_seconds` if it has
     no sample, `state` if failure detection is off, and `state_seconds` if its state never changed.

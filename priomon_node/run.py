@@ -364,7 +364,7 @@ class Program:
         return tasks
 
     def periodic_checks(self) -> dict[str, Callable[[], object]]:
-        """Return the functions that the supervisor calls once a second, by name."""
+        """Return the housekeeping functions that the supervisor calls once a second, by name."""
         return {
             "members": self._update_members,
             "file systems": self._publish_filesystems,
@@ -502,7 +502,7 @@ class Program:
         return errors
 
     def warnings(self) -> list[str]:
-        """Return a warning for each reload error, because the error would also break a restart."""
+        """Return a warning for each error of the last reload, as a restart would fail on it too."""
         return [
             f"The settings cannot be reloaded: {'; '.join(message.splitlines())}."
             for message in self.reload_errors

@@ -37,7 +37,7 @@ _ADVICE = {
 
 
 class SharedState:
-    """Connects an agent's shared stores to its measurements and its state directory."""
+    """Publishes this machine's status to the cluster, and saves replicated data to disk."""
 
     def __init__(self, agent: Agent, state: StateDirectory) -> None:
         self._agent = agent

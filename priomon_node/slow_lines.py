@@ -18,7 +18,7 @@ RULE = "slow_line"  # identifies the notices of this module
 
 
 def slow_lines(agent: Agent) -> list[Json]:
-    """Return the link state of each live machine that limits its sending rate, sorted by name."""
+    """Return an entry for each live machine that is throttled by a slow network link, by name."""
     departed = () if agent.watch is None else agent.watch.membership.departed
     lines = []
     for key, line in agent.node.congestion.slow_lines(agent.now_ns()).items():
@@ -37,7 +37,7 @@ def slow_lines(agent: Agent) -> list[Json]:
 
 
 def describe_slow_line(line: Json) -> str:
-    """Describe a congested network link, given as an entry of `slow_lines`, in one sentence."""
+    """Describe a slow network link in one sentence, given its entry from `slow_lines`."""
     kilobits = round(line["rate_bytes_per_second"] * 8 / 1000, 1)
     subject = f"{line['node']} has a slow line ({kilobits:g} kbit/s)"
     behind = format_duration(line["behind_seconds"])

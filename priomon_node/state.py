@@ -91,10 +91,11 @@ class StateDirectory:
             )
 
     async def next_generation(self, now: int) -> int:
-        """Choose and save the generation for this start. `now` is the Unix time in milliseconds.
+        """Choose and save the generation, a number that must increase with every agent start.
 
-        The generation must increase with every start. The clock can go back and the saved
-        generation can be lost, so this uses the higher of the two.
+        `now` is the Unix time in milliseconds. The result is based on `now` or on the saved
+        generation, whichever is higher, because the clock can go back and the saved value can be
+        lost.
         """
         previous = await self.read(GENERATION) or 0
         # Skip previous + 1, which marks an identity change without a restart (`logged_event_name`).
@@ -159,7 +160,7 @@ class StateDirectory:
         return content
 
     async def write(self, stored: Stored[Any], content: Any) -> None:
-        """Replace the content of a file. On an error, set `failure` instead of raising."""
+        """Replace the content of a file. An error is stored in `self.failure` instead of raised."""
         if self._folder is None or stored.name in self._newer_files:
             return
         file = self._folder / stored.name
@@ -251,7 +252,7 @@ def encode_peers(addresses: Iterable[Address]) -> Any:
 
 def _parse_generation(content: Any) -> int:
     if not isinstance(content, int) or not 0 <= content < MAX_GENERATION:
-        raise ValueError(f"expected a generation, found {content!r}")
+        raise ValueError(f"expected the agent's saved generation number, found {content!r}")
     return content
 
 

@@ -53,7 +53,7 @@ class Stored(Generic[Content]):
             version = content.pop("version", 0) if isinstance(content, dict) else 0
             if version > newest:
                 raise NewerVersionError(
-                    f"a later release of PrioMon wrote it in version {version}, "
+                    f"a later release of PrioMon wrote the file in format version {version}, "
                     f"and this release reads up to version {newest}"
                 )
             for migrate in self.migrations[version:]:

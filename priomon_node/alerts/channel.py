@@ -26,7 +26,7 @@ DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # by URL scheme; all ot
 
 
 class Part(TypedDict):
-    """One alert in a message."""
+    """The details of one alert within a notification, which can cover several alerts."""
 
     rule: str
     node: str  # empty for a check or heartbeat

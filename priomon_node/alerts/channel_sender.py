@@ -62,16 +62,16 @@ class ChannelSender:
 
     @property
     def may_send(self) -> bool:
-        """Whether sending is allowed, which is the case unless a Retry-After delay is running."""
+        """Whether the channel may send now. It may not while a Retry-After delay is running."""
         return self._clock() >= self._paused_until
 
     @property
     def backlog_changes(self) -> list[Change]:
-        """The backlog as (incident, whether it fires) pairs."""
+        """The notifications that await a retry, as (incident, is_firing) pairs."""
         return [(incident, part["state"] == "firing") for incident, part in self.backlog.items()]
 
     def start_retry(self) -> bool:
-        """Return whether a retry is due, and if so postpone the next one to avoid overlap."""
+        """Return whether a retry is due. If so, postpone the next retry so that none overlap."""
         if self._clock() < self._retry_at:
             return False
         is_due = self._failures > 0  # without a backlog, a retry only probes the server
@@ -121,9 +121,10 @@ class ChannelSender:
         is_current: Callable[[], bool] = lambda: True,
         is_repeat: bool = False,
     ) -> None:
-        """Send a message and record the result. Raises `ChannelError`.
+        """Send a notification and record the result. Raises `ChannelError`.
 
-        Sending is aborted if `is_current` returns False. A successful repeat is not logged.
+        Sending is aborted if `is_current` returns False. `is_repeat` marks a periodic resend, whose
+        success is not logged.
         """
         message = self._compose(parts)
         if not self.may_send:
@@ -155,7 +156,7 @@ class ChannelSender:
             self._log.warning("channel fails", channel=self.channel, reason=error, advice=advice)
 
     async def probe(self) -> None:
-        """Reset the channel's failure state if its unreachable server accepts connections again."""
+        """Test an unreachable server again, and clear the channel's failures if it is back."""
         if self._is_unreachable and await self._transport.is_reachable(self.channel):
             self.result = None
             self._failures = 0

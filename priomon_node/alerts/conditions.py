@@ -86,9 +86,9 @@ class Finding(NamedTuple):
 
 
 def incident_of(rule: Rule, subject: Subject) -> Incident:
-    """Return the incident for a rule and a subject.
+    """Return the incident that identifies alerts of `rule` about `subject`, such as a machine.
 
-    The built-in rules `away` and `down` share one incident.
+    The built-in rules `away` and `down` map to the same incident.
     """
     is_away = rule.name == AWAY and not rule.metric
     return Incident(DOWN if is_away else rule.name, subject)
@@ -96,7 +96,7 @@ def incident_of(rule: Rule, subject: Subject) -> Incident:
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """The inputs of one evaluation, with methods that apply the rules to a machine."""
+    """A snapshot of the cluster's state, with methods that test alert rules against a machine."""
 
     rules: Mapping[str, Sequence[Rule]]  # as returned by `group_rules`
     trends: Mapping[str, Trend]  # by incident
@@ -114,7 +114,7 @@ class Conditions:
         return rules
 
     def findings(self, machine: Machine) -> dict[str, Finding]:
-        """Return the conditions that hold on a machine, by incident."""
+        """Return a finding for each rule whose condition holds on a machine, by incident key."""
         return {
             incident_of(finding.rule, finding.subject).key: finding
             for finding in self._findings(machine)
@@ -208,7 +208,10 @@ class Conditions:
     def _is_harmless_swap(
         self, rule: Rule, incident: str, machine: Machine, metric: Metric
     ) -> bool:
-        """Return whether swap is at its default alarm threshold while memory is plentiful."""
+        """Return whether a swap alert should be suppressed because memory is plentiful.
+
+        Only alerts that use the default swap threshold are suppressed.
+        """
         is_default = (metric.name, metric.unit, metric.alarm) == (SWAP.name, SWAP.unit, SWAP.alarm)
         memory = machine.readings.get(MEMORY.name)
         if not is_default or rule.has_threshold or memory is None:
@@ -233,7 +236,10 @@ class Conditions:
         return finding._replace(part=subject, value=percent)
 
     def _urgent_trend(self, rule: Rule, incident: str) -> Trend | None:
-        """Return the incident's trend if it will reach the threshold in `rule.within` seconds."""
+        """Return the incident's forecast if it reaches the threshold soon enough, or else None.
+
+        The limit is `rule.within` seconds, and twice that once the alert is active.
+        """
         trend = self.trends.get(incident)
         if trend is None or not rule.within:
             return None

@@ -80,7 +80,7 @@ class Dispatcher:
         return list(self._senders)
 
     def set_channels(self, channels: Sequence[Channel], audience: str = MACHINES) -> None:
-        """Replace the channels of an audience."""
+        """Replace this machine's or the cluster's notification channels, as `audience` selects."""
         self._channels[audience] = channels
         unused = self._senders
         self._senders = {}
@@ -120,9 +120,10 @@ class Dispatcher:
                 sender.backlog |= self._restored.pop(_fingerprint(channel), {})
 
     def _senders_of(self, audience: str) -> list[ChannelSender]:
-        """Return the senders of an audience's channels.
+        """Return the senders for this machine's or the cluster's channels, as `audience` selects.
 
-        A channel in both audiences counts as the cluster's, or it would get every message twice.
+        A channel that is configured in both places counts as the cluster's, so that the channel
+        does not get every message twice.
         """
         excluded = self._channels[CLUSTER] if audience == MACHINES else ()
         channels = dict.fromkeys(self._channels[audience])
@@ -144,7 +145,10 @@ class Dispatcher:
     def _dispatch(
         self, audience: str, states: Mapping[str, bool | None], tasks: asyncio.TaskGroup
     ) -> None:
-        """Start the notifications, retries and repeats that are due for an audience."""
+        """Start the notifications, retries and repeats that are due for one group of channels.
+
+        `audience` selects the group: this machine's own channels or the cluster-wide ones.
+        """
         notifier = self._notifiers[audience]
         senders = self._senders_of(audience)
         evaluator = self._evaluator
@@ -208,7 +212,7 @@ class Dispatcher:
     async def _send(
         self, audience: str, senders: Sequence[ChannelSender], changes: Sequence[Change]
     ) -> None:
-        """Notify all of an audience's channels of state changes, and record the outcome."""
+        """Send incident state changes through each of `senders`, and record the outcome."""
         notifier = self._notifiers[audience]
         escalated = self._escalated(notifier, self._agent.now_ns())
         reminders = {incident for incident, firing in changes if firing} - escalated
@@ -241,7 +245,7 @@ class Dispatcher:
                 sender.backlog[incident] = parts[incident, firing]
 
     async def _retry(self, notifier: Notifier, sender: ChannelSender) -> None:
-        """Send a channel's backlog, or probe its server if the backlog is empty."""
+        """Resend a channel's failed notifications. If there are none, test its server instead."""
         if not sender.backlog:
             await sender.probe()
             return
@@ -274,9 +278,9 @@ class Dispatcher:
     async def _describe(
         self, notifier: Notifier, changes: Iterable[Change], reminders: Container[str] = ()
     ) -> dict[Change, Part]:
-        """Return the message part for each change.
+        """Return the notification content for each (incident, is_firing) pair in `changes`.
 
-        An incident in `reminders` is worded as a reminder if it was sent before.
+        An incident in `reminders` is worded as a reminder if users were already notified of it.
         """
         evaluator = self._evaluator
         await evaluator.query_disks()

@@ -224,7 +224,11 @@ class AlertEvaluator:
         )
 
     def _incidents_with_hysteresis(self, reported: Collection[str]) -> set[str]:
-        """Return the incidents that are active on this agent or open in the cluster."""
+        """Return the keys of the incidents whose thresholds get hysteresis, to avoid flapping.
+
+        These are the incidents that are pending or firing on this agent, and those that are open in
+        the cluster (`reported`).
+        """
         incidents = {
             incident_of(alert.rule, alert.subject).key
             for alert in self.alerts.values()
@@ -486,7 +490,7 @@ class AlertEvaluator:
         return unconfirmed
 
     def resolution(self, key: str) -> tuple[Reason, Statement]:
-        """Return why an incident ended, and a statement that says so.
+        """Return the reason why an incident ended, and the text for its resolved notification.
 
         This also works for an incident that this agent never saw fire.
         """
@@ -526,7 +530,7 @@ class AlertEvaluator:
         return sorted(notices, key=notice_order)
 
     def describe(self, alert: Alert) -> str:
-        """Return an alert's text, with the top consumers or the result of `query_disks`."""
+        """Return an alert's text, followed by the busiest processes or fullest disk if known."""
         if consumers := self._describe_consumers(alert):
             return f"{alert.text} Top consumers: {consumers}."
         if not _is_about_unnamed_disk(alert):
@@ -534,7 +538,7 @@ class AlertEvaluator:
         return f"{alert.text} {self._disk_details.get(alert.node, '')}".rstrip()
 
     def _describe_consumers(self, alert: Alert) -> str:
-        """Return the processes that the machine blames for a CPU or memory alert, or ""."""
+        """Describe the busiest processes behind a CPU or memory alert, or return "" if unknown."""
         if alert.state == "resolved":
             return ""
         busiest = read_busiest(self._agent.node.stores.status, alert.node)
@@ -553,13 +557,16 @@ class AlertEvaluator:
                 self._findings_by_machine = {}
 
     async def run_disk_queries(self) -> None:
-        """Call `query_disks` periodically."""
+        """Periodically ask machines with a storage alert which disk is full; see `query_disks`."""
         while self._query_disk is not None:
             await sleep_until_tick(DISK_QUERY_INTERVAL_SECONDS)
             await self.query_disks()
 
     async def query_disks(self) -> None:
-        """Ask each machine that has a storage alert, but publishes no file systems, for details."""
+        """Ask machines that have a storage alert which of their disks is the fullest.
+
+        Only machines that do not publish their file systems are asked.
+        """
         if self._query_disk is None:
             return
         alerts = [self.alerts[incident] for incident in self._holding]

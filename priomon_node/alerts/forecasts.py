@@ -54,7 +54,10 @@ class Trend(NamedTuple):
 
 
 def find_trend(series: Series, limit: float, now: float) -> Trend | None:
-    """Return the trend of the window that reaches `limit` first, or None if no window does."""
+    """Return the trend of `series` that reaches `limit` soonest, or None if none reaches it.
+
+    One trend is fitted for each of the look-back periods in `WINDOW_SECONDS`.
+    """
     trends = []
     for window in WINDOW_SECONDS:
         trend = _trend_in_window(window, series, limit, now)
@@ -83,7 +86,10 @@ def _trend_in_window(window: float, series: Series, limit: float, now: float) ->
 
 
 def repeats_earlier_rise(recent: Series, earlier: Series, limit: float) -> bool:
-    """Return whether `recent` repeats a temporary rise in `earlier` and will stay below `limit`."""
+    """Return whether a rise in the `recent` values looks like an `earlier`, temporary one.
+
+    The result is False if a rise of about the same size would now reach `limit`.
+    """
     recent_values = [value for _, value in recent]
     earlier_values = [value for _, value in earlier]
     if not earlier_values:

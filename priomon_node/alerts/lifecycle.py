@@ -58,7 +58,7 @@ class Alert:
 
     @property
     def observed_since(self) -> int:
-        """The time since which this agent has seen the condition without a long gap."""
+        """The time since which this agent has observed the alert's condition without a long gap."""
         return self.since if self.observed is None else self.observed
 
     @property
@@ -190,7 +190,10 @@ def _parse_alert(entry: Mapping[str, Any]) -> Alert:
     name, severity, wait, metric = entry["rule"]
     state = entry["state"]
     if severity not in SEVERITY_RANKS or state not in get_args(AlertState):
-        raise ValueError(f"expected a severity and a state, found {severity!r} and {state!r}")
+        raise ValueError(
+            "expected a valid severity and state for a saved alert, "
+            f"found {severity!r} and {state!r}"
+        )
     above, below, within = (None if each is None else float(each) for each in entry["thresholds"])
     since, last_held, observed, ended = (-round(float(age) * SECOND) for age in entry["ages"])
     return Alert(

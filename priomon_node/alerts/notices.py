@@ -21,7 +21,7 @@ def subject_json(subject: Subject) -> dict[str, str]:
 
 
 def alert_notice(alert: Alert, text: str, is_silenced: bool, now: int) -> Json:
-    """Return the notice for a pending or firing alert; see `AlertEvaluator.notices`."""
+    """Return the web page's entry for a pending or firing alert; see `AlertEvaluator.notices`."""
     return {
         "node": alert.node,
         "subject": subject_json(alert.local_check or alert.subject),

@@ -48,11 +48,14 @@ def use_machine_keys(
     reported: Container[str],
     is_mixed: bool,
 ) -> tuple[dict[str, Finding], dict[str, Alert]]:
-    """Re-key file system alerts so that they match the incidents of agents before 0.3.
+    """Re-key file system alerts so that they match the incidents of agents before release 0.3.
 
-    One full file system per machine uses the machine-wide incident key while the cluster has older
-    agents (`is_mixed`) or that incident is open (in `reported`). Otherwise it gets its own key
-    back. Return the findings and the previous alerts under their new keys.
+    Those agents have one storage incident per machine, not one per file system. One full file
+    system per machine therefore takes the machine's incident key while the cluster has such agents
+    (`is_mixed`) or while the machine's incident is open (in `reported`). Otherwise each file system
+    has its own key.
+
+    Return the findings (`found`) and the previous alerts (`before`) under their new keys.
     """
     groups: dict[str, dict[str, Finding]] = {}
     for key, finding in found.items():

@@ -84,7 +84,7 @@ class Alerting:
         return {"unix_seconds": time.time(), "alerts": alerts, "owed": self.dispatcher.backlogs()}
 
     def _change_mark(self) -> object:
-        """Return a value that changes whenever the file needs to be written."""
+        """Return a value that changes whenever the state file alerts.json needs to be written."""
         states = {
             incident: (alert.state, alert.rule.severity, alert.part)
             for incident, alert in self.evaluator.alerts.items()

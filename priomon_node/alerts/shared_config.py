@@ -48,7 +48,7 @@ SUBJECT_RULE_KEY = "rule for subjects"
 
 
 class SharedConfig:
-    """The cluster-wide channels and rules, kept in effect in `dispatcher` and `evaluator`.
+    """Applies the cluster-wide notification channels and alert rules to this agent.
 
     `keyring` returns the cluster's encryption keys, or None if there are none.
     """
@@ -202,8 +202,8 @@ class SharedConfig:
         if len(matching) != 1:
             labels = ", ".join(repr(self.label(channel)) for channel in self.channels.values())
             raise SettingError(
-                "that does not match exactly one cluster-wide channel; give the channel's address "
-                f"or one of these names: {labels or 'none'}"
+                "the channel to remove matches no cluster-wide channel, or more than one; "
+                f"give the channel's address or one of these names: {labels or 'none'}"
             )
         self._remove(self._copies[matching[0]])
 
@@ -265,10 +265,10 @@ class SharedConfig:
         self._remove(self._copies[scope])
 
     def _current_fields(self, scope: tuple[str, tuple[str, ...], tuple[str, ...]]) -> Json:
-        """Return the fields that a change to the rule with this scope starts from.
+        """Return the existing fields of the rule that is about to be changed.
 
-        A new rule for some machines or file systems starts as a copy of the broader rule with the
-        same name, except that it does not inherit the severity "off".
+        `scope` is the rule's name, nodes and subjects. If there is no such rule yet, the fields are
+        copied from a broader rule with the same name, except for the severity "off".
         """
         name, nodes, _ = scope
         for candidate in dict.fromkeys([scope, (name, nodes, ()), (name, (), ())]):
@@ -331,7 +331,7 @@ class SharedConfig:
         try:
             entry = json.loads(text)
         except RecursionError:
-            raise ValueError("the entry is nested too deeply") from None
+            raise ValueError("the JSON of a stored rule or channel is nested too deeply") from None
         if not isinstance(entry, dict) or ("channel" in entry and is_plain):
             raise ValueError("expected a rule or an encrypted channel")
         return entry

@@ -43,7 +43,7 @@ class Silence(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The key in the store. All silences with the same target have the same key."""
+        """The silence's key in the shared store. Silences with the same target share a key."""
         key = SILENCE_PREFIX + self.nodes
         if self.subject:
             key += SUBJECT_MARK + self.subject
@@ -52,13 +52,13 @@ class Silence(NamedTuple):
         return key
 
     def covers(self, node: str, tags: Sequence[str] = ()) -> bool:
-        """Return whether `nodes` matches a machine's name or one of its tags."""
+        """Return whether the silence's `nodes` pattern matches a machine's name or a tag."""
         return matches([self.nodes], [node, *tags])
 
     def covers_alert(
         self, rule_names: Collection[str], subject: Subject, tags: Sequence[str]
     ) -> bool:
-        """Return whether this silence mutes an alert whose rule is known by `rule_names`."""
+        """Return whether this silence mutes an alert. `rule_names` are the names of its rule."""
         if self.rule and self.rule not in rule_names:
             return False
         if subject.is_cluster_wide:

@@ -35,7 +35,7 @@ WARM_UP_NS = 10 * SECOND  # a new agent compares its stores with its peers' duri
 
 
 class Problem(NamedTuple):
-    """The condition of the built-in rule `rule`, which currently holds for `subject`.
+    """A report that the condition of a built-in alert rule currently holds for `subject`.
 
     `severity` replaces the rule's default severity, but not one that the user has set. If it rises
     while the alert fires, users are notified again. `since` is when the condition began (ns); by
@@ -50,7 +50,7 @@ class Problem(NamedTuple):
 
 
 class SourceContext(NamedTuple):
-    """The inputs of one evaluation."""
+    """The current time and cluster state that an `AlertSource` gets for one evaluation."""
 
     now: int  # ns
     machines: Mapping[str, Machine]  # those that are up and whose data is current, by name
@@ -58,7 +58,7 @@ class SourceContext(NamedTuple):
 
 
 class AlertSource(Protocol):
-    """A feature that has subjects of its own."""
+    """The interface through which a feature, such as checks or heartbeats, raises alerts."""
 
     @property
     def rules(self) -> Collection[str]:
@@ -78,7 +78,10 @@ class AlertSource(Protocol):
         """Describe the end of an incident, for a reason that `end_reason` has returned."""
 
     def subjects(self) -> Iterable[Subject]:
-        """Return the known subjects, so that a mistyped name in a silence can be refused."""
+        """Return everything that this source can alert on, such as its checks or containers.
+
+        The list is used to refuse a silence with a mistyped name.
+        """
 
 
 class _NoMachine:
@@ -108,7 +111,7 @@ class Sources:
         self._sources.append(source)
 
     def subjects(self) -> list[Subject]:
-        """Return the subjects of all sources."""
+        """Return everything that any source can alert on, such as checks and containers."""
         return [subject for source in self._sources for subject in source.subjects()]
 
     def evaluate(
@@ -119,7 +122,7 @@ class Sources:
         active: Container[str],
         now: int,
     ) -> dict[str, Finding]:
-        """Return the conditions that hold and that a rule applies to, by incident."""
+        """Return a finding for each reported problem that a rule applies to, by incident key."""
         self._evaluated = {}
         if not self._sources or now - self._agent.started_ns < WARM_UP_NS:
             return {}
@@ -148,7 +151,11 @@ class Sources:
         return findings
 
     def _catch_up(self, sees_majority: bool, now: int) -> bool:
-        """Return whether this agent sees a majority and has had time to fetch what it missed."""
+        """Fetch missed changes after a network partition, and return whether this agent is current.
+
+        The agent counts as current once it reaches a majority of the machines and has had time to
+        receive those changes.
+        """
         if not sees_majority:
             if self._isolated_since is None:
                 self._isolated_since = now
@@ -178,7 +185,7 @@ class Sources:
         return self._is_in_sync
 
     def _rule_for(self, incident: Incident) -> Rule | None:
-        """Return the rule that applies to an incident, or None if it is switched off."""
+        """Return the rule that applies to an incident, or None if that rule is switched off."""
         # A rule with a metric is a custom one, whose name predates the built-in rule.
         candidates = (
             rule for rule in self._rules if rule.name == incident.rule and not rule.metric

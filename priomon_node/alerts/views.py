@@ -170,7 +170,10 @@ def _describe_unknown_machine(name: str, machines: Sequence[Machine], others: Se
 
 
 def _part_names(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:
-    """Return the machines' mount points and other parts, and former ones that have an alert."""
+    """Return the names of the mount points, containers, checks and other parts of `machines`.
+
+    A part that no longer exists is included if it still has an alert.
+    """
     names = {machine.name for machine in machines}
     mounted = {
         subject_of(machine, filesystem).name

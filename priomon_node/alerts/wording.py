@@ -120,7 +120,7 @@ def describe_not_measured(metrics: Sequence[str]) -> Statement:
 
 
 def describe_same_name() -> Statement:
-    """Return the alert text for a machine that has the same name as another one."""
+    """Return the alert text for a machine whose name is also used by a second machine."""
     return Statement("", "has the same name as another machine", "Rename one of them with --name.")
 
 

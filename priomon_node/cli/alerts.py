@@ -256,7 +256,11 @@ def silence(
 
 
 def _require_subjects(agent: Client) -> None:
-    """Fail if the agent predates 0.3 and would apply a narrower change to whole machines."""
+    """Fail if the agent is too old (before 0.3) to limit a rule or silence to a subject.
+
+    A subject is a part of a machine, such as a mount point. An old agent would ignore the subject
+    and apply the change to the whole machine.
+    """
     if not all("subjects" in rule for rule in agent.request("GET", "/v1/alerts", "rules")["rules"]):
         raise click.ClickException(
             "this agent can only act on whole machines; upgrade it to PrioMon 0.3 or later"

@@ -85,7 +85,7 @@ _CONNECTION_OPTIONS = (
 
 
 def connection_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options whose values `open_client` takes."""
+    """Add the options for connecting to an agent, such as --url, for use with `open_client`."""
     for option in reversed(_CONNECTION_OPTIONS):
         command = option(command)
     return command
@@ -94,7 +94,7 @@ def connection_options(command: Callable[..., None]) -> Callable[..., None]:
 def open_client(
     url: str, token_file: Path | None, key_file: Path | None, ca_file: Path | None
 ) -> Client:
-    """Return a client for the agent at `url`, or for this machine's if that is empty.
+    """Return a client for the agent at `url`, or for the local agent if `url` is empty.
 
     Raises `click.UsageError` or `PriomonError`.
     """

@@ -50,7 +50,10 @@ def _advise(item: Json, is_local: bool) -> str:
 
 
 def _service_options() -> list[str]:
-    """Return the options in the agent's unit, which `up --service` would otherwise drop."""
+    """Return the command-line options in the agent's systemd unit.
+
+    A suggested `priomon up --service` command must repeat them, because it rewrites the unit.
+    """
     try:
         lines = systemd.UNIT_FILE.read_text("utf-8").replace("%%", "%").replace("$$", "$")
         commands = {

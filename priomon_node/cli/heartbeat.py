@@ -151,7 +151,11 @@ def _path(name: str) -> str:
 
 
 def _with_url(agent: Client, entry: Json) -> Json:
-    """Choose the ping URL. The address that the user gave is best, unless it is loopback."""
+    """Return a heartbeat's entry with the ping URL that the user should be shown.
+
+    The URL is based on the address at which this command reached the agent. If that is a loopback
+    address, the URL that the agent reported is preferred.
+    """
     is_local = is_loopback(urlsplit(agent.url).hostname or "")
     if entry["ping_path"] is None or (is_local and entry["ping_url"]):
         return entry
@@ -195,5 +199,6 @@ def _local_timezone() -> str:
     if time.timezone == 0 and not time.daylight:
         return "UTC"
     raise click.UsageError(
-        "this machine's time zone has no known name; give one, such as --timezone Europe/Berlin"
+        "cannot determine the name of this machine's time zone; "
+        "give it with an option such as --timezone Europe/Berlin"
     )

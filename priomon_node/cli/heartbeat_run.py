@@ -115,12 +115,17 @@ def run(
             time.sleep(seconds)
             problem = _report(send, agents, event, END_TIMEOUT_SECONDS)
     if problem is not None:
-        click.echo(f"priomon: the job's result was not confirmed: {problem}", err=True)
+        click.echo(
+            f"priomon: no agent confirmed receiving the job's exit code: {problem}", err=True
+        )
     sys.exit(exit_code)
 
 
 def _report(send: SendPing, agents: Sequence[str], event: str, timeout: float) -> str | None:
-    """Ping the agents in turn until one confirms. Return None, or else why they failed."""
+    """Send `event` to each agent in turn until one accepts it.
+
+    Return None on success, or the agents' error messages if all of them failed.
+    """
     problems = []
     for url in agents:
         try:

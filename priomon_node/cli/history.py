@@ -173,7 +173,10 @@ def _fetch_chart(agent: Client, node: str, query: Json) -> Json:
 
 
 def _fetch_check_chart(agent: Client, name: str, query: Json) -> Json | None:
-    """Return the history of a check or heartbeat, or None if the name may be a former machine."""
+    """Return the history of the check or heartbeat `name`, or None if the request fails.
+
+    On None, the caller tries `name` as the name of a machine.
+    """
     path = f"/v1/checks/{quote(name, safe='')}/history?{urlencode(query)}"
     try:
         return agent.request("GET", path, "times", None, REQUEST_TIMEOUT_SECONDS)
@@ -257,7 +260,10 @@ def _known(values: Sequence[float | None]) -> list[float]:
 def _format_chart(
     chart: Json, metrics: Sequence[Json], since: float, until: float, selected: float
 ) -> Iterator[str]:
-    """Yield a heading, a table of the metrics with their values at `selected`, and the events."""
+    """Yield the lines of a machine's history: a heading, a table of metrics, and the events.
+
+    The table includes each metric's value at the time `selected`.
+    """
     yield f"{chart['node']} from {_format_time(since)} to {_format_time(until, since)}\n"
     header = ("metric", f"at {_format_time(selected, selected)}", "lowest", "mean", "highest", "")
     selected_step = bisect_right(chart["times"], selected) - 1

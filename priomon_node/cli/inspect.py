@@ -53,7 +53,13 @@ def inspect(show_all: bool, state_file: Path | None, as_json: bool) -> None:
     else:
         click.echo(format_items(items, show_all))
         if not is_root() and any(item.state is State.UNKNOWN for item in items):
-            click.echo(f"Root can read more: {command_line('inspect', root=True)}", err=True)
+            click.echo(
+                (
+                    "Some items could not be read. To check them as root, run: "
+                    f"{command_line('inspect', root=True)}"
+                ),
+                err=True,
+            )
 
 
 def default_state_file() -> Path:
@@ -112,4 +118,10 @@ def _save_readings(file: Path, readings: dict[str, Reading]) -> None:
 
 
 def _warn(problem: str) -> None:
-    click.echo(f"Warning: {problem}. Growing counters cannot be detected without it.", err=True)
+    click.echo(
+        (
+            f"Warning: {problem}. Without the state file, rising error and restart counts cannot "
+            "be detected."
+        ),
+        err=True,
+    )

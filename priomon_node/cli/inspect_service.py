@@ -33,14 +33,16 @@ INSPECT_OPTION = click.Option(
 
 
 def unit_file() -> Path:
-    """Return the path of the unit, which is next to the agent's."""
+    """Return the path of the inspection service's systemd unit, next to the agent's unit."""
     return systemd.UNIT_FILE.with_name(UNIT_NAME)
 
 
 def prepare(inspect: bool | None, service: bool) -> bool:
-    """Return whether the root service is to be installed, or exit with an error if it cannot be.
+    """Return whether to install the inspection service, which runs as root.
 
-    `inspect` is the option's value. Without the option, an existing root service is kept.
+    `inspect` is True for --inspect, False for --no-inspect, and None if neither was given, in which
+    case an installed service is kept. Exit with an error if the service is wanted but cannot be
+    installed.
     """
     if inspect is not None and not service:
         flag = "--inspect" if inspect else "--no-inspect"

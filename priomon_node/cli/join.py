@@ -226,7 +226,7 @@ def _request_keys(inviter: Address, request: Request) -> Json:
 
 
 class _Attempt(NamedTuple):
-    """The full-size or short join request, with the socket that sends it to one address."""
+    """One join request (full-size or short), with its destination and the socket to send it on."""
 
     sock: socket.socket
     target: Address

@@ -152,7 +152,7 @@ def load_up_settings(
 
 
 def up_defaults(paths: AgentPaths, flags: SettingFlags) -> dict[str, str]:
-    """Return the defaults of `up` that differ from those of `run`."""
+    """Return the default settings of `priomon up` that differ from those of `priomon run`."""
     # On a public address, the page's password would cross the internet in clear text.
     http_host = "127.0.0.1" if _has_public_address() else "0.0.0.0"
     defaults = {

@@ -37,7 +37,7 @@ def options_file(paths: AgentPaths) -> Path:
 
 
 def options_to_save(flags: Mapping[str, object]) -> dict[str, str]:
-    """Return the flags that `up` remembers, as text."""
+    """Return the flags that `priomon up` saves for later starts, with their values as text."""
     if flags.get("state_dir"):
         return {}
     options = {}

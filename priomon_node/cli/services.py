@@ -63,7 +63,10 @@ class Service(Protocol):
 
 
 def local_service() -> Service:
-    """Return this system's service. On Windows, that is a systemd unit that is never installed."""
+    """Return the module that manages the agent's service here: launchd or systemd.
+
+    Windows has neither. It gets the systemd module, which finds no service installed.
+    """
     if IS_MACOS:
         from priomon_node.cli import launchd
 
@@ -72,7 +75,7 @@ def local_service() -> Service:
 
 
 def require_service_support(channels: object = ()) -> None:
-    """Exit with an error if `--service` cannot be used here, or not with these channels."""
+    """Exit with an error if this system cannot run a service with these notification channels."""
     if channels and (IS_MACOS or IS_WINDOWS):
         raise click.ClickException(
             "--notify cannot be combined with --service on this system, because other users could "

@@ -107,7 +107,7 @@ def start_agent(
 ) -> None:
     """Run this machine's agent in the foreground, or install it as a service.
 
-    `inspect` says whether a service is accompanied by the root service.
+    `inspect` says whether to also install the root service that checks containers and disks.
     """
     settings = load_or_exit(settings_loader(file, flags))
     if service:

@@ -40,7 +40,7 @@ class Heartbeat:
 
     @cached_property
     def id(self) -> str:
-        """The key of the job's pings. A new heartbeat with the same name gets a new one."""
+        """The key under which the job's pings are stored. A recreated heartbeat has a new key."""
         return blake2b(self.token.encode(), digest_size=8).hexdigest()
 
     def to_stored(self) -> dict[str, Any]:

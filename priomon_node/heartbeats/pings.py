@@ -39,12 +39,15 @@ class Pings(NamedTuple):
 
     @property
     def waiting_seconds(self) -> int | None:
-        """The time since the latest end or reset, or None if there is neither."""
+        """The seconds since the job last finished or its timer was reset, or None if neither."""
         return min((age for age in (self.reset_age, self.end_age) if age is not None), default=None)
 
 
 def parse_event(text: str) -> str:
-    """Return the event that the end of a ping URL stands for. Raises `SettingError`."""
+    """Parse the last part of a ping URL: "start", "fail", an exit code, or "" for success.
+
+    Return the event to record. Raises `SettingError`.
+    """
     if text in (START, FAILURE):
         return text
     if not text:
@@ -55,7 +58,10 @@ def parse_event(text: str) -> str:
 
 
 class PingLog:
-    """The pings in `store`, by the id of a heartbeat. `now` is the agent's time (ns)."""
+    """The latest pings of each heartbeat, kept in the shared `store` by heartbeat ID.
+
+    The methods take `now`, the time on the agent's clock (ns).
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -79,7 +85,7 @@ class PingLog:
         )
 
     def record(self, job: str, event: str, now: int) -> None:
-        """Record a ping. `event` is a result of `parse_event`."""
+        """Record a job's ping. `event` is a start, success or failure, as from `parse_event`."""
         _, start_key, end_key = _keys(job)
         self._store.put({start_key if event == START else end_key: event}, now, None)
 
@@ -89,7 +95,7 @@ class PingLog:
         self._store.put({reset_key: "reset"}, now, None)
 
     def clear_problems(self, job: str, now: int) -> None:
-        """Forget a run that has failed or has not ended."""
+        """Clear a job's failed or unfinished run, so that the run no longer raises an alert."""
         _, start_key, end_key = _keys(job)
         self._store.remove([start_key], now)
         if self.read(job, now).has_failed:

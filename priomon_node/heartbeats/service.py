@@ -102,7 +102,10 @@ class HeartbeatService:
         self._table.remove(name)
 
     def set_paused(self, name: str, paused: bool) -> None:
-        """Pause a heartbeat, or resume it with a clean slate. Raises `SettingError`."""
+        """Pause or resume a heartbeat. Raises `SettingError`.
+
+        After resuming, earlier failed or missed runs raise no alert.
+        """
         heartbeat = self.get(name)
         if heartbeat.paused == paused:
             return
@@ -121,7 +124,10 @@ class HeartbeatService:
             self._replace_lost_pings(now)
 
     def _replace_lost_pings(self, now: int) -> None:
-        """Restart the wait for jobs whose entries no machine has. They could never become late."""
+        """Restart the timer of each job whose recorded pings have been lost on all machines.
+
+        Without a last ping to count from, such a job would never be reported as late.
+        """
         previous, self._without_pings_since = self._without_pings_since, {}
         if not self.sees_majority():
             return
@@ -134,14 +140,18 @@ class HeartbeatService:
     # Pings
 
     def ping(self, heartbeat: Heartbeat, event: str) -> None:
-        """Record a result of `parse_event`, and send it to peers. Raises `TooManyPingsError`."""
+        """Record a job's start, success or failure, and send that event to peers.
+
+        `event` is a result of `parse_event`. Raises `TooManyPingsError`.
+        """
         now = self._agent.now_ns()
         self._bucket_full_at = {job: at for job, at in self._bucket_full_at.items() if at > now}
         full_at = self._bucket_full_at.get(heartbeat.id, now) + PING_INTERVAL_SECONDS * SECOND
         if full_at > now + PING_BURST * PING_INTERVAL_SECONDS * SECOND:
             raise TooManyPingsError(
-                f"a heartbeat may ping {PING_BURST} times at once and then every "
-                f"{PING_INTERVAL_SECONDS} s; this ping was not recorded"
+                "too many pings, so this one was not recorded; "
+                f"a heartbeat accepts a burst of {PING_BURST} pings and then one every "
+                f"{PING_INTERVAL_SECONDS} s"
             )
         self._bucket_full_at[heartbeat.id] = full_at
         self._log.record(heartbeat.id, event, now)
@@ -162,7 +172,7 @@ class HeartbeatService:
         return [self.row(heartbeat) for heartbeat in self.heartbeats.values()]
 
     def row(self, heartbeat: Heartbeat) -> CheckView:
-        """Return one heartbeat's row. Its `target` is the schedule."""
+        """Return a heartbeat's row for `GET /v1/checks`. The field `target` has its schedule."""
         status = self.status(heartbeat)
         if not heartbeat.paused and not self.sees_majority():
             status = JobStatus("unknown", "this machine is cut off and may have missed pings")

@@ -175,7 +175,11 @@ class Archive:
             return events, _scalar(database, "SELECT min(at) FROM event WHERE node > ''")
 
     def span(self, tier: Tier, before: float) -> Span | None:
-        """Return all data of the tier's newest time span that starts before `before`, or None."""
+        """Return the blocks and events of the newest stored period that starts before `before`.
+
+        Each `tier` (resolution) divides time into periods of a fixed length. Return None if there
+        is no such period.
+        """
         with self._transaction() as database:
             query = f"SELECT max(start) FROM {tier.name} WHERE start < ?"
             start = _scalar(database, query, (before,))
@@ -260,7 +264,7 @@ class Archive:
 
     @property
     def _draft(self) -> Path:
-        """The path at which a repaired file is built."""
+        """The temporary path at which a repaired history file is built."""
         return Path(f"{self.file}.draft")
 
     def _is_in_place(self) -> bool:
@@ -390,7 +394,10 @@ def _salvage_table(pages: PageReader, table: str) -> Iterator[Row]:
 
 
 def _salvage_metrics(pages: PageReader) -> Iterator[Row]:
-    """Yield (id, text) from the table `metrics`, from its index, and from its backup in `event`."""
+    """Yield the (id, text) rows of the table `metrics` that survive in a damaged file.
+
+    They are read from the table itself, from its index, and from the copies in the table `event`.
+    """
     for tree in ("metrics", "sqlite_autoindex_metrics_1", "event"):
         for row in pages.rows(tree):
             match row:
@@ -476,10 +483,10 @@ def _read_blocks(
 
 
 def _downsample_old_blocks(database: sqlite3.Connection, now: float) -> None:
-    """Downsample each tier's oldest blocks into the next coarser tier if their retention is over.
+    """Move blocks that are past their retention to the next coarser resolution (tier).
 
-    Each call produces at most one time span of each coarser tier. That is enough to keep up, and it
-    limits the harm that a briefly wrong clock can do.
+    Each call produces at most one block period of each coarser tier. That is enough to keep up, and
+    it limits the harm that a briefly wrong clock can do.
     """
     for fine, coarse in pairwise(TIERS):
         oldest = _scalar(database, f"SELECT min(start) FROM {fine.name}")

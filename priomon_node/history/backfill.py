@@ -48,7 +48,7 @@ class Backfill:
         self._worker = Worker()
 
     async def run(self) -> None:
-        """Fill the gap before this agent started, and then each new gap."""
+        """Fetch the history that was missed while this agent was stopped, then fill later gaps."""
         history = self._history
         since = await history.newest() or history.now() - MAX_BACKFILL_SECONDS
         while True:
@@ -91,10 +91,11 @@ class Backfill:
             failures += 1
 
     async def _wait_for_retry(self, seconds: float, has_answer: bool) -> None:
-        """Wait for `seconds`, or until a peer in `History.awaited_upgrades` has been upgraded.
+        """Wait before asking peers for history again: for `seconds`, or until a peer is upgraded.
 
-        If another peer has already sent all its data (`has_answer`), asking again is useless. In
-        that case, keep waiting for as long as any peer that needs an upgrade is alive.
+        `History.awaited_upgrades` lists the peers that are too old to be asked. `has_answer` means
+        that an up-to-date peer has already sent all its data, so only an upgraded peer could add
+        more. The wait then lasts for as long as any of the old peers is alive.
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + seconds
@@ -141,9 +142,9 @@ class Backfill:
     async def _fetch_tier(
         self, url: str, tier: Tier, since: float, until: float
     ) -> tuple[int, bool]:
-        """Fetch and store a peer's history for one tier, a time span at a time, newest first.
+        """Fetch and store a peer's history at one resolution (`tier`), newest period first.
 
-        Return the number of spans stored, and whether the fetch is complete, meaning that it went
+        Return the number of periods stored, and whether the fetch is complete, meaning that it went
         back to `since` or the history file is full.
         """
         before = EXACT.span_start(until) + EXACT.span
@@ -164,7 +165,7 @@ class Backfill:
         return count, True
 
     def _fetch_span(self, url: str, tier: Tier, before: float) -> Span | None:
-        """Fetch the peer's newest time span that starts before `before`. May block."""
+        """Fetch a peer's newest period of history that starts before `before`. May block."""
         path = f"/v1/history?tier={tier.name}&before={before}"
         response = self._client.get(url, path, "blocks")
         span = decode_span(response, tier, before, self._history.now())

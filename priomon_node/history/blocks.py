@@ -46,9 +46,10 @@ class TrackError(PriomonError, ValueError):
 
 
 class TrackWriter:
-    """An encoder that appends value changes to the encoded track in `data`.
+    """An encoder for a track, which is a time-ordered list of value changes in several series.
 
-    `levels` holds the current quantized value of each channel.
+    The attribute `data` holds the encoded bytes, and `levels` holds the current quantized value of
+    each series ("channel").
     """
 
     __slots__ = ("_last_known", "_last_tick", "data", "levels")
@@ -60,9 +61,10 @@ class TrackWriter:
         self._last_tick = 0
 
     def put(self, at: int, channel: int, level: int | None) -> None:
-        """Append a change at tick `at`, unless the channel already has the quantized value `level`.
+        """Record that the series `channel` has the quantized value `level` from the time `at` on.
 
-        If `at` is earlier than the previous change, the time of the previous change is used.
+        `at` is in tenths of a second since the start of the block. If it is earlier than the
+        previous change, the time of that change is used. An unchanged value is not recorded.
         """
         if level == self.levels[channel]:
             return
@@ -77,12 +79,15 @@ class TrackWriter:
         self.levels[channel] = level
 
     def end(self, at: int) -> None:
-        """Mark all channels as unknown from tick `at` on."""
+        """Mark the values of all series as unknown from the time `at` (tenths of a second) on."""
         for channel in range(len(self.levels)):
             self.put(at, channel, None)
 
     def snapshot(self, at: int) -> bytes:
-        """Return a copy of the encoded track that ends at tick `at`. The writer is unchanged."""
+        """Return the bytes encoded so far, with all values ending at the time `at`.
+
+        `at` is in tenths of a second. The writer itself is unchanged.
+        """
         ended = copy(self)
         ended.data = self.data.copy()
         ended.levels = self.levels.copy()
@@ -96,7 +101,11 @@ def zigzag(number: int) -> int:
 
 
 def read_track(data: bytes, channels: int, ticks: int) -> Track:
-    """Decode a track whose span is `ticks` long. Raises `TrackError`."""
+    """Decode a block's bytes into a list of (time, series index, quantized value) changes.
+
+    `channels` is the number of series. Times are in tenths of a second since the start of the
+    block, and `ticks` is the block's length in that unit. Raises `TrackError` for invalid data.
+    """
     track: Track = []
     at = 0
     levels = [0] * channels
@@ -108,14 +117,17 @@ def read_track(data: bytes, channels: int, ticks: int) -> Track:
         if code is None:
             raise TrackError("the track is truncated")
         if at > ticks:
-            raise TrackError(f"expected a time up to {ticks}, found {at}")
+            raise TrackError(f"corrupt history block: expected a time up to {ticks}, found {at}")
         if code == 0:
             track.append((at, channel, None))
             continue
         # The code is the zigzag value plus 1, so an odd code is a step up or no change.
         levels[channel] += code >> 1 if code & 1 else -(code >> 1)
         if abs(levels[channel]) > MAX_LEVEL:
-            raise TrackError(f"expected a level up to {MAX_LEVEL}, found {levels[channel]}")
+            raise TrackError(
+                f"corrupt history block: expected a quantized value up to {MAX_LEVEL}, "
+                f"found {levels[channel]}"
+            )
         track.append((at, channel, levels[channel]))
     return track
 
@@ -130,13 +142,16 @@ def _read_varints(data: bytes) -> Iterator[int]:
         else:
             shift += 7
             if shift > 63:
-                raise TrackError("a varint has more than 9 bytes")
+                raise TrackError("corrupt history block: a varint has more than 9 bytes")
     if shift:
-        raise TrackError("the track ends inside a varint")
+        raise TrackError("corrupt history block: the data ends inside a varint")
 
 
 def merge_tracks(ours: Track, theirs: Track, channels: int) -> bytes:
-    """Return the encoded track `ours`, with its unknown periods filled from `theirs`."""
+    """Merge two lists of value changes for the same period, and return the encoded result.
+
+    Values from `theirs` are used only at times when the value in `ours` is unknown.
+    """
     our_levels: list[int | None] = [None] * channels
     their_levels: list[int | None] = [None] * channels
     changes = [(change, our_levels) for change in ours]
@@ -165,7 +180,7 @@ class Tier(NamedTuple):
 
     @property
     def ticks(self) -> int:
-        """The length of a block in ticks."""
+        """The length of a block in ticks, which are tenths of a second."""
         return self.span * TICKS_PER_SECOND
 
     def span_start(self, unix_seconds: float) -> int:
@@ -182,7 +197,7 @@ TIERS = (
 
 
 class Block(NamedTuple):
-    """The encoded track of one node for the span that begins at `start` (Unix seconds).
+    """One node's encoded value changes for the period that begins at `start` (Unix seconds).
 
     `metrics` is the result of `encode_metrics`, which is needed to decode the quantized values.
     """
@@ -195,11 +210,11 @@ class Block(NamedTuple):
 
     @property
     def channels(self) -> int:
-        """The number of channels in the track. Raises `TrackError`."""
+        """The number of value series ("channels") in this block. Raises `TrackError`."""
         return len(decode_metrics(self.metrics)) * self.tier.channels_per_metric
 
     def changes(self) -> Track:
-        """Decode the track. Raises `TrackError`."""
+        """Decode the block into (time, series index, quantized value). Raises `TrackError`."""
         return read_track(self.track, self.channels, self.tier.ticks)
 
 
@@ -213,7 +228,7 @@ class HistoryEvent(NamedTuple):
 
 
 class Span(NamedTuple):
-    """The blocks and events of all nodes for the span that begins at `start`."""
+    """The history of all nodes, as blocks and events, for the period that begins at `start`."""
 
     start: int
     blocks: list[Block]
@@ -264,7 +279,7 @@ def decode_metrics(text: str) -> tuple[Metric, ...]:
 
 
 class NodeTrack(TrackWriter):
-    """The track of one node, with a channel for each of its metrics."""
+    """An encoder for one node's value changes, with one series ("channel") for each metric."""
 
     __slots__ = ("metrics",)
 
@@ -273,7 +288,7 @@ class NodeTrack(TrackWriter):
         self.metrics = metrics
 
     def channels(self, metrics: Sequence[Metric]) -> Sequence[int | None]:
-        """Return each metric's channel index, or None for a metric that this track lacks."""
+        """Return the series index of each of `metrics`, or None for one that is not recorded."""
         known = {metric_signature(metric): channel for channel, metric in enumerate(self.metrics)}
         return [known.get(metric_signature(metric)) for metric in metrics]
 
@@ -398,7 +413,7 @@ def _columns(steps: Iterable[Step | None]) -> dict[str, list[float | None]]:
 
 
 def downsample(blocks: Iterable[Block], tier: Tier) -> Block:
-    """Downsample a node's blocks into a single block of the coarser `tier`.
+    """Combine a node's blocks into a single block at the coarser resolution `tier`.
 
     All blocks must lie in one time span of `tier`. The result has the metrics of all the blocks, up
     to `MAX_METRICS`. The metric definitions of newer blocks take precedence.

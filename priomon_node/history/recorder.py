@@ -58,7 +58,7 @@ class Recorder:
         latest.recorder = self._record
 
     def open_blocks(self, node: str) -> list[Block]:
-        """Return a node's unfinished blocks, which cover the current five-minute span."""
+        """Return a node's unfinished blocks of history, which cover the current five minutes."""
         return [self._block(node, track, track.data) for track in self._tracks.get(node, ())]
 
     def unsaved_blocks(self) -> list[Block]:
@@ -78,9 +78,10 @@ class Recorder:
     def record_subjects(
         self, metrics: Sequence[Metric], values: Mapping[str, Sequence[float | None]]
     ) -> None:
-        """Record the current values of all checks and heartbeats, by their `subject_key`.
+        """Record the current values of all checks and heartbeats.
 
-        The values of those that are left out become unknown. Always pass the same `metrics`.
+        `values` is keyed by `subject_key`. A check or heartbeat that is missing from it is recorded
+        as unknown. `metrics` must be the same in every call.
         """
         self.rotate()
         for key in self._subjects - values.keys():
@@ -96,7 +97,7 @@ class Recorder:
                 track.put(self._current_tick(), channel, level)
 
     def rotate(self) -> None:
-        """Start new blocks with the current values if the five-minute span has ended."""
+        """If the current five-minute period has ended, finish its blocks and start new ones."""
         now = self._clock()
         offset = now - self._agent.now_ns()
         jump = offset - self._clock_offset
@@ -107,13 +108,13 @@ class Recorder:
             self._begin_span(now // SPAN_NS * SPAN_NS)
 
     def close(self) -> None:
-        """Mark all values as unknown from now on, and move the open blocks to `finished`."""
+        """Mark all values as unknown from now on, and move the open blocks to `self.finished`."""
         for node in self._tracks:
             self.end(node)
         self._finish()
 
     def _begin_span(self, start: int) -> None:
-        """Finish the open blocks, and start new ones for the span at `start` (Unix ns)."""
+        """Finish the open blocks, and start new ones for the period at `start` (Unix ns)."""
         previous = self._tracks
         follows_directly = start == self._start + SPAN_NS  # not so after a suspend
         self._finish()
@@ -125,10 +126,10 @@ class Recorder:
                 self._tracks[node] = [_continue_track(tracks[-1], tracks[-1].metrics, 0)]
 
     def _shift_tracks(self, jump: int) -> None:
-        """Shift the timestamps of the open tracks after the clock has jumped by `jump` (ns).
+        """Shift the timestamps in the unfinished blocks after the clock has jumped by `jump` (ns).
 
-        A shifted track can straddle two spans. If the first span has already ended, the track is
-        split at the boundary.
+        The shifted values can straddle two five-minute periods. If the first period has already
+        ended, they are split at the boundary.
         """
         self.clock_jumps += 1
         span_number, offset = divmod(self._start + jump, SPAN_NS)
@@ -145,7 +146,10 @@ class Recorder:
             self._start += SPAN_NS
 
     def _record(self, slot: int, changes: Sequence[Change], sampled_at: int) -> None:
-        """Append an update from the node in `slot`. The replica calls this for every update."""
+        """Append a node's changed values to its history. This is called for every gossip update.
+
+        `slot` is the node's index in the agent's table of nodes.
+        """
         self.rotate()
         identity = self._agent.replica.latest.identity(slot)
         metrics = identity.metrics
@@ -173,7 +177,7 @@ class Recorder:
                 track.put(at, channel, None if level >= ABSENT else level)
 
     def _current_tick(self) -> int:
-        """Return the ticks since the span began."""
+        """Return the time since the start of the current block, in ticks (tenths of a second)."""
         return min((self._clock() - self._start) // TICK_NS, EXACT.ticks)
 
     def _finish(self) -> None:
@@ -185,7 +189,10 @@ class Recorder:
         return Block(EXACT, self._start // SECOND, node, encode_metrics(track.metrics), bytes(data))
 
     def _identity_if_active(self, node: str) -> Identity | None:
-        """Return a node's identity if it has published recently, as every live node does."""
+        """Return the `Identity` of the named node if it has published values recently, or None.
+
+        A live node publishes at regular intervals even if its values do not change.
+        """
         latest = self._agent.replica.latest
         identity = latest.current(node)
         slot = None if identity is None else latest.find(identity.key)
@@ -201,7 +208,10 @@ class Recorder:
 
 
 def _split_track(track: NodeTrack, shift: int) -> tuple[NodeTrack, NodeTrack]:
-    """Move a track forward by `shift` ticks, and return its parts in this span and in the next."""
+    """Delay recorded value changes by `shift` tenths of a second, and split them in two.
+
+    Return the changes that fall into the current five-minute block and those for the next block.
+    """
     first = NodeTrack(track.metrics)
     second = NodeTrack(track.metrics)
     for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
@@ -213,7 +223,10 @@ def _split_track(track: NodeTrack, shift: int) -> tuple[NodeTrack, NodeTrack]:
 
 
 def _continue_track(previous: NodeTrack, metrics: Sequence[Metric], at: int) -> NodeTrack:
-    """Return a new track for `metrics` that starts at tick `at` with the values of `previous`."""
+    """Return a new recording of `metrics` that starts with the last values of `previous`.
+
+    `at` is its start time, in tenths of a second since the start of the block.
+    """
     track = NodeTrack(metrics)
     for metric, channel in enumerate(previous.channels(metrics)):
         if channel is not None:

@@ -232,7 +232,10 @@ class History:
         return await self._run_on_disk(partial(self._archive.newest, self.now()))
 
     async def span(self, tier: Tier, before: float) -> Span | None:
-        """Return the tier's newest time span that starts before `before`, with unsaved data."""
+        """Return the blocks and events of the newest period that starts before `before`, or None.
+
+        `tier` selects the resolution. Data that is not yet on disk is included.
+        """
         unsaved_blocks = self._recorder.unsaved_blocks() if tier is EXACT else []
         unsaved_events = self._unsaved_events()
         stored = await self._run_on_disk(lambda: self._archive.span(tier, before)) or Span(
@@ -251,7 +254,7 @@ class History:
         return Span(start, stored.blocks + blocks, stored.events + events)
 
     async def export_span(self, tier: Tier, before: float) -> Json:
-        """Return the result of `span` as JSON, for a peer that is backfilling its history."""
+        """Return the newest period of history before `before` as JSON, for a peer's backfill."""
         return encode_span(await self.span(tier, before), self.now())
 
     async def add(self, blocks: Sequence[Block], events: Sequence[HistoryEvent]) -> bool:
@@ -264,7 +267,7 @@ class History:
         return bool(await self._run_on_disk(save))
 
     async def open_gap(self, since: float) -> None:
-        """Mark the history as missing from `since` (Unix seconds), extending any open gap."""
+        """Mark the history as missing from `since` (Unix seconds) on, so that it is backfilled."""
         await self._read_last_run()
         self.missing_since = min(since, self.missing_since or since)
 
@@ -392,8 +395,8 @@ class History:
     def _was_already_running(self, node: str) -> bool:
         """Return whether a newly discovered node was already running when this agent started.
 
-        A node's generation is its start time (Unix ms). A start in the future only shows that a
-        clock is wrong.
+        The node's start time is taken from its generation number, which is in Unix ms. A start time
+        in the future is ignored, because it only shows that a clock is wrong.
         """
         now = self._agent.now_ns()
         if self._first_peer_ns is None:
@@ -500,7 +503,7 @@ class History:
 
 
 def _last_sign_of_life(span: Span | None, before: float) -> float:
-    """Return the last time at which `span` shows a running machine (Unix seconds), or 0.
+    """Return the last Unix time at which any machine was running in this period of history, or 0.
 
     Only values and crash events that began earlier than `before` are considered.
     """

@@ -46,7 +46,7 @@ PLURAL_TEXTS = {
 
 
 def subject_key(kind: str, name: str) -> str:
-    """Return the name under which the history files a check or heartbeat, as if it were a node."""
+    """Return the key under which a check's or heartbeat's history is stored, like a node name."""
     key = f"{kind}:{name}"
     if len(key.encode()) <= MAX_NAME_BYTES:  # peers accept no longer name
         return key
@@ -127,9 +127,10 @@ def _merge_restarts(events: Iterable[HistoryEvent]) -> list[HistoryEvent]:
 def _move_starts_into_outages(
     events: Iterable[HistoryEvent], outages: list[dict[str, Any]]
 ) -> Iterator[HistoryEvent]:
-    """Fold a machine's start events into the cluster outages that they followed.
+    """Merge a machine's start events into the cluster-wide outages that preceded them.
 
-    The machine is added to the `nodes` of each such outage. Its other events are yielded.
+    The machine's name is added to the `nodes` of each such outage. Yield the machine's remaining
+    events.
     """
     times = [outage["unix_seconds"] for outage in outages]
     ended: set[int] = set()

@@ -43,7 +43,10 @@ def parse_device(missing: str, error_stats: str) -> Device:
 def track_errors(
     previous: ErrorHistory | None, devices: Mapping[str, Device], now: float
 ) -> ErrorHistory:
-    """Return the error history updated with the current counts. The first run is a baseline."""
+    """Return the error history updated with the current counts.
+
+    The first run only records the counts, so errors from before that run do not count as new.
+    """
     counts = {key: device.errors for key, device in devices.items() if device.errors is not None}
     if previous is None:
         return ErrorHistory(counts)

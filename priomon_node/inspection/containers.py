@@ -124,7 +124,7 @@ def judge_container(container: Container, now: float) -> Verdict:
 
 
 def find_engines(host: Host, expected: Collection[str] = ()) -> list[Engine]:
-    """Return the system's engines, this user's rootless engines, and those named `expected`."""
+    """Return the container engines to query: system-wide, rootless, and those in `expected`."""
     docker_socket = host.root / "run/docker.sock"
     docker_host = host.environment.get("DOCKER_HOST", "")
     is_configured = docker_host.startswith("unix://")
@@ -162,10 +162,11 @@ def _is_missing(path: Path) -> bool:
 
 
 def collect(host: Host, previous: Reading) -> Report:
-    """Check the containers of all engines.
+    """Check the containers of all engines, such as Docker and Podman.
 
-    For each engine, the reading has the time of its last response, its containers' restart counters
-    and the IDs and main processes of its running containers.
+    The report also has state to pass to the next run as `previous`. For each engine, that state is
+    the time of its last response, its containers' restart counters, and the IDs and main processes
+    of its running containers.
     """
     items: list[Item] = []
     reading: Reading = {}
@@ -202,7 +203,7 @@ def collect(host: Host, previous: Reading) -> Report:
 
 
 def running_containers(reading: Reading) -> dict[str, tuple[str, int]]:
-    """Return the ID and the main process of each running container in a reading, by name."""
+    """Return each running container's ID and main PID by name, from `collect`'s saved state."""
     return {
         name: (container_id, pid)
         for engine in reading.values()
@@ -211,7 +212,7 @@ def running_containers(reading: Reading) -> dict[str, tuple[str, int]]:
 
 
 def _is_docker_stopped(host: Host, engine: Engine) -> bool:
-    """Return whether Docker is stopped, so that a request would make systemd start it again."""
+    """Return whether Docker is stopped. Querying its socket would then make systemd start it."""
     units = host.root / "run/systemd/units"
     return (
         engine.socket == host.root / "run/docker.sock"

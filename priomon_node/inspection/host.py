@@ -32,7 +32,7 @@ PROGRAM_DIRECTORIES = (
 
 
 class ReadError(PriomonError):
-    """A source cannot be read. The message says why."""
+    """A data source, such as a command, socket or device, cannot be read. The message says why."""
 
 
 class NotFoundError(ReadError):
@@ -116,7 +116,7 @@ class Host:
             raise ReadError(f"{name} is not installed")
         earlier = self._abandoned.get((name, *arguments))
         if earlier is not None and earlier.poll() is None:
-            raise ReadError(f"an earlier {name} hangs and cannot be killed")
+            raise ReadError(f"an earlier run of {name} hangs and cannot be killed")
         try:
             process = subprocess.Popen(
                 [program, *arguments],

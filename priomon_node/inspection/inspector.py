@@ -30,9 +30,9 @@ AGENT_INTERVALS_SECONDS = {systemd.KIND: 240.0}
 
 
 class Inspector:
-    """Keeps the counters that the collectors need between runs.
+    """Runs the health collectors, and keeps the counters that they need between runs.
 
-    Its methods block while a source hangs, so the agent must call them in a thread.
+    The methods block if a command or device hangs, so the agent must call them in a thread.
     """
 
     def __init__(self, host: Host, readings: Mapping[str, Reading] | None = None) -> None:
@@ -77,7 +77,7 @@ class Inspector:
         return self._collect(due, measure_usage)
 
     def _collect(self, kinds: Collection[str], measure_usage: bool) -> Snapshot:
-        """Run the collectors of these kinds, and keep the last reports of the others."""
+        """Run the collectors for `kinds`, and keep the previous reports of all other collectors."""
         started = self._host.monotonic_time()
         for source in SOURCES:
             if source.kind in kinds:
@@ -93,7 +93,11 @@ class Inspector:
         return Snapshot(started, items, unread_kinds, self._busiest, pool_space)
 
     def _read_service(self) -> Snapshot | None:
-        """Return the root service's results, or None if it is not in use. Raises `ReadError`."""
+        """Return the results that the privileged inspection service last wrote to its file.
+
+        Return None if the service is not in use. Raises `ReadError` if the file is unusable or
+        stale.
+        """
         try:
             status = (self._host.root / SNAPSHOT_PATH).stat()
             version = (status.st_ino, status.st_mtime_ns)
@@ -108,12 +112,15 @@ class Inspector:
             raise ReadError(f"/{SNAPSHOT_PATH} is not usable: {error}") from None
         snapshot = self._service_snapshot
         if snapshot is not None and not snapshot.is_fresh(self._host.monotonic_time()):
-            raise ReadError(f"it has not reported for more than {MAX_AGE_SECONDS / 60:g} min")
+            raise ReadError(
+                f"the inspection service has not reported for more than {MAX_AGE_SECONDS / 60:g} "
+                "min"
+            )
         return snapshot
 
 
 def _with_service_error(own: Snapshot, error: ReadError) -> Snapshot:
-    """Add to the agent's own results that the root service has stopped reporting."""
+    """Return the agent's `own` results plus an item for the root service's failure to report."""
     items = own.items
     unit = [item for item in items if (item.kind, item.name) == (systemd.KIND, SERVICE_NAME)]
     if all(item.state is State.OK for item in unit):  # otherwise systemd's reason says more

@@ -22,7 +22,11 @@ _ARRAY = re.compile(r"^(md\S*) : (\S+)(.*)((?:\n[ \t]+\S.*)*)", re.MULTILINE)
 
 
 class Array(NamedTuple):
-    """An md array. `slots` and `working` are None for levels without redundancy."""
+    """A Linux software RAID array.
+
+    `slots` is the number of disks that it should have, and `working` the number that work. Both are
+    None for RAID levels without redundancy.
+    """
 
     name: str
     state: str

@@ -41,8 +41,8 @@ READINGS = Stored("readings.json", _parse_readings, (unchanged,))
 class Inspection(NamedTuple):
     """The results of all collectors.
 
-    `items` are sorted worst first. `readings` is the argument `previous` of the next run.
-    `unread_kinds` are the kinds of which some items may be missing.
+    `items` are sorted worst first. `readings` holds the counters to pass to the next run.
+    `unread_kinds` lists the kinds of item, such as containers, that could not be read completely.
     """
 
     items: list[Item]
@@ -78,7 +78,7 @@ def sort_worst_first(items: Sequence[Item]) -> list[Item]:
 
 
 def run_collector(source: Source, host: Host, previous: Reading) -> Report:
-    """Return a source's report, or one unknown item if the source cannot be read."""
+    """Return a data source's report. If it is unreadable, the report has one `UNKNOWN` item."""
     if not IS_LINUX:  # all sources are for Linux
         return Report([], {})
     try:

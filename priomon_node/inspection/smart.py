@@ -41,7 +41,7 @@ _VIRTUAL_MODEL = re.compile(
 
 
 class Disk(NamedTuple):
-    """A physical disk. Unlike `name`, `identity` is stable across reboots."""
+    """A physical disk. `name` may change after a reboot, whereas the field `identity` does not."""
 
     name: str
     identity: str

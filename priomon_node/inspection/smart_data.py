@@ -50,7 +50,7 @@ SmartData = Mapping[str, Any]
 
 
 class Baseline(NamedTuple):
-    """The lowest value of a counter, and the Unix time since which it has been higher."""
+    """The lowest value seen of a SMART counter, and the Unix time at which it rose above that."""
 
     lowest: int
     exceeded_at: float | None = None
@@ -76,7 +76,7 @@ def parse_counters(data: SmartData) -> dict[str, int]:
 def track_counters(
     previous: Mapping[str, Baseline], counters: Mapping[str, int], now: float
 ) -> dict[str, Baseline]:
-    """Return the updated baselines. A counter that was not read keeps its baseline."""
+    """Return each SMART counter's updated `Baseline`. An unread counter keeps its old one."""
     baselines = dict(previous)
     for name, count in counters.items():
         baseline = previous.get(name)

@@ -93,5 +93,5 @@ def read_snapshot(root: Path) -> Snapshot | None:
     except OSError as error:
         raise StoredError(error.strerror) from None
     if len(text) > MAX_FILE_BYTES:
-        raise StoredError(f"it is larger than {MAX_FILE_BYTES:,} bytes")
+        raise StoredError(f"the file is larger than {MAX_FILE_BYTES:,} bytes")
     return _FORMAT.read(text)

@@ -101,7 +101,7 @@ def _walk_devices(parent: Mapping[str, Any]) -> Iterator[Device]:
 
 
 def judge_pool(pool: Pool, unread_cause: str = "zpool status does not report them") -> Verdict:
-    """Return the health of a pool. `unread_cause` says why its errors may not be known."""
+    """Return the health of a pool. `unread_cause` says why `zpool status` failed, if it did."""
     is_limited = pool.has_data_errors is None
     damage = sum(
         device.has_errors or device.state not in _HEALTHY_DEVICE_STATES for device in pool.devices
@@ -144,7 +144,7 @@ def parse_pool_space(text: str) -> dict[str, tuple[int, int]]:
 
 
 def collect(host: Host, previous: Reading) -> Report:
-    """Check all imported pools. The reading has each pool's used and free bytes, by name."""
+    """Check all imported pools. The report also has each pool's used and free bytes, by name."""
     states = _read_confirmed_states(host)
     if not states:
         return Report([], {})
@@ -180,7 +180,9 @@ def _read_confirmed_states(host: Host) -> dict[str, str]:
 def _read_status(host: Host, states: Mapping[str, str]) -> list[Pool]:
     host.require_access(host.root / "dev/zfs")
     if "SUSPENDED" in states.values():
-        raise ReadError("zpool status can hang while another pool is suspended")
+        raise ReadError(
+            "`zpool status` was skipped, because it can hang while any pool is suspended"
+        )
     if host.is_running("zpool", "status"):
         raise ReadError("an earlier zpool status is still running")
     output = host.run("zpool", "status", "-j", "--json-int")

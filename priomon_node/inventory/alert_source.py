@@ -42,7 +42,7 @@ SELF_EXPLANATORY_KINDS = ("unit", "md")  # names such as backup.service and md0 
 
 
 class HealthAlerts:
-    """The `AlertSource` for the items that machines publish."""
+    """The `AlertSource` for the containers, units, arrays and disks that machines report on."""
 
     rules = (*dict.fromkeys(RULE_BY_KIND.values()), SERVICE_UNSTABLE, HEALTH_UNKNOWN)
 
@@ -50,7 +50,7 @@ class HealthAlerts:
         self._stores = stores
 
     def problems(self, context: SourceContext) -> Iterator[Problem]:
-        """Yield the items that are not ok, unless they are preexisting or accepted."""
+        """Yield each unhealthy item, unless it was accepted or was unhealthy from the start."""
         stores = self._stores
         for machine in machines_with_new_items(stores.status):
             if machine not in context.machines:
@@ -95,7 +95,10 @@ class HealthAlerts:
         return Statement(thing, item.predicate)
 
     def subjects(self) -> Iterator[Subject]:
-        """Yield the listed items. The names of healthy items are not shared."""
+        """Yield the containers, disks and other items that machines list in their health status.
+
+        Machines publish only a count of their healthy items, so those are usually missing.
+        """
         status = self._stores.status
         for machine in status.machines():
             if health := read_health(status, machine):
@@ -115,7 +118,11 @@ def _describe_problem(machine: str, item: HealthItem, context: SourceContext) ->
 
 
 def _name_with_noun(rule: str, kind: str, name: str) -> str:
-    """Return a name such as "container web". An unknown item may be a source, such as Docker."""
+    """Return an item's name with its kind in front, such as "container web".
+
+    The kind is left out if the name is clear without it. It is also left out for the rule
+    `health_unknown`, where the name may be that of a whole data source, such as Docker.
+    """
     if kind in SELF_EXPLANATORY_KINDS or kind not in NOUNS or rule == HEALTH_UNKNOWN:
         return name
     return f"{NOUNS[kind]} {name}"

@@ -53,7 +53,7 @@ NO_PROCESSES_NOTE = (
 
 
 class BusiestProcesses:
-    """The biggest consumers of this machine, and on request those of any other."""
+    """Finds the processes that use the most CPU and memory, on this machine or on a peer."""
 
     def __init__(
         self,
@@ -77,7 +77,11 @@ class BusiestProcesses:
     # Measuring
 
     async def _measure(self) -> list[Consumer]:
-        """Return the root service's last measurement, or else take one with the agent's rights."""
+        """Return this machine's busiest processes, containers and services.
+
+        Use the root service's results if they are fresh. Otherwise measure with the agent's own
+        permissions.
+        """
         snapshot = self._health.snapshot
         usages: list[Usage]
         if snapshot and snapshot.from_service and snapshot.is_fresh(self._host.monotonic_time()):
@@ -95,7 +99,7 @@ class BusiestProcesses:
     # Publishing during an alert
 
     async def run(self) -> None:
-        """Publish the top three while this machine has a CPU or memory alert."""
+        """Publish the three busiest processes while this machine has a CPU or memory alert."""
         shared: Mapping[str, str] | None = None
         refresh_at = 0
         while True:
@@ -128,7 +132,10 @@ class BusiestProcesses:
     # Answering requests
 
     async def describe(self, machine: str) -> Json:
-        """Return {cpu, memory, note} for any machine. `note` explains missing or old lists."""
+        """Return a machine's busiest processes as {cpu, memory, note}.
+
+        `note` says why the two lists are empty or outdated, if they are.
+        """
         now = self._agent.now_ns()
         cached = self._answers.get(machine)
         if cached is None or now - cached[0] >= CACHE_NS:
@@ -162,26 +169,27 @@ class BusiestProcesses:
         return describe_busiest(rank_consumers(consumers, MAX_LISTED), note)
 
     async def _ask(self, machine: str) -> Json:
-        """Fetch the lists from another machine's agent."""
+        """Fetch the lists of the busiest processes from the agent on `machine`."""
         identity = self._agent.replica.latest.current(machine)
         member = self._evaluator.machines.get(machine)
         if identity is None or member is None or not member.is_live:
-            raise PriomonError("it is not running")
+            raise PriomonError("its agent is not running")
         url = self._client.url_of(identity)
         if url is None:
             raise PriomonError(
-                "it is behind NAT, or on the internet without HTTPS; open its own page instead"
+                f"{machine} cannot be queried, because it is behind NAT or has a public address "
+                f"without HTTPS; open the web page on {machine} instead"
             )
         async with self._request_slots:
             response = await Worker().call(partial(self._client.get, url, "/v1/busiest", "busiest"))
         if response["node"] != machine:  # such as a second agent on the same host
-            raise PriomonError(f"another machine answers at {url}")
+            raise PriomonError(f"the agent at {url} belongs to a machine other than {machine}")
         answer = response["busiest"]
         return describe_busiest(_decode_lists(answer), decode_text(answer["note"]))
 
 
 def _decode_lists(answer: Json) -> Busiest:
-    """Validate the lists in another agent's answer. Raises one of `DECODE_ERRORS`."""
+    """Parse the lists of the busiest processes that a peer sent. Raises one of `DECODE_ERRORS`."""
     return {
         metric: [
             Consumer.decode([entry[field] for field in Consumer._fields])

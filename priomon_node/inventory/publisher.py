@@ -48,7 +48,10 @@ HEALTH_FILE = Stored("health.json", _parse, (unchanged,))
 
 
 class HealthPublisher:
-    """Shares the health of the items on `host` whose kind is in `kinds`."""
+    """Inspects `host`, and publishes the health of its containers, disks and other items.
+
+    Only items whose kind is in `kinds` are inspected.
+    """
 
     def __init__(self, agent: Agent, host: Host, saved: SavedHealth | None) -> None:
         memory, readings = saved or SavedHealth()
@@ -97,7 +100,7 @@ class HealthPublisher:
         self._update([*items, *lost], unread_kinds | lost_kinds)
 
     def _give_up(self, cause: str) -> None:
-        """Publish all sources as unknown."""
+        """Publish the health of all items as unknown, because inspection failed with `cause`."""
         known_kinds = self._tracker.memory.known_kinds.intersection(self.kinds)
         self._update(_unreadable_sources(known_kinds, cause), self.kinds)
 
@@ -128,7 +131,7 @@ class HealthPublisher:
         return health != last and now - changed_at >= MINOR_CHANGE_INTERVAL_NS
 
     def _has_ended(self, acceptance: Acceptance, now: int) -> bool:
-        """Return whether an accepted problem is over, so that the next one must raise an alert."""
+        """Return whether a problem that a user accepted is over, so that its acceptance can end."""
         if acceptance.machine == self._agent.identity.name:
             health = self._read_published()
             current = None if health is None else health.items.get(acceptance.item.key)
@@ -152,12 +155,16 @@ class HealthPublisher:
         return self._tracker.memory.to_json() | {"readings": self.inspector.readings}
 
     def _change_mark(self) -> object:
-        """Return a value that changes when the file needs to be written. Readings always change."""
+        """Return a value that changes whenever health.json needs to be written.
+
+        The collectors' counters change all the time, so they trigger a write only every
+        `READINGS_SAVE_SECONDS`.
+        """
         return self._tracker.memory, self.snapshot is None, time.time() // READINGS_SAVE_SECONDS
 
 
 def _unreadable_sources(kinds: Collection[str], cause: str) -> list[Item]:
-    """Return one unknown item for the whole source of each kind."""
+    """Return an `UNKNOWN` item with the reason `cause` for each data source of these `kinds`."""
     sources = [source for source in SOURCES if source.kind in kinds]
     return [make_item(source.kind, source.name, unreadable(cause)) for source in sources]
 

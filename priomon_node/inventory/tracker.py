@@ -42,7 +42,7 @@ class Memory(NamedTuple):
     preexisting: Mapping[ItemKey, State] = {}
 
     def to_json(self) -> dict[str, Any]:
-        """Return the memory as JSON values, in a stable order."""
+        """Return this saved state as JSON values, in a stable order."""
         return {
             "known_kinds": sorted(self.known_kinds),
             "known_storage": sorted(self.known_storage),
@@ -60,7 +60,7 @@ class Memory(NamedTuple):
 
 
 class Tracker:
-    """Follows the items of the local machine over time."""
+    """Tracks the health of this machine's containers, units and disks between inspections."""
 
     def __init__(self, memory: Memory) -> None:
         self.memory = memory
@@ -69,7 +69,7 @@ class Tracker:
         self._clear_since: dict[ItemKey, int] = {}
 
     def has_settled(self, key: ItemKey, now: int) -> bool:
-        """Return whether an accepted or preexisting problem has been over for `SETTLED_NS`."""
+        """Return whether an item has been free of its known problem for at least `SETTLED_NS`."""
         return now - self._clear_since.get(key, now) >= SETTLED_NS
 
     def update(
@@ -186,7 +186,10 @@ class Tracker:
 
 
 def _describe_absence(before: HealthItem, kinds: Collection[str], previous: Health) -> HealthItem:
-    """Return how the problem of an item has ended that the collectors no longer report."""
+    """Return an `OK` entry for an item that had a problem and is no longer reported.
+
+    The entry's text says what happened, such as "is gone" or "is now inactive".
+    """
     if before.kind in kinds:
         was_partial = previous.counts.get(before.kind, Counts()).is_partial
         if was_partial and before.state is State.UNKNOWN and not before.preexisting:
@@ -198,7 +201,7 @@ def _describe_absence(before: HealthItem, kinds: Collection[str], previous: Heal
 
 
 def _convert(item: Item) -> HealthItem:
-    """Return an item under the name that it has in alerts, which is short and printable."""
+    """Convert a collector's item to a `HealthItem` with a short, printable name for alerts."""
     predicate = item.reason.removeprefix(f"{item.name} ").removesuffix(".")
     name = Subject.part("", item.kind, item.name).name
     return HealthItem(
@@ -207,9 +210,11 @@ def _convert(item: Item) -> HealthItem:
 
 
 def _mark_hidden(item: HealthItem) -> dict[ItemKey, HealthItem]:
-    """Return what to list, by key, for an earlier problem whose source cannot be read now.
+    """Return the entry to publish, by key, for an unhealthy item that can no longer be checked.
 
-    The source raises the alert about that. The item keeps the alert that it has, if any.
+    The entry raises no new alert, because the unreadable data source, such as Docker, has its own.
+    An alert that the item already has stays open. The result is empty if there is nothing to
+    publish.
     """
     if item.state is State.UNKNOWN:
         return {item.key: item._replace(preexisting=True)}
@@ -220,9 +225,10 @@ def _mark_hidden(item: HealthItem) -> dict[ItemKey, HealthItem]:
 
 
 def _may_hide_items(kind: str, items: Iterable[HealthItem]) -> bool:
-    """Return whether an incompletely read kind may lack items that were listed earlier.
+    """Return whether a read error may be hiding items of this kind that were listed earlier.
 
-    That is not so if one container engine works and the other has never been readable.
+    The result is False if the failing source has never been readable and a second source works, as
+    with two container engines.
     """
     of_kind = [item for item in items if item.kind == kind]
     unknown = [item for item in of_kind if item.state is State.UNKNOWN]

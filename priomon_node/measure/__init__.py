@@ -93,7 +93,7 @@ class Collector:
     @classmethod
     @cache
     def names(cls) -> Set[str]:
-        """Return the names of the metrics in `measures`."""
+        """Return the names of the metrics in the class attribute `measures`."""
         return frozenset(metric.name for metric in cls.measures)
 
     def prepare(self) -> None:

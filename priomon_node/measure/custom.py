@@ -23,7 +23,10 @@ from priomon_node.settings.metrics import CustomMetric
 
 
 class MetricSource:
-    """Reads one custom metric or health check. For `position`, see `HealthCheck`."""
+    """Reads one custom metric or health check.
+
+    `position` is the number of health checks that start before this one.
+    """
 
     def __init__(self, definition: CustomMetric, position: int = 0) -> None:
         self.definition = definition

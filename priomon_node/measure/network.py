@@ -92,7 +92,7 @@ def select_interfaces(interfaces: Iterable[str], sys: Path, proc: Path) -> Set[s
 
 
 def _is_card(interface: Path) -> bool:
-    """Return whether this is a network adapter whose traffic is not also counted on another one."""
+    """Return whether an interface is a network adapter whose traffic no other adapter counts."""
     return (
         (interface / "device").exists()
         # Some clouds attach one adapter to another as its master. A bond master has no device.

@@ -357,7 +357,7 @@ class Sampler:
         return {name: source.check for name, source in self._sources.items() if source.check}
 
     def expect_disks(self, disks: Mapping[str, str]) -> AgentSettings:
-        """Register the mounts of the previous run, so that a missing disk is reported.
+        """Register the mount points from the agent's previous run, to detect a missing disk.
 
         `disks` maps metric names to mount points. Return the settings with these metrics added.
         """

@@ -149,7 +149,7 @@ def _tightest_limit(
         with suppress(OSError, ValueError, LookupError, ArithmeticError):
             usages.append(read(folder))
     if not usages:
-        raise OSError("the control group of this container no longer reports it")
+        raise OSError("cannot read this container's usage and limit from its cgroup")
     tightest = min(usages, key=lambda usage: usage.limit)
     return CgroupUsage(tightest.used, min(tightest.limit, host_limit))
 

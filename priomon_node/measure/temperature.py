@@ -45,7 +45,7 @@ class Thermometers:
         self._sensors = find_sensors()
 
     def metrics(self, metric: Metric) -> Sequence[Metric]:
-        """Return `metric` with the sensors' alarm threshold, or nothing if there is no sensor."""
+        """Return the temperature metric with its alarm threshold, or nothing without sensors."""
         if not self._sensors:
             return []
         limits = [read_number(critical) / 1000 for _, critical in self._sensors]

@@ -59,7 +59,7 @@ def list_pools(root: Path) -> dict[str, Space]:
 
 
 def _read_recorded_pools(root: Path) -> dict[str, Space]:
-    """Return the space of each pool as the root service last listed it, if that was recently."""
+    """Return each pool's space from the root service's last inspection, if that is recent."""
     try:
         snapshot = read_snapshot(root)
     except StoredError:  # reported as a health item
@@ -80,11 +80,12 @@ def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:
 
 
 def pool_size(datasets: Mapping[str, Space], listed: Space, earlier_free: int = 0) -> int:
-    """Return the size of a pool in bytes, given its space as `listed` by `zfs list`.
+    """Return the size of a ZFS pool in bytes: the used plus free space `listed` by `zfs list`.
 
-    Return 0 if all `datasets` have quotas, and therefore report less free space than the pool has.
-    The root service's listing is a little older than `datasets`, so the pool may have filled up
-    since. `earlier_free`, the most free space that a dataset reported before, allows for that.
+    Return 0 if all `datasets` report less free space than the pool, which means that they all have
+    quotas. `listed` can be a little older than `datasets`, and the pool may have filled up in
+    between. To avoid mistaking that for a quota, the comparison also uses `earlier_free`, the most
+    free space that a dataset reported before.
     """
     most_free = max(earlier_free, *(space.free for space in datasets.values()))
     if most_free < listed.free - _tolerance(listed.free, datasets):

@@ -180,7 +180,7 @@ def default_source_host(supported: Sequence[socket.AddressFamily]) -> str | None
 
 
 def _is_self_assigned(host: str) -> bool:
-    """Return whether an address is loopback or link-local, and so only a last resort."""
+    """Return whether an address is loopback or link-local. Such addresses are a last resort."""
     return is_loopback(host) or ip_address(host).is_link_local
 
 
@@ -211,7 +211,10 @@ def interface_of(host: str) -> str | None:
 
 
 def is_successor(host: str, previous: str) -> bool:
-    """Return whether two addresses share a family and an interface, as temporary IPv6 ones do."""
+    """Return whether a new address can replace an old one: same family and same interface.
+
+    This is the case when a temporary IPv6 address is renewed.
+    """
     if (":" in host) != (":" in previous):
         return False
     interface = interface_of(host)

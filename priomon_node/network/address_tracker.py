@@ -76,12 +76,15 @@ class AddressTracker:
         self._last_error = ""
 
     async def discover(self) -> None:
-        """Probe for the public address before gossip starts, if any peer is in another subnet."""
+        """Ask peers for this node's public address before gossip starts.
+
+        This is skipped if all peers are in this machine's subnet.
+        """
         if not all(_is_same_subnet(peer, self._local) for peer in self._agent.peers.list):
             self._announce(await self._probe(self._local))
 
     def poll(self) -> None:
-        """Wake `track` if the address needs to be checked. Call this once a second."""
+        """Wake the `track` task if this node's address needs checking. Call this once a second."""
         if self._has_reason_to_probe():
             self._needs_probe = True
         is_due = self._needs_probe or self._agent.now_ns() >= self._next_check
@@ -130,10 +133,11 @@ class AddressTracker:
             self._report("own address not found", reason=self._last_error)
 
     def _has_reason_to_probe(self) -> bool:
-        """Return whether this node's public address should be probed again.
+        """Return whether to ask peers for this node's public address again.
 
-        A probe is due if a peer sent a NAT hint, if the node was suspected, or if it has been
-        outbound-only for `OUTBOUND_ONLY_RETRY_SECONDS`.
+        That is due if a peer reported an unexpected source address, if this node was suspected of
+        being down, or if it has been unable to receive unsolicited datagrams for
+        `OUTBOUND_ONLY_RETRY_SECONDS`.
         """
         agent = self._agent
         was_hinted = agent.nat_probes.hinted
@@ -173,7 +177,7 @@ class AddressTracker:
         return self._outbound_only_address(answers)
 
     async def _send_probes(self) -> list[NatProbe]:
-        """Run one round of probes, and return those that were answered in time."""
+        """Ask peers once which address they see for this node, and return the timely answers."""
         self._agent.send_nat_probes(self._choose_peers())
         for _ in range(round(PROBE_TIMEOUT_SECONDS / POLL_INTERVAL_SECONDS)):
             await asyncio.sleep(POLL_INTERVAL_SECONDS)

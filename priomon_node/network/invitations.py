@@ -117,7 +117,9 @@ class Invitations:
                 "start it with `priomon up`"
             )
         if is_loopback(address.host):
-            raise InvitationError("this machine has no network yet")
+            raise InvitationError(
+                "cannot create an invitation, because this machine has no network yet"
+            )
         # Imported late: it costs 2 MB, which an agent without invitations does not need.
         from priomon_node.network.handshake import SECRET_LENGTH, encode_code
 

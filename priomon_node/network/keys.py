@@ -166,10 +166,13 @@ class Keyring:
                 return _text_cipher(key).decrypt(nonce, ciphertext, about.encode()).decode()
             except InvalidTag:
                 raise ValueError(f"the encrypted entry {about} is damaged or was changed") from None
-        raise ValueError(f"the entry {about} is encrypted with another key")
+        raise ValueError(
+            f"cannot decrypt the entry {about}: it was encrypted with a key that this agent does "
+            "not have"
+        )
 
     def all_decrypt(self, encrypted: str) -> bool:
-        """Return whether every key in this keyring can decrypt the encrypted text."""
+        """Return whether each key in this keyring can decrypt the text on its own."""
         covered = {base64.b64decode(copy)[:ID_LENGTH] for copy in encrypted.split(".")}
         return all(key.id in covered for key in self.keys)
 

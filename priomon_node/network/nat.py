@@ -104,10 +104,11 @@ class Routes:
         self._sender = None
 
     def record_source(self, announced: Address | None, source: Address) -> Address:
-        """Record the source of an unrelayed datagram, and return the sender's peer address.
+        """Record where a direct datagram came from, and return the address to use for its sender.
 
-        This is the `announced` address if the sender has one, so that the protocol never stores an
-        address that was not validated.
+        `source` is the datagram's source address, and `announced` is the address that the sender
+        advertises in gossip, if known. The result is `announced`, or `source` if that is None.
+        `announced` is preferred because the source address has not been validated yet.
         """
         if announced == source:
             self._endpoints.pop(source, None)
@@ -162,10 +163,11 @@ def wrap_for_relay(message: bytes, recipient_key: int) -> bytes:
 
 @dataclass
 class NatProbe:
-    """The result of probing one peer: where it saw this node, and which test datagrams arrived.
+    """The result of asking one peer for this node's public address.
 
-    A peer that supports only wire format 1 sends no test datagrams ("trials"), and is assumed to
-    reach `seen_at`.
+    It has the address that the peer saw (`seen_at`), and says which of the peer's test datagrams
+    ("trials") arrived. A peer that supports only wire format 1 sends no test datagrams, and is
+    assumed to reach this node at `seen_at`.
     """
 
     peer: Address
@@ -194,7 +196,7 @@ class NatProbes:
         self.hinted = False
 
     def should_send_hint(self, sender: int, announced: Address, now: int) -> bool:
-        """Return whether to tell a node now that its source address is not its announced one."""
+        """Return whether to tell a peer now that its source and announced addresses differ."""
         if nat_group_of(announced.host) is not None:
             return False  # the node already knows that it is behind NAT
         last_hint = self._hint_times.get(sender)
@@ -204,7 +206,7 @@ class NatProbes:
         return True
 
     def build_questions(self, peers: Mapping[Address, bool], own_key: int) -> list[bytes]:
-        """Start a new round of probes, and return one question for each peer.
+        """Start a round of NAT detection, and return the request to send to each peer.
 
         `peers` maps each address to whether that peer can send test datagrams from a new port.
         """
@@ -257,7 +259,7 @@ class NatProbes:
 
     @property
     def answers(self) -> list[NatProbe]:
-        """The probes of the latest round that have been answered."""
+        """The results from the peers that have answered in the latest round of NAT detection."""
         return [probe for probe in self._probes.values() if probe.seen_at is not None]
 
 

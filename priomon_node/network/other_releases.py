@@ -37,9 +37,10 @@ TOO_OLD = "runs a PrioMon that is too old to talk to this one; install this rele
 
 
 class OtherReleases:
-    """Exchanges release notices with incompatible peers, and reports each such peer once.
+    """Detects peers whose PrioMon release is incompatible, and reports each of them once.
 
-    `own` returns this node's identity, and `clock` the time in nanoseconds.
+    Such peers can still exchange release notices, which are datagrams with the sender's name and
+    release. `own` returns this node's `Identity`, and `clock` the time in nanoseconds.
     """
 
     def __init__(
@@ -76,7 +77,10 @@ class OtherReleases:
         )
 
     def receive(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
-        """Handle a notice, and return (recipient, payload) pairs to send. Raises `WireError`."""
+        """Handle a datagram in which an incompatible peer states its PrioMon release.
+
+        Return the replies to send, as (recipient, payload) pairs. Raises `WireError`.
+        """
         reader = Reader(datagram)
         reader.skip(len(FORMAT), "format")
         kind = reader.byte("question")
@@ -96,14 +100,14 @@ class OtherReleases:
         return [] if answer is None else [(source, answer)]
 
     def identity_at(self, address: str) -> Identity | None:
-        """Return the incompatible peer that sent a notice from `address`, if there is one."""
+        """Return the `Identity` of the incompatible peer at `address`, or None if none is known."""
         for source, peer in self._identities.items():
             if str(source) == address:
                 return peer
         return None
 
     def build_notice(self, recipient: Address, kind: int = QUESTION) -> bytes | None:
-        """Return a notice for `recipient`, or None if the rate limit does not allow one."""
+        """Return a datagram that tells `recipient` this node's release, or None if rate-limited."""
         now = self._clock()
         while self._notice_times:
             oldest, sent_at = next(iter(self._notice_times.items()))

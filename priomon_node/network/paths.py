@@ -53,16 +53,17 @@ MAX_INTERVAL_NS = 600 * SECOND
 
 @dataclass(slots=True)
 class Path:
-    """One address of a peer.
+    """The state of the network path to one of a peer's addresses.
 
-    `unanswered_since` is the time of the oldest challenge sent since the address last responded.
+    `unanswered_since` is the time of the oldest challenge (a test datagram) that was sent since the
+    address last responded.
     """
 
     validated: bool = False
     unanswered_since: int | None = None
 
     def silence(self, now: int) -> int:
-        """Return how long a response has been outstanding, in ns."""
+        """Return how long a test datagram on this path has gone unanswered, in ns."""
         if self.unanswered_since is None:
             return 0
         return now - self.unanswered_since
@@ -73,7 +74,11 @@ class Path:
 
 
 class PeerPaths:
-    """The known addresses of one peer. `current` is None while a peer behind NAT has no path."""
+    """The known addresses of one peer.
+
+    The attribute `current` is the address in use. It is None while no address of a peer behind NAT
+    is known to work.
+    """
 
     def __init__(self, announced: Address, key: int | None) -> None:
         self.key = key
@@ -157,7 +162,7 @@ class PathSelector:
         self._challenges = BoundedDict[bytes, Challenge](MAX_OPEN_CHALLENGES)
 
     def record_source(self, announced: Address, source: Address) -> None:
-        """Record the source of a peer's authenticated datagram, and validate it if necessary."""
+        """Record the source address of a peer's datagram, and test that address if necessary."""
         peer = self._find(announced)
         if peer is None:
             if source == announced:
@@ -183,10 +188,10 @@ class PathSelector:
         self._validate(announced, peer, interval, now)
 
     def record_ping(self, announced: Address, has_claims: bool) -> None:
-        """Record a ping to or from a peer, and revalidate its paths if the ping suggests a fault.
+        """Record a ping to or from a peer, and retest the peer's addresses if it suggests a fault.
 
         A single ping is routine. A repeated ping means that an answer is overdue, and a ping that
-        carries membership claims means that a node is suspected.
+        carries membership updates means that some node is suspected of being down.
         """
         peer = self._find(announced)
         if peer is None or peer.direct is None:
@@ -198,7 +203,7 @@ class PathSelector:
             self._validate(announced, peer, MIN_INTERVAL_NS, now)
 
     def destinations(self, announced: Address) -> list[Address]:
-        """Return a peer's current address, then fallbacks in case there is no route to it."""
+        """Return the addresses to try for a peer: the one in use first, then the fallbacks."""
         peer = self._find(announced)
         if peer is None:
             return [announced] if nat_group_of(announced.host) is None else []
@@ -262,7 +267,7 @@ class PathSelector:
         return address
 
     def receive(self, datagram: bytes) -> bytes | None:
-        """Handle a challenge or a response. Return the reply, if there is one."""
+        """Handle a datagram that tests a path, or the response to one. Return any reply to send."""
         nonce, rest = datagram[:CHALLENGE_BYTES], datagram[CHALLENGE_BYTES:]
         if not rest:
             return nonce + self._own_key().to_bytes(KEY_BYTES)
@@ -313,7 +318,7 @@ class PathSelector:
         return best
 
     def _validate(self, announced: Address, peer: PeerPaths, interval: int, now: int) -> None:
-        """Challenge all addresses of a peer, unless that was done within `interval`."""
+        """Send a test datagram to each address of a peer, at most once per `interval` (ns)."""
         if peer.last_validation is not None and now - peer.last_validation < interval:
             return
         peer.last_validation = now
@@ -327,7 +332,11 @@ class PathSelector:
 
     @staticmethod
     def _is_new_nat_mapping(announced: Address, peer: PeerPaths, source: Address, now: int) -> bool:
-        """Return whether `source` is on a known host of the peer, whose old NAT mapping is idle."""
+        """Return whether `source` looks like a new NAT mapping for a peer.
+
+        It does if its IP address is one that the peer is known to use, and any previous mapping has
+        been idle for long enough to expire.
+        """
         expected_hosts = [describe_router(announced), local_address_of(announced).host]
         if peer.current is not None:
             if now - peer.last_heard < NAT_TIMEOUT_NS:
@@ -337,6 +346,6 @@ class PathSelector:
 
 
 def is_path_validation(datagram: bytes) -> bool:
-    """Return whether a payload is a challenge or the response to one."""
+    """Return whether a payload is a challenge that tests a network path, or a response to one."""
     key = datagram[CHALLENGE_BYTES - KEY_BYTES : CHALLENGE_BYTES]
     return datagram[:1] == FORMAT and key == NO_KEY

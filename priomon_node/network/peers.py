@@ -60,7 +60,7 @@ class Peers:
 
     @property
     def is_alone(self) -> bool:
-        """Whether no other node is known yet."""
+        """Whether this agent knows no other node yet."""
         return not self.known
 
     def set_seeds(self, seeds: Iterable[Address]) -> None:
@@ -70,7 +70,10 @@ class Peers:
         self._rebuild_list()
 
     def set_own_addresses(self, previous: Address, *own: Address) -> None:
-        """Record this node's new addresses. Its `previous` address may now belong to a peer."""
+        """Update the addresses that are excluded from the peer list because they are this node's.
+
+        The `previous` address is no longer excluded, because a peer may have taken it over.
+        """
         self.own = (self.own - {previous}) | set(own)
         self._rebuild_list()
 

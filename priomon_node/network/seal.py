@@ -108,7 +108,7 @@ class Seal:
             self._sender, self._counter = sender, counter
 
     def use(self, keyring: Keyring, cluster: str) -> None:
-        """Switch to these keys and this cluster name. The first key encrypts, and all decrypt."""
+        """Switch to these keys and this cluster name. The first key encrypts; any key decrypts."""
         self._cluster = cluster.encode()
         self._ciphers = {key.id: AESGCM(key.secret) for key in keyring.keys}
         self._primary_key_id = keyring.keys[0].id
@@ -121,7 +121,7 @@ class Seal:
         self._wall_offset = self._wall() - self._sender_created
 
     def close(self, payload: bytes) -> bytes:
-        """Encrypt a payload with the first key. The result is `SEAL_OVERHEAD` bytes longer."""
+        """Encrypt ("seal") a payload with the first key. This adds `SEAL_OVERHEAD` bytes."""
         now = self._clock()
         is_exhausted = self._counter == MAX_DATAGRAMS_PER_SENDER
         is_expired = now - self._sender_created > SENDER_LIFETIME_NS

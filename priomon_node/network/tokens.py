@@ -116,7 +116,7 @@ class Tokens:
         return max(matches, default=None)
 
     def is_local_token(self, credential: str) -> bool:
-        """Return whether `credential` is the local token of one of the keys."""
+        """Return whether `credential` is the token that local commands derive from a key."""
         return any(
             compare_digest(derive_local_token(key).encode(), credential.encode())
             for key in self.keys
@@ -132,10 +132,10 @@ class Tokens:
         return None
 
     def issue_ticket(self, login_time: float | None = None, key: Key | None = None) -> str:
-        """Return a ticket for a browser that last presented a token at `login_time` (default: now).
+        """Return a ticket (a short-lived credential) for a browser that logged in at `login_time`.
 
-        `key` is the cluster key that the browser's credentials came from. Signing with it ensures
-        that the ticket is revoked together with that key.
+        `login_time` defaults to now. `key` is the cluster key that the browser's credentials came
+        from. Signing with it ensures that the ticket is revoked together with that key.
 
         The result is empty if the login is too old. It is also empty if the cluster has no key,
         because anyone could then pose as an agent.
@@ -148,7 +148,7 @@ class Tokens:
         return sign_ticket(key or self.keys[0], login_time)
 
     def ticket_signer(self, ticket: str) -> Key | None:
-        """Return the key that signed a ticket, or None if none of the current keys did."""
+        """Return the cluster key that signed a ticket (a short-lived credential), or None."""
         times, _, signature = ticket.rpartition("-")
         for key in self.keys:
             if compare_digest(_signature(key, times).encode(), signature.encode()):
@@ -170,7 +170,7 @@ class Tokens:
 
 
 def sign_ticket(key: Key, login_time: float = 0) -> str:
-    """Create a ticket that is valid from now.
+    """Create a ticket, which is a short-lived, signed read-only credential, valid from now.
 
     `login_time` is when its holder last presented a token. If it is 0, the ticket cannot be
     renewed.
@@ -200,7 +200,10 @@ def derive_local_token(key: Key) -> str:
 
 
 def find_local_token(environment: Mapping[str, str], file: Path | None = None) -> str | None:
-    """Return the local token, or None if the key is unreadable or a token file was chosen."""
+    """Return the token that proves to the local agent that this user can read the cluster key.
+
+    Return None if the key is unreadable, or if the user chose a token file instead.
+    """
     if file or any(environment.get(name) for name in TOKEN_VARIABLES):
         return None
     keys = load_local_keys(environment)

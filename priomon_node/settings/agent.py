@@ -316,7 +316,10 @@ class AgentSettings:
 
     @property
     def about(self) -> str:
-        """The node's encoded metrics, tags and data budget. Raises `SettingError` if too long."""
+        """The node's metrics, tags and data budget, encoded for gossip.
+
+        Raises `SettingError` if the encoded text is too long.
+        """
         tags = dict(tag.split("=", 1) for tag in self.tags)
         return format_description(self.declared, tags, budget=self.data or 0)
 

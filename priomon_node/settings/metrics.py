@@ -114,7 +114,7 @@ def _parse_command(raw: RawValue) -> tuple[str, ...]:
         try:
             arguments = split_command(parse_text(raw))
         except ValueError as error:
-            raise SettingError(f"cannot be split into words: {error}") from None
+            raise SettingError(f"the command cannot be split into words: {error}") from None
     if not arguments:
         raise SettingError("expected a program and its arguments")
     return tuple(arguments)

@@ -93,7 +93,7 @@ class Rule:
 
     @property
     def scope(self) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
-        """The name, nodes and subjects. Two rules with the same scope are versions of one rule."""
+        """The rule's (name, nodes, subjects), which identify it when it is changed or removed."""
         return self.name, tuple(sorted(set(self.nodes))), tuple(sorted(set(self.subjects)))
 
     @property
@@ -106,7 +106,7 @@ class Rule:
 
     @property
     def has_source(self) -> bool:
-        """Whether an alert source evaluates the rule; see alerts/sources.py."""
+        """Whether a feature such as checks or heartbeats evaluates the rule as an `AlertSource`."""
         return not self.metric and self.name in SOURCE_RULE_NAMES
 
     def explicit_settings(self) -> dict[str, str | list[str]]:

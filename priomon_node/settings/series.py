@@ -32,7 +32,7 @@ NODE_FAMILIES = {
 
 @cache
 def family_names(metrics: tuple[Metric, ...]) -> tuple[str, ...]:
-    """Return the family name of each metric.
+    """Return the Prometheus metric family name of each metric.
 
     Raises `SettingError` if two metrics would share a name, or if a name is reserved.
     """

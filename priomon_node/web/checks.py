@@ -131,7 +131,10 @@ class ChecksApi:
         return self._service.catalog.apply(definitions, prune, dry_run)._asdict()
 
     def _find_row(self, request: Request) -> CheckView:
-        """Return the check in the request's path, preferring a shared one. Raises a 404."""
+        """Return the check named in the request's path, or raise a 404.
+
+        A cluster-wide check is preferred to one of the same name in a machine's settings file.
+        """
         name, node = request.path_params["name"], request.query_params.get("node")
         rows = [row for row in self._service.rows() if node in (None, row["node"])]
         if matching := [row for row in rows if row["name"] == name]:
@@ -141,7 +144,10 @@ class ChecksApi:
         raise HTTPException(404, f"there is no check named {name!r}; {hint}")
 
     def _find_owner(self, request: Request) -> CheckCatalog | HeartbeatService:
-        """Return the component that can change the check in the request's path."""
+        """Return the check catalog or the heartbeat service, whichever manages the requested check.
+
+        Raises a 409 if the check is defined in a machine's settings file.
+        """
         row = self._find_row(request)
         if row["node"] is not None:
             problem = f"{row['name']} is defined in the settings file of {row['node']}"

@@ -106,7 +106,7 @@ class HeartbeatsApi:
         raise HTTPException(404, "no heartbeat has this URL; `priomon heartbeat list` shows them")
 
     async def _record(self, heartbeat: Heartbeat, event: str) -> Json:
-        """Send a ping to the other agents and save it, and only then confirm it."""
+        """Record a job's ping, send it to the other agents, and save it before responding."""
         try:
             self._service.ping(heartbeat, event)
         except TooManyPingsError as error:

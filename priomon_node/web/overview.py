@@ -82,7 +82,10 @@ class Overview:
 
 
 def summarize_checks(checks: Sequence[CheckView]) -> str:
-    """Count the checks that are down, or else those with a warning. Return "" if there are none."""
+    """Return a phrase with the number of checks that are down, or else that have a warning.
+
+    Return "" if no check is down or has a warning.
+    """
     states = [check["state"] for check in checks]
     if down := states.count("down"):
         return "1 check is failing" if down == 1 else f"{down} checks are failing"
@@ -99,7 +102,7 @@ def _sorted(checks: Sequence[CheckView]) -> list[CheckView]:
 
 
 def _round_uptime(check: CheckView) -> Json:
-    """Round uptimes down to the precision that is shown, or a row would change every second."""
+    """Round uptimes down to the displayed precision, so that rows do not change every second."""
     uptime = {period: _round_down(value) for period, value in check["uptime"].items()}
     return {**check, "uptime": uptime, "days": [*map(_round_down, check["days"])]}
 

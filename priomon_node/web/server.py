@@ -363,7 +363,7 @@ class Server:
         connection.task.add_done_callback(lambda _: self._connections.discard(connection))
 
     def _make_room(self) -> bool:
-        """Close one connection that is waiting for its client. Return whether there was one."""
+        """Close one connection that is waiting for its client. Return False if there is none."""
         waiting = [each for each in self._connections if each.waiting_for is not None]
         if not waiting:
             return False

@@ -139,7 +139,7 @@ def test_query_without_a_quorum_is_partial_at_its_deadline() -> None:
 
 def test_invalid_query_is_refused_and_pending_queries_fail_when_the_agent_stops() -> None:
     async def scenario(agents: list[Agent]) -> None:
-        with pytest.raises(QueryError, match="this agent knows no node 'nobody'"):
+        with pytest.raises(QueryError, match="this agent does not know a node named 'nobody'"):
             await agents[0].query("nobody", parse_level("local"), SECOND)
         with pytest.raises(QueryError, match="expected at most 2"):
             await agents[0].query("n1", parse_level("from(3)"), SECOND)

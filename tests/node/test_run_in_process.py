@@ -244,7 +244,7 @@ def test_agent_exits_when_its_protocol_keeps_failing(monkeypatch: pytest.MonkeyP
     async def nothing() -> None:
         pass
 
-    with pytest.raises(PriomonError, match="the protocol has failed for"):
+    with pytest.raises(PriomonError, match="gossip rounds have been failing for"):
         agent.run(nothing)
     assert [
         fields["part"] for kind, fields in agent.said if kind == "a part of this agent failed"

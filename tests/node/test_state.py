@@ -163,7 +163,7 @@ def test_file_of_a_later_release_is_reported_and_left_unchanged(memory: Remember
 
     (complaint,) = asyncio.run(live())
     assert "peers.json" in complaint
-    assert "wrote it in version 2, and this release reads up to version 1" in complaint
+    assert "in format version 2, and this release reads up to version 1" in complaint
     assert len(memory.warnings) == 1
     assert (memory.folder / "peers.json").read_text() == later
 

@@ -107,7 +107,7 @@ def test_job_reports_to_a_heartbeat_in_a_named_time_zone(cluster):
     linux.priomon("heartbeat", "add", "job", "--cron", "0 3 * * *", "--timezone", "Asia/Tokyo")
     guest.until(lambda: guest.get("/v1/heartbeats")["heartbeats"])
     job = ["cmd", "/c", "exit"] if guest.name == "windows" else ["true"]
-    assert "not confirmed" not in guest.priomon("heartbeat", "run", "job", "--", *job)
+    assert "no agent confirmed" not in guest.priomon("heartbeat", "run", "job", "--", *job)
     guest.until(lambda: state_on_linux(cluster, "job") == "up")
 
 

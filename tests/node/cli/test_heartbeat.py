@@ -101,7 +101,7 @@ def test_ping_url_is_tried_on_the_fallback_agent(pings, fallback):
 def test_job_runs_even_if_nothing_can_be_reported(pings, arguments):
     result = run("heartbeat", "run", *arguments, "--", "sh", "-c", "exit 5")
     assert result.exit_code == 5
-    assert "was not confirmed" in result.stderr
+    assert "no agent confirmed" in result.stderr
     assert TOKEN not in result.output
 
 

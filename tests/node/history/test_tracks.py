@@ -73,7 +73,7 @@ def test_arbitrary_bytes_decode_to_a_valid_track_or_raise(data: bytes) -> None:
         (b"\x80", "ends inside a varint"),
         (b"\xff" * 10, "more than 9 bytes"),
         (b"\xff\xff\x03\x01", "expected a time up to 3000"),
-        (b"\x00" + b"\xff" * 8 + b"\x7f", "expected a level up to"),
+        (b"\x00" + b"\xff" * 8 + b"\x7f", "expected a quantized value up to"),
     ],
 )
 def test_malformed_track_error_names_the_cause(data: bytes, why: str) -> None:

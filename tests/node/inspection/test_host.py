@@ -88,7 +88,7 @@ def test_command_is_not_repeated_while_an_earlier_one_cannot_be_killed(tmp_path,
         host.run("tool")
     with unkillable[0] as process:
         try:
-            with pytest.raises(ReadError, match="an earlier tool hangs"):
+            with pytest.raises(ReadError, match="an earlier run of tool hangs"):
                 host.run("tool")
         finally:
             process.kill()

@@ -89,7 +89,10 @@ def test_simultaneous_requests_for_another_machine_share_one_fetch(busy_site):
     ("response", "cause"),
     [
         (PriomonError("the connection was refused"), "the connection was refused"),
-        ({"node": "n2", "busiest": {}}, "another machine answers at http://n1"),
+        (
+            {"node": "n2", "busiest": {}},
+            "the agent at http://n1 belongs to a machine other than n1",
+        ),
         ({"node": "n1", "busiest": {"cpu": [{"name": 7}]}}, "its answer was not understood"),
     ],
 )

@@ -148,7 +148,7 @@ def test_changed_limit_applies_to_the_next_reading(root: Path) -> None:
     # Without a limit: of the machine's four cores.
     assert cpu.read(3 * SECOND) == {"cpu": pytest.approx(50)}
     (own / "cpu.stat").unlink()
-    with pytest.raises(OSError, match="no longer reports"):
+    with pytest.raises(OSError, match="usage and limit from its cgroup"):
         cpu.read(4 * SECOND)
 
 
