@@ -171,7 +171,10 @@ def group_chosen_runs(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
 
 
 def latest_group(runs: Sequence[Run], where: str) -> Group:
-    """Return the group that contains the newest complete run, or raise `CompareError`."""
+    """Return the newest complete run and the runs that differ from it only in their seed.
+
+    Raises `CompareError` if no run is complete.
+    """
     return _group_runs(runs, where)[-1]
 
 
@@ -213,7 +216,7 @@ def label_groups(a: Group, b: Group, stores: tuple[str, str]) -> tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """The result of comparing two groups of runs. `pictures` are the plot files."""
+    """The result of comparing two groups of runs. The field `pictures` lists the plot files."""
 
     names: tuple[str, str]
     databases: tuple[Path, Path]

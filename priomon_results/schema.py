@@ -263,7 +263,7 @@ VIEWS = {
 class RunHeader:
     """The metadata of a run that is known before the run starts.
 
-    `parameters` is the whole scenario. `machine` describes the host, and `notes` are shown in the
+    The field `parameters` is the whole scenario. `machine` describes the host, and `notes` are shown in the
     report.
     """
 

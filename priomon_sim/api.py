@@ -212,7 +212,7 @@ def _render_html_table(caption: str, headings: Sequence[str], rows: Iterable[Seq
 
 
 def load(file: str | Path | Scenario | None = None, /, **settings: Any) -> Scenario:
-    """Load a scenario from a file or from another scenario, and apply `settings` to it.
+    """Return a validated scenario: the file or `Scenario` given as `file`, plus `settings`.
 
     Without `file`, the scenario consists of `settings` and a synthetic workload. Raises
     `ScenarioError`, which lists every problem.
@@ -269,7 +269,7 @@ def sweep(
     quiet: bool = False,
     **settings: Any,
 ) -> Sweep:
-    """Run every combination of the values in `grid`, such as `{"gossip.fanout": [1, 2]}`.
+    """Simulate every combination of the settings in `grid`, such as `{"gossip.fanout": [1, 2]}`.
 
     `file` and `settings` are as for `load`. Each combination runs `seeds` times; with six or more,
     medians have 95% confidence intervals.

@@ -35,9 +35,9 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
         raise NotImplementedError
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Request newer versions of the origins in `slots` from another node.
+        """Ask a peer for newer data about the nodes whose replica indexes are in `slots`.
 
-        `key` identifies that node, and `peer` is its address.
+        `key` is the peer's ID, and `peer` is the peer's address.
         """
         raise NotImplementedError
 
@@ -46,8 +46,9 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
 def takes_deltas(send: Callable[..., Any]) -> bool:
     """Return whether a `send` method has the 0.1.0 signature, `send(draft, peer, now)`.
 
-    Such a method expects to see every delta. Since 0.2.0 the signature is `send(peer, message,
-    size)`. Both have three parameters, so only the names distinguish them.
+    Such a method expects to be called with every delta (a message that carries updates). Since
+    0.2.0 the signature is `send(peer, message, size)`. Both have three parameters, so only the
+    names distinguish them.
     """
     names = [*signature(send).parameters][1:]
     return names[:1] in (["draft"], ["delta"]) or names[1:2] == ["peer"] or names[2:3] == ["now"]

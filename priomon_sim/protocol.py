@@ -44,7 +44,10 @@ class ProtocolMessage(Message):
 
 
 class ValuesMessage(ProtocolMessage):
-    """A message from `Protocol.push`. `row` holds the version of each origin in `slots`."""
+    """A message that carries some nodes' metric values, sent by `Protocol.push`.
+
+    The attribute `slots` has those nodes' replica indexes, and `row` has the version of each.
+    """
 
     def __init__(
         self, sender: int, size: int, content: Any, slots: Sequence[int], row: Row
@@ -114,7 +117,8 @@ class Protocol(Scuttlebutt):
     ) -> None:
         """Set up the protocol. The simulator calls this before the node starts.
 
-        `lives` is a pair of tables: the current slot of each node, and the node of each slot.
+        `lives` is a pair of lookup tables: from node number to slot, and from slot to node number.
+        A slot is an index into the replica; a node gets a new slot when it restarts.
         """
         self.__me = me
         self.__neighbours = neighbours
@@ -123,7 +127,7 @@ class Protocol(Scuttlebutt):
         self.__slots, self.__nodes = lives
 
     def attach_to_simulator(self, host: Host, *arguments: Any) -> None:
-        """Give the protocol its host, then call `join` with `arguments`."""
+        """Store the simulator's services, `host`, then call `join` with `arguments`."""
         self.__host = host
         join = type(self).join
         if not callable(join) or not compat.is_join_hook(join):
@@ -143,7 +147,7 @@ class Protocol(Scuttlebutt):
     def asked(self, peer: int, known: Digest) -> None:
         """Handle the digest that a peer sent with `ask`.
 
-        `known` lists the versions that the peer has. Pass it to `tell` or `fetch` to respond.
+        `known` lists the versions that the peer has. To respond, pass `known` to `tell` or `fetch`.
         """
 
     def received(self, peer: int, message: Any) -> None:
@@ -241,9 +245,9 @@ class Protocol(Scuttlebutt):
             self.__reply(peer, known, row, size, requests=count)
 
     def __merge_versions(self, digest: Digest) -> tuple[Row, Row]:
-        """Return this node's versions of the origins in a digest, and the merged versions.
+        """Return this node's versions of the nodes that a peer's digest lists, and merged versions.
 
-        The merged version of an origin is the higher of this node's and the digest's.
+        Each merged version is the higher of this node's version and the digest's version.
         """
         assert digest.versions is not None
         own = self.replica.interval(digest.start, digest.count)
@@ -262,7 +266,7 @@ class Protocol(Scuttlebutt):
         news: int = 0,
         requests: int = 0,
     ) -> None:
-        """Answer a digest with a delta."""
+        """Answer a peer's digest (version list) with a delta (updates and update requests)."""
         assert digest.versions is not None
         delta = Delta(
             sender=self.replica.key,
@@ -340,10 +344,10 @@ class Protocol(Scuttlebutt):
         self.pushed(source, nodes, updated, message.content)
 
     def __can_read(self, digest: Digest) -> bool:
-        """Return whether this node can tell which origin each version in a digest belongs to.
+        """Return whether each version in a peer's digest can be matched to the node it describes.
 
-        It can if the digest names its origins, or if the sender knows the same origins as this
-        node.
+        That requires the digest to name the nodes, or the sender to know the same nodes as this
+        one.
         """
         if digest.versions is None:
             return False

@@ -56,7 +56,10 @@ class ExperimentApi:
 
     @property
     def route(self) -> Route:
-        """The route for /v1/experiment. Trace reads use POST, so they need a command token."""
+        """The HTTP route that starts (PUT), polls (POST) and ends (DELETE) an experiment.
+
+        Polling uses POST rather than GET in order to require a token with command rights.
+        """
         return Route("/v1/experiment", self._handle, methods=["PUT", "POST", "DELETE"])
 
     async def _handle(self, request: Request) -> Response:
@@ -109,7 +112,7 @@ class ExperimentApi:
         return {"run": assignment.run, "name": assignment.name}
 
     def read_trace(self, since: int) -> dict[str, Any]:
-        """Return the trace from entry `since`, and discard earlier entries.
+        """Return the experiment's event log (trace) from index `since`, and drop earlier entries.
 
         Raises `SettingError` if the trace is shorter, and HTTP 409 if no experiment is running.
         """

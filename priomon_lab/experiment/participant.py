@@ -64,7 +64,7 @@ LATE_NS = 20_000_000
 
 
 def replace_agent(program: Program, agent: Agent, transport: asyncio.DatagramTransport) -> None:
-    """Stop the program's agent and replace it with one that sends via `transport`."""
+    """Stop the program's current agent, and install a new agent that sends via `transport`."""
     program.agent.connection_lost(None)
     program.agent = agent
     program.transport.set_protocol(agent)

@@ -145,7 +145,7 @@ class TracedAgent(Tracer):
         self._sent_sizes[message.size, size] += 1
 
     def known_versions(self) -> list[int]:
-        """Return the version held for each known origin, as [key, version, key, version, ...]."""
+        """Return the ID and stored data version of each known node, as [ID, version, ID, ...]."""
         replica = self.agent.replica
         return [
             number

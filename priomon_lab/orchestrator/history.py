@@ -54,7 +54,7 @@ class _Probe:
     """The state that all agents reported for one scheduled snapshot time, `now` (ns).
 
     A slot is the index of one generation of a node. `probed` is a bool array that marks the slots
-    that reported. `sent` counts the messages since the previous probe by (slot, predicted size,
+    that reported. `sent` counts the messages since the previous snapshot by (slot, predicted size,
     actual size). The other fields are as in `Snapshot`, and come from each generation's latest
     snapshot.
     """
@@ -131,7 +131,7 @@ class History:
     def check_invariants(self, publications: PublicationLog, ended: Collection[int]) -> CheckResult:
         """Check the history against all invariants that apply to live runs.
 
-        `ended` has the slots of the generations whose trace is complete.
+        `ended` has the indexes of the node generations whose trace is complete.
         """
         monitor, faults = (
             InvariantMonitor(self._cluster, LIVE_CHECKERS),
@@ -186,7 +186,8 @@ class History:
     ) -> tuple[Rows, Rows]:
         """Return the versions that nodes have published, and those that they have received.
 
-        Agents take their snapshots at slightly different times; the result corrects for that.
+        Agents take their snapshots at slightly different times, so a node can report a version that
+        was published just after the scheduled time. Such versions are lowered to match.
         """
         versions = probe.versions.astype(np.int64)
         own_versions = versions.diagonal()

@@ -190,7 +190,11 @@ class LiveRun:
                 list(threads.map(self._release, self._members))
 
     def latest_probe(self) -> tuple[float, float, list[Json]] | None:
-        """Return the time (s), coverage and per-node details of the latest snapshot, or None."""
+        """Return the latest periodic measurement (probe) of the cluster, or None before the first.
+
+        The result has the run time in seconds, the share of node pairs that know each other, and
+        one JSON object per node with its status and traffic.
+        """
         if self.observer.last is None:
             return None
         (snapshot, traffic), now = self.observer.last, time.monotonic()
@@ -255,7 +259,7 @@ class LiveRun:
         )
 
     def _assign(self, threads: ThreadPoolExecutor) -> float:
-        """Send the assignments and return the start time, in monotonic seconds.
+        """Send each agent its assignment (configuration). Return the start in monotonic seconds.
 
         If the start time has passed before all agents have an assignment, retry with a later
         one.

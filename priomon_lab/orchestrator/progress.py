@@ -25,11 +25,11 @@ MAX_LOG_LINES = 200
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """The state of a run. `number` is 0 before the first run.
+    """The progress of the orchestrator's current run, as shown in the web UI.
 
-    The field names are the keys of the JSON document. `t_seconds` is the run time that the
-    current phase has reached, and `since` is when the phase began, in monotonic seconds. `nodes`
-    and `picture` (the topology layout) come from `LiveRun`.
+    The field names are the keys of the JSON document. The field `number` is 0 before the first run.
+    `t_seconds` is the run time that the current phase has reached, and `since` is when the phase
+    began, in monotonic seconds. `nodes` and `picture` (the topology layout) come from `LiveRun`.
     """
 
     number: int = 0

@@ -141,7 +141,7 @@ class TraceMerger:
                         self._pending_probes[node][instant] = slot, state
 
     def _skip_samples(self, node: int, count: int) -> None:
-        """Pad a node's samples to `count` rows with NaN, for the time that it was down."""
+        """Pad a node's samples to `count` rows with NaN, for the samples skipped while down."""
         rows = self._sampled[node]
         rows += [[np.nan] * len(self._metrics)] * (count - len(rows))
 
@@ -176,7 +176,10 @@ class TraceMerger:
             self.merged_until = due
 
     def _apply_probes(self, instant: int) -> NDArray[np.bool_]:
-        """Apply the nodes' snapshots for time `instant`, and return which nodes were running."""
+        """Merge the state reports (probes) for the time `instant` into the cluster state.
+
+        The result has one boolean per node. A node without a report counts as not running.
+        """
         live = np.zeros(len(self._pending_probes), np.bool_)
         for node, probes in enumerate(self._pending_probes):
             slot, state = probes.pop(instant, (0, None))

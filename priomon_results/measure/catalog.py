@@ -134,7 +134,10 @@ def _published_percent(summary: Summary) -> float | None:
 
 
 def _worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
-    """Return a function that reads each error quantile's maximum over all metrics."""
+    """Return a function that reads the worst p50, p99 and maximum error from a run's summary.
+
+    Each of the three is the highest over all metrics. `errors` is the summary key to read.
+    """
 
     def read(summary: Summary) -> dict[str, float | None]:
         metrics = summary[errors].values()

@@ -45,7 +45,7 @@ class Batch:
 
 
 class DeliveryTracker:
-    """Records how long each update from the given `origins` takes to reach each node.
+    """Records how long each update from the nodes in `origins` takes to reach each other node.
 
     An update has the priority of its most urgent changed metric.
     """
@@ -69,7 +69,10 @@ class DeliveryTracker:
         now: int,
         arrivals: Arrivals | None,
     ) -> None:
-        """Record the deliveries since the last call. See `DisseminationTracker.update`."""
+        """Record which updates have reached which nodes since the last call.
+
+        The arguments are as for `DisseminationTracker.update`.
+        """
         current = versions.take(self._origins, axis=1).astype(np.int64)
         if arrivals is None:
             # Without exact arrival times, assume that every new version arrived just now.
@@ -91,7 +94,7 @@ class DeliveryTracker:
         self._live = live
 
     def drop(self, origin: int) -> None:
-        """Stop tracking an origin that has restarted, because its versions start at 1 again."""
+        """Stop tracking the updates of a restarted node, whose versions start at 1 again."""
         dropped = self._origins == origin
         if dropped.any():
             self._batches.append(self._pending_batch(dropped[None, :]))
@@ -124,7 +127,8 @@ class DeliveryTracker:
     def _pending_batch(self, selected: Any) -> Batch:
         """Return the updates that have not arrived yet, for some (node, origin) pairs.
 
-        `selected` is a boolean [nodes, origins] array that marks the pairs.
+        `selected` marks the pairs, with a row per receiving node and a column per origin
+        (publishing node).
         """
         if self._publications is None:
             empty = np.zeros(0, np.int64)

@@ -110,10 +110,11 @@ class _Partition:
 class DetectionTracker:
     """Tracks failure detection times and false positives in one run.
 
-    `nodes[instance]` is the node of each instance, and `first` lists the instances that run from
-    the start. `lately` (ns) is how long a suspicion can persist after the pause or partition that
-    caused it. The caller drains `false_positives`, while `counts` keeps their totals by kind and
-    circumstances.
+    An instance is one lifetime of a node, from start to stop. The argument `nodes` maps each
+    instance number to its node, and `first` lists the instances that run from the start. `lately`
+    (ns) is how long a suspicion can persist after the pause or partition that caused it. The caller
+    empties the list attribute `false_positives`, while the attribute `counts` keeps the totals by
+    kind and circumstances.
     """
 
     def __init__(self, nodes: Sequence[int], first: Sequence[int], lately: int) -> None:
@@ -135,13 +136,14 @@ class DetectionTracker:
         self._detections: list[Detection] = []
 
     def current_instance(self, node: int) -> int:
-        """Return the number of a running node's current instance."""
+        """Return the ID of a running node's current instance, which changes at each restart."""
         return self._current[node]
 
     def on_stop(self, node: int, at: int, *, announced: bool, knowing: Iterable[int]) -> None:
         """Record that a node crashed or left.
 
-        `knowing` lists the node instances that knew it, and are therefore expected to notice.
+        `knowing` lists the node instances that knew the stopped node, and are therefore expected to
+        detect the stop.
         """
         instance = self._current.pop(node)
         self._running.discard(instance)
@@ -215,7 +217,7 @@ class DetectionTracker:
             self._declared_dead_by[subject].discard(observer)
 
     def on_newer_generation(self, observer: int, subject: int) -> None:
-        """Record that `observer` has heard of a newer generation of the instance `subject`."""
+        """Record that `observer` has learned that the node instance `subject` has restarted."""
         if subject in self._stops:
             self._stops[subject].waiting.discard(observer)
 

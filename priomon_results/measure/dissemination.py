@@ -33,8 +33,8 @@ Arrivals = NDArray[np.int64]
 class TrackedUpdate:
     """The dissemination times of one update, which was published at `published_at` (ns).
 
-    `reached[i]` is the number of seconds until the fraction `SHARES[i]` of the nodes had the
-    update, or NaN if that never happened.
+    In the field `reached`, element i is the number of seconds until the fraction `SHARES[i]` of the
+    nodes had the update, or NaN if that never happened.
     """
 
     origin: int
@@ -44,14 +44,14 @@ class TrackedUpdate:
 
 
 class DisseminationTracker:
-    """Tracks how quickly each update from a sample of `origins` spreads through the cluster.
+    """Tracks how quickly each update from the nodes in `origins` spreads through the cluster.
 
     If the caller supplies the arrivals between two snapshots, times are exact. Otherwise they are
     rounded up to the next snapshot.
 
-    `first_contact` (float64 [nodes]) has the seconds that the first update of the first origin took
-    to reach each node. `lags` is the time-weighted lag distribution since the last `take_lags()`.
-    It is None if there are no arrivals, or if an origin has been dropped.
+    The attribute `first_contact` has the seconds that the first update of the first origin took to
+    reach each node. The attribute `lags` is the time-weighted lag distribution since the last
+    `take_lags()`. That attribute is None without arrivals, or after a call to `drop`.
     """
 
     def __init__(self, origins: Sequence[int], nodes: int) -> None:
@@ -86,10 +86,10 @@ class DisseminationTracker:
     ) -> None:
         """Process a snapshot taken at `now` (ns), and the `arrivals` since the previous one.
 
-        `versions` [observers, origins] is each node's version of each origin. `newest` and `times`
-        are as in `Publications`. Only `live` nodes count as observers, but the updates of a stopped
-        origin keep spreading. A caller that supplies arrivals must also call this whenever a node
-        starts or stops.
+        `versions[i, j]` is the version that node i (the observer) has of the data of node j (the
+        origin). `newest` and `times` are as in `Publications`. Only `live` nodes count as
+        observers, but the updates of a stopped origin keep spreading. A caller that supplies
+        arrivals must also call this whenever a node starts or stops.
         """
         origins = np.array(self.origins, np.int64)
         observers = np.flatnonzero(live)
@@ -134,7 +134,7 @@ class DisseminationTracker:
             self.first_contact[self._first_origin] = 0.0  # an origin has its own update at once
 
     def _mark_reached(self, index: int, origin: int, version: int, now: int) -> None:
-        """Record that all updates up to `version` have now reached a share of the nodes.
+        """Record that `origin`'s updates up to `version` have reached a given share of the nodes.
 
         The share is `SHARES[index]`.
         """
@@ -248,7 +248,7 @@ class DisseminationTracker:
         return lags
 
     def drop(self, origin: int) -> None:
-        """Stop tracking an origin that has restarted, because its versions start at 1 again."""
+        """Stop tracking the updates of a restarted node, whose versions start at 1 again."""
         if origin in self.origins:
             self.origins.remove(origin)
 
@@ -364,7 +364,10 @@ def alarm_delays(
 
 
 def alarm_crossings(publications: Publications, metrics: Sequence[Metric]) -> NDArray[np.bool_]:
-    """Return a mask [origins, versions] of updates that crossed an alarm threshold either way."""
+    """Return which updates crossed an alarm threshold, upwards or downwards.
+
+    The result is a boolean matrix with a row per publishing node and a column per version.
+    """
     crossed = np.zeros(publications.levels.shape[:2], np.bool_)
     for index, metric in enumerate(metrics):
         levels = publications.levels[:, :, index]

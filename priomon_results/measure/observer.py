@@ -42,12 +42,11 @@ from priomon_results.store import RunWriter
 class ClusterSnapshot:
     """The state of all nodes at the time `now` (ns).
 
-    - `versions` [observers, origins]: each node's version of each origin. Both axes list the nodes
+    - `versions[i, j]`: the version that node i has of node j's data. Both axes list the nodes
       in the same order, and no version exceeds `publications.newest`.
-    - `live` [nodes]: which nodes are running.
-    - `instances` [nodes]: each node's current instance, or None if no node ever restarts.
-    - `believed_alive` [nodes]: how many nodes each node considers alive, or None without failure
-      detection.
+    - `live[i]`: whether node i is running.
+    - `instances[i]`: an ID that changes when node i restarts. None if no node ever restarts.
+    - `believed_alive[i]`: how many nodes node i considers alive; None without a detector.
     """
 
     now: int
@@ -73,13 +72,14 @@ class ClusterSnapshot:
 class Observer:
     """Measures a run from snapshots of the cluster, without affecting the nodes.
 
-    The observer tracks the updates of a sample of origins until they restart. `followed` is the
-    size of the sample, which is spaced evenly among the `nodes`. The caller reports failure
-    detection events to the `detection` attribute.
+    The observer tracks the updates of a sample of nodes until those nodes restart. The argument
+    `followed` is the size of the sample, which is spaced evenly among the `nodes`. The caller
+    reports failure detection events to the `detection` attribute.
 
-    `publications` comes from the latest snapshot and `coverage` from the latest call to `probe`.
-    `windows` holds the distributions from all such calls. `converged_at` is the first time (ns) at
-    which at least two nodes were live and all of them knew each other.
+    The attribute `publications` comes from the latest snapshot, and `coverage` (the share of node
+    pairs that know each other) from the latest call to `probe`. `windows` holds the distributions
+    from all such calls. `converged_at` is the first time (ns) at which at least two nodes were live
+    and all of them knew each other.
     """
 
     def __init__(
@@ -153,9 +153,10 @@ class Observer:
     def probe(
         self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
     ) -> None:
-        """Measure the coverage, lag, age and error in a snapshot, and store the results.
+        """Measure how complete, stale and inaccurate the nodes' views are, and store the results.
 
-        `truth` [nodes, metrics] has each node's latest samples, or NaN where there are none.
+        `truth` has the latest samples, with a row per node, a column per metric, and NaN for a
+        missing sample.
         """
         live = snapshot.live_only()
         measured = measure_staleness(
@@ -235,10 +236,10 @@ class Observer:
             self.windows.add_deliveries(batch)
 
     def _lags_since_last_probe(self, now: int, probed: Histogram) -> Histogram:
-        """Return the lag distribution since the previous probe.
+        """Return the lag distribution since the previous periodic measurement (`probe`).
 
-        Prefer the exact, time-weighted lags of the tracked origins, and fall back to the `probed`
-        lags at `now`.
+        Use the exact, time-weighted lags of the tracked nodes if available. Otherwise use `probed`,
+        the lags in the snapshot taken at `now`.
         """
         elapsed = now - self._probed_at
         self._probed_at = now

@@ -84,9 +84,10 @@ Variant = tuple[str, bool]
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One row of the bandwidth saving breakdown: the traffic per node after one optimization.
+    """The traffic per node after one optimization, as a row in the table of bandwidth savings.
 
-    `summary` is the summary of the run that measured the traffic, or empty if it was calculated.
+    The field `summary` is the summary of the run that measured the traffic. The field is empty if
+    the traffic was calculated instead.
     """
 
     name: str
@@ -103,7 +104,8 @@ class Step:
 class Saving:
     """A run's bandwidth saving over the baseline, broken down into successive optimizations.
 
-    `by_filter` is the factor due to the priority filter, or None if no unfiltered run was measured.
+    The field `by_filter` is the factor by which the priority filter reduces the traffic, or None if
+    no unfiltered run was measured.
     """
 
     steps: Sequence[Step]
@@ -257,7 +259,10 @@ def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str,
 
 
 def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
-    """Return one bandwidth saving step as JSON data. A calculated step has no lag or error."""
+    """Return the traffic, lag and error after one bandwidth optimization, as JSON data.
+
+    Lag and error are empty if the traffic was calculated rather than measured in a run.
+    """
     errors = WORST_METRIC_ERROR.value(summary) if "error_in_bounds" in summary else {}
     figures = {"lag_seconds": summary.get("lag_seconds", {}), "error_in_bounds": errors}
     return {

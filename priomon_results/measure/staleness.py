@@ -26,10 +26,10 @@ SAMPLED_OBSERVERS = 9  # observers sampled to guess the most common version of a
 class Publications:
     """The history of all published updates, indexed by origin node and version.
 
-    - `newest` [origins]: each origin's newest version.
-    - `times` [origins, depth]: the publication time (ns) of each version.
-    - `last_change` [origins, depth, metrics]: the version in which each metric last changed.
-    - `levels` [origins, depth, metrics]: the quantized value of each metric.
+    - `newest[node]`: the newest version that the node has published.
+    - `times[node, version]`: the publication time (ns).
+    - `last_change[node, version, metric]`: the version in which the metric last changed.
+    - `levels[node, version, metric]`: the metric's quantized value.
 
     Version 0 means "nothing published". Entries beyond an origin's newest version are undefined.
     """
@@ -40,7 +40,7 @@ class Publications:
     levels: NDArray[np.int64]
 
     def select(self, origins: NDArray[np.int64]) -> Publications:
-        """Return the publications of the origins with these indexes."""
+        """Return the update history of only the nodes with the given indexes."""
         return Publications(
             self.newest[origins],
             self.times[origins],
@@ -51,12 +51,14 @@ class Publications:
 
 @dataclass(slots=True)
 class Distributions:
-    """Lag, age (in seconds) and per-metric error distributions over (observer, origin) pairs.
+    """The distributions of lag, age (seconds) and error in the nodes' views of each other.
+
+    Each pair of an observing node and an observed node contributes one value. The fields include:
 
     - `lag_by_priority`: the lag if only the updates of one priority count.
     - `settled_error`: the error of up-to-date pairs, as a multiple of the error bound. Only the
       filter causes this error.
-    - `within_bound`: the number of pairs whose error is at most one bound.
+    - `within_bound`: the number of pairs whose error is within the metric's error bound.
     - `deliveries`: the latencies of the updates that were published in the same period.
     - `lag_by_observer`: each observer's mean lag. It is valid only for a single snapshot.
     """
@@ -98,7 +100,10 @@ class Distributions:
             latencies.pending.compact()
 
     def add(self, later: Distributions) -> None:
-        """Merge the distributions of a later interval into these, and adopt its coverage."""
+        """Merge the distributions of a `later` interval into this object.
+
+        The coverage (the share of node pairs that know each other) is replaced, not merged.
+        """
         self.coverage = later.coverage
         self.lag.merge(later.lag)
         for priority, lag in later.lag_by_priority.items():
@@ -117,7 +122,7 @@ class Distributions:
 
 
 def count_known(versions: Versions) -> NDArray[np.int64]:
-    """Return how many origins each observer knows."""
+    """Return, for each node (row of `versions`), how many nodes it has data from."""
     # Most observers know every origin, and checking that is faster than counting.
     known = np.full(len(versions), versions.shape[1])
     incomplete = versions.min(axis=1, initial=1) == 0
@@ -130,11 +135,12 @@ def count_known(versions: Versions) -> NDArray[np.int64]:
 def count_holders(
     versions: Versions, publications: Publications, now: int
 ) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
-    """Count how far the observers are behind each origin, and compute their mean lags.
+    """Count how many versions behind the nodes are, and compute each node's mean lag.
 
-    The first array is [origins, width]: element [o, n] counts the other nodes that are n versions
-    behind origin o. The second is [observers], in seconds. Both axes of `versions` must list the
-    same nodes in the same order.
+    An origin is a node that publishes data, and an observer is a node that stores a copy. In the
+    first array returned, element [o, n] counts the observers that are n versions behind origin o.
+    The second has each observer's mean lag in seconds. Both axes of `versions` must list the same
+    nodes in the same order.
 
     Most observers have the same version of an origin. All pairs are therefore counted as having
     that typical version, and only the exceptions are then corrected individually.
@@ -176,12 +182,12 @@ def measure_staleness(
     metrics: Sequence[Metric],
     now: int,
 ) -> Distributions:
-    """Return the coverage and the lag, age and error distributions of a snapshot at `now` (ns).
+    """Measure how complete, stale and inaccurate the nodes' views of each other are at `now` (ns).
 
-    `truth` [nodes, metrics] has each node's latest samples, or NaN where there are none. If an
-    observer does not know an origin, its lag counts from the origin's first publication, and it has
-    no age or error. A metric that the origin does not measure has no age or error either. With
-    fewer than two nodes, the distributions are empty.
+    `truth` has the latest samples, with a row per node, a column per metric, and NaN for a missing
+    sample. If a node has no data from a peer, the lag counts from the peer's first update, and
+    there is no age or error. A metric that the peer does not measure has no age or error either.
+    With fewer than two nodes, the distributions are empty.
     """
     result = Distributions.empty(len(metrics))
     nodes = len(versions)

@@ -81,8 +81,8 @@ class Traffic:
 class Window:
     """The measurements of one time interval of a run, which ends at `end` (ns).
 
-    `distributions` covers only this interval. `traffic` and `downtime` (ns, summed over all nodes)
-    are cumulative since the start of the run.
+    The field `distributions` covers only this interval. `traffic` and `downtime` (ns, summed over
+    all nodes) are cumulative since the start of the run.
     """
 
     end: int

@@ -75,7 +75,10 @@ def rows_after_warmup(run: RunRows, table: str, time: str = "t") -> Rows:
 
 
 def totals_after_warmup(run: RunRows, rows: Rows, *counters: str) -> Rows:
-    """Return a table's final rows, with the columns `counters` reduced by their warm-up part."""
+    """Return a table's last rows, with each cumulative counter restarted at the end of the warm-up.
+
+    `counters` names the columns that hold such counters.
+    """
 
     def rows_at(time: float) -> Rows:
         return {name: column[rows["t"] == time] for name, column in rows.items()}

@@ -114,7 +114,7 @@ def plot_published_filtered(run: RunRows) -> Chart:
 
 
 def plot_convergence(groups: Groups) -> Chart:
-    """Plot the coverage over time, with a dot at the convergence time."""
+    """Plot the share of node pairs that know each other over time, with a dot at convergence."""
     title = "Convergence: how soon every node knows every other node"
     sampled = groups_with_rows(groups, "sample")
     if not sampled:
@@ -210,7 +210,8 @@ def _coverage_curve(run: RunRows) -> Curve:
     """Return the coverage (the share of node pairs that know each other) over time.
 
     The curve has a point at each measurement and at the convergence time. Before the first
-    measurement, the coverage is estimated from the first updates of the tracked origins.
+    measurement, the coverage is estimated from how fast the first updates of a sample of nodes
+    spread.
     """
     sample = run.rows("sample")
     updates = run.rows("update_spread")

@@ -60,15 +60,15 @@ class Histogram:
         self.maximum = float(np.fmax(self.maximum, values.max()))
 
     def add_spans(self, low: NDArray[np.float64], high: NDArray[np.float64], whole: float) -> None:
-        """Add time-weighted values that each rise in real time from `low` to `high` seconds.
+        """Add spans of steadily growing values, weighted by the time spent in each bin.
 
-        Each span, such as a lag that grows until an update arrives, adds one count per microsecond.
-        `whole` is the total observed time in seconds. Time that the spans do not cover is counted
-        as the value 0.
+        In span i, a value such as a lag grows by one second per second from `low[i]` to `high[i]`.
+        Each microsecond of a span adds one count. `whole` is the total observed time in seconds.
+        Time that the spans do not cover is counted as the value 0.
         """
 
         def clipped_sums(ends: NDArray[np.float64]) -> NDArray[np.float64]:
-            """Return, for each bin, the sum of `ends` after clipping them to its upper edge."""
+            """Return, for each bin, the sum of `min(end, bin's upper edge)` over all `ends`."""
             ends = np.sort(ends)
             edges = _UPPER_EDGES[1:-1]  # the last bin has no upper edge
             sums = np.concatenate([[0.0], np.cumsum(ends)])

@@ -80,7 +80,10 @@ class Difference:
 
 @dataclass(frozen=True, slots=True)
 class SweepComparison:
-    """The result of comparing two sweeps. `points` and `runs` count those that both share."""
+    """The result of comparing two sweeps.
+
+    The fields `points` and `runs` count the parameter combinations and runs that both sweeps have.
+    """
 
     a: Sweep
     b: Sweep

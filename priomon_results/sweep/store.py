@@ -36,8 +36,9 @@ class SweepError(PriomonError):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sweep:
-    """A stored sweep. `units` maps each varying setting, in order, to the unit of its values.
+    """A parameter sweep as stored in the results database.
 
+    The field `units` maps each varying setting, in order, to the unit of its values. The field
     `started` is when the sweep was last started or resumed, as an ISO 8601 time in UTC.
     """
 
@@ -55,8 +56,9 @@ class Sweep:
 class Point:
     """One run of a sweep: a combination of settings and a seed.
 
-    `parameters` has the values as written in a scenario, and `axes` has them as numbers in the
-    sweep's units. `baseline` is the number of the point that this one is compared with.
+    The field `parameters` has the values as written in a scenario, and the field `axes` has the
+    same values as numbers in the sweep's units. `baseline` is the number of the point that this one
+    is compared with.
     """
 
     number: int
@@ -70,7 +72,10 @@ class Point:
 
 
 class Outcome(NamedTuple):
-    """The result of one run of a sweep: a JSON summary or an error. `point` is the run's id."""
+    """The result of one run of a sweep: a JSON summary or an error.
+
+    The field `point` is the id of the planned run (a `Point`).
+    """
 
     point: int
     status: PointStatus

@@ -101,7 +101,7 @@ class SweepTable:
         return [row for row in self.rows if row.measure == measure and not row.is_baseline]
 
     def points(self) -> list[dict[str, SweepRow]]:
-        """Return the rows of each point, keyed by measure. Baselines come last."""
+        """Return one {measure: row} dict per point (combination of settings), baselines last."""
         by_point: dict[int, dict[str, SweepRow]] = defaultdict(dict)
         for row in self.rows:
             by_point[row.point][row.measure] = row

@@ -60,10 +60,10 @@ COLUMNS_NOTE = (
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """The results of one strategy in one configuration.
+    """The results of one gossip strategy under one combination of the other swept settings.
 
-    `unfiltered` has its results without the filter, if the sweep includes them. `missed` names the
-    measures whose goal it misses.
+    The field `unfiltered` has the results without the priority filter, if the sweep includes them.
+    The field `missed` names the measures whose goal the strategy misses.
     """
 
     strategy: str

@@ -31,9 +31,9 @@ class SimulatorGroup(click.Group):
 
 
 def _install_command() -> str:
-    """Return the command that installs the `sim` extra from where PrioMon was installed from.
+    """Return a shell command that installs the `sim` extra from this installation's own source.
 
-    The installer records that location in direct_url.json (PEP 610).
+    The source is the URL or folder that the installer recorded in direct_url.json (PEP 610).
     """
     try:
         source = json.loads(distribution("priomon").read_text("direct_url.json") or "{}")

@@ -103,7 +103,10 @@ def count_workers(on: str, jobs: int | None) -> int:
 
 
 def start_workers(on: str) -> None:
-    """Start the fork server early, so that its imports overlap with those of this process."""
+    """Start the fork server, from which worker processes are forked, ahead of time.
+
+    The server then imports its modules while this process is still importing, which saves time.
+    """
     if on == "processes":
         from priomon_sim.runner.pools import start_fork_server
 

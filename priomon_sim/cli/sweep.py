@@ -202,7 +202,7 @@ def _run_and_report(
 def _analyse(
     subcommand: str | None, plan: Plan, store: Store, table: SweepTable
 ) -> tuple[Findings, dict[str, Chart]]:
-    """Return the findings and charts of a bandwidth saving breakdown or a strategy tournament.
+    """Return the findings and charts of a sweep that explains a saving or ranks gossip strategies.
 
     Both are empty for any other kind of sweep.
     """

@@ -25,7 +25,10 @@ SOCKET_BUFFER_BYTES = 212_992  # the default of net.core.rmem_default on Linux
 
 @dataclass(frozen=True, slots=True)
 class Generations:
-    """All node generations of a run. They are known in advance, so their slots never change."""
+    """A table of all node generations in a run. A generation lasts from a node's start to its stop.
+
+    The table is built before the run, and each generation keeps a fixed index, called its slot.
+    """
 
     origins: list[Identity]  # by slot, sorted by key
     node: list[int]  # by slot: the index of the node
@@ -38,7 +41,10 @@ class Generations:
     def of(
         generations: Sequence[int], about: Sequence[str] = (), labels: Sequence[str] = ()
     ) -> Generations:
-        """Create `generations[i]` generations of node i, each with the description `about[i]`."""
+        """Build the table for a run in which node i starts `generations[i]` times.
+
+        `about[i]` is the metadata string that node i publishes about itself.
+        """
         entries = []
         for node, first in enumerate(node_identities(len(generations))):
             description = about[node] if about else first.about
@@ -65,17 +71,19 @@ class Generations:
 
     @property
     def identity_names(self) -> list[str]:
-        """The nodes' names in the protocol."""
+        """The names that the nodes use in gossip messages, which may differ from `names`."""
         return [self.origins[slots[0]].name for slots in self.slots]
 
     @property
     def has_restarts(self) -> bool:
-        """Whether any node has more than one generation."""
+        """Whether any node starts more than once during the run."""
         return len(self.origins) > len(self.slots)
 
 
 class Addresses:
-    """The `Directory` of a simulated node: maps each address to its newest known generation.
+    """A simulated node's address book, which maps between peer addresses and node keys (IDs).
+
+    A node gets a new key when it restarts, and an address maps to the newest known key.
 
     `nat_groups[i]` is the NAT router that node i is behind, or 0 for a public node. `nat_groups` is
     None in a network without NAT.
@@ -91,7 +99,7 @@ class Addresses:
         self._nat_groups = nat_groups
 
     def key_at(self, peer: int) -> int | None:
-        """Return the key of the newest known generation of a peer, or None if none is known."""
+        """Return the newest known key (ID) of the node at the address `peer`, or None."""
         versions = self._replica.versions
         slots = self._slots[peer]
         for i in range(len(slots) - 1, -1, -1):

@@ -28,7 +28,10 @@ from priomon_sim.scenario.faults import Queries
 
 @dataclass(frozen=True, slots=True)
 class _PendingRead:
-    """A read that started at the time `at` (ns). `slot` is the slot of its target."""
+    """An unfinished quorum read, in which one node asks others for a target node's state.
+
+    The field `at` is the start time (ns), and `slot` is the target's index among all generations.
+    """
 
     at: int
     reader: int
@@ -38,7 +41,9 @@ class _PendingRead:
 
 
 class QueryLoad:
-    """The read workload of a run. Every read starts early enough to time out by `end` (ns).
+    """A generator of random quorum reads, in which one node asks others for a node's state.
+
+    Every read starts early enough to finish or time out by `end`, the end of the run (ns).
 
     Raises `SettingError` if the settings name readers or targets that do not exist.
     """
@@ -81,7 +86,7 @@ class QueryLoad:
         return parse_targets(selector).choose(names, [True] * len(names), self._random)
 
     def _is_reader_up(self, pending: _PendingRead) -> bool:
-        """Return whether the generation that started a read is still running."""
+        """Return whether the node that started a read is running and has not restarted since."""
         driver = self._driver
         return (
             driver.running[pending.reader] and driver.nodes[pending.reader].reads is pending.reads

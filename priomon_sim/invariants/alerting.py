@@ -106,7 +106,10 @@ class AlertingResult:
 
 
 class Recipients:
-    """Checks the notifications that arrive against what really happened. Times are in ns."""
+    """Simulated recipients that compare alert notifications with the real faults.
+
+    Times are in ns.
+    """
 
     def __init__(self, seed: int) -> None:
         self.result = AlertingResult()
@@ -138,7 +141,7 @@ class Recipients:
         self._unreachable_since.setdefault(name, now)
 
     def power_failed(self) -> None:
-        """Record a power outage of all nodes, which excuses the notifications not yet sent."""
+        """Record a power outage of all nodes, and stop expecting the notifications not yet sent."""
         for name in self._unreachable_since.keys() - self._reported_down:
             del self._unreachable_since[name]
 
@@ -165,7 +168,11 @@ class Recipients:
             self.node_returned(name, now)
 
     def receive(self, changes: Sequence[Change], now: int, unrecorded: bool = False) -> None:
-        """Check a notification. `unrecorded` means that its sender is cut off from the majority."""
+        """Check a delivered notification against the real faults.
+
+        `unrecorded` means that the sender is cut off from the majority of the nodes, and therefore
+        cannot tell them that the notification was sent.
+        """
         self.result.counts["messages"] += 1
         for incident, firing in changes:
             if rule_of(incident) == DOWN:
@@ -174,7 +181,10 @@ class Recipients:
                     self._unrecorded.add(incident)
 
     def send_failed(self, changes: Sequence[Change], unrecorded: bool) -> None:
-        """Record a failed attempt. `unrecorded` means that its sender crashed or was cut off."""
+        """Record a failed attempt to send a notification about `changes`.
+
+        `unrecorded` means that the sender crashed or was cut off, and could not share the outcome.
+        """
         incidents = {incident for incident, _ in changes}
         self._retried |= incidents
         if unrecorded:
@@ -275,7 +285,7 @@ class ChaosRun:
         return self._driver.running[node] and node not in self._minority
 
     def _is_running(self, node: int, instance: GossipNode) -> bool:
-        """Return whether `instance` is still the running generation of a node."""
+        """Return whether `node` is running and has not restarted since `instance` was created."""
         return self._driver.nodes[node] is instance and self._driver.running[node]
 
     # Faults

@@ -60,9 +60,9 @@ MAX_LOSS = 0.99  # with more loss, no time limit would be long enough
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A broken invariant, found `at` seconds into the run.
+    """A violation of a protocol invariant. The field `at` is the time into the run, in seconds.
 
-    If the checked code crashed, `checker` is the name of the exception.
+    The field `checker` names the check that failed, or the exception if the checked code crashed.
     """
 
     checker: str
@@ -101,7 +101,10 @@ class CheckResult:
 
 
 class InvariantMonitor:
-    """Passes a run's history to all checkers. `violation` is the first violation, or None."""
+    """A monitor that passes a run's messages and snapshots to all invariant checkers.
+
+    The attribute `violation` holds the first violation found, or None.
+    """
 
     def __init__(self, cluster: ClusterInfo, kinds: Sequence[type[Checker]] = CHECKERS) -> None:
         self.violation: Violation | None = None
@@ -131,7 +134,7 @@ class InvariantMonitor:
             self._record(checker, checker.check_snapshot(snapshot), snapshot.now)
 
     def result(self) -> CheckResult:
-        """Return the result so far."""
+        """Return the first violation, the convergence time and the message count so far."""
         return CheckResult(self.violation, self._converges.convergence_seconds, self.messages)
 
     def _record(self, checker: Checker, violations: Iterable[str], now: int) -> None:
@@ -145,7 +148,7 @@ class InvariantMonitor:
 def cluster_info(
     plan: ClusterPlan, generations: Generations, detection: DetectionSettings
 ) -> ClusterInfo:
-    """Return the constant properties of a run of `plan`."""
+    """Collect the facts that invariant checkers need about a cluster, such as peers and loss."""
     loss = baseline_loss(plan)
     is_only_slow = not loss and detection.detector == "swim" and _has_only_slow_lines(plan)
     return ClusterInfo(

@@ -52,7 +52,10 @@ MAX_SHRINK_MESSAGES = 1_000_000  # total over all shrinking runs; takes a few mi
 
 @dataclass(frozen=True, slots=True)
 class SeedResult:
-    """The result of one seed. If it failed, `smallest` is the shrunk scenario and its violation."""
+    """The result of checking the random scenario that one seed generates.
+
+    After a failure, the field `smallest` holds the smallest failing scenario and its violation.
+    """
 
     seed: int
     result: CheckResult
@@ -79,7 +82,10 @@ def fuzz(
 
 
 def shrink(data: ScenarioData, violation: Violation) -> tuple[ScenarioData, Violation]:
-    """Return the smallest scenario found that fails the same checker, and its violation."""
+    """Simplify a failing scenario for as long as the same invariant checker still fails.
+
+    Return the smallest failing scenario found, and the violation that occurs in that scenario.
+    """
     runs = 0
     messages = 0
     candidates = _smaller_scenarios(data, violation)

@@ -62,7 +62,7 @@ class ClusterInfo:
         return self.detection.detector != "none"
 
     def name(self, slot: int) -> str:
-        """Return the name of the node generation in `slot`, for violation messages."""
+        """Return a label such as "node3 (generation 2)" for the node generation at index `slot`."""
         identity = self.generations.origins[slot]
         name = self.generations.names[self.generations.node[slot]]
         return name if identity.generation == 1 else f"{name} (generation {identity.generation})"
@@ -83,18 +83,21 @@ class TableSizes:
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """The state of a cluster at time `now`. All times are in ns.
+    """The state of a cluster at one instant, `now`. All times are in ns.
+
+    A slot is the index of one generation (start to stop) of a node. An observer is a generation
+    that stores data, and an origin is the generation that published the data.
 
     Attributes:
         running: By slot, whether the node is running or paused.
-        started: By slot, whether it has ever run.
-        newest: By slot, its latest published version.
+        started: By slot, whether the generation has started.
+        newest: By slot, the latest published version.
         versions: By observer and origin, the stored version. Only running observers count.
         states: By observer and origin, the membership state, or `UNKNOWN`.
         healthy_since: By pair of nodes, since when both have run and communicated normally.
         fault_free_since: Since when no fault but stopped nodes has been active, or None.
-        bytes_sent: By node, its traffic counter.
-        table_sizes: By slot, the sizes of its tables, or None if they are not known.
+        bytes_sent: By node, the bytes sent so far.
+        table_sizes: By slot, the failure detector's table sizes, or None if unknown.
     """
 
     now: int
@@ -126,10 +129,10 @@ class SentMessage:
 def member_states(
     known: NDArray[np.bool_], states: Iterable[tuple[int | None, int]]
 ) -> tuple[NDArray[np.int8], int]:
-    """Return an observer's row of `Snapshot.states`, and its number of unknown members.
+    """Return one node's view of each member's state, and a count of members it has no data from.
 
-    `known` says for each slot whether the observer has data from that origin. `states` are the
-    observer's stored (slot or None, state) pairs. A known node without a stored state is alive.
+    `known[i]` says whether the node has data from member i. `states` are the node's stored (member
+    index or None, state) pairs. A known member without a stored state is alive.
     """
     row = np.where(known, State.ALIVE, UNKNOWN).astype(np.int8)
     unknown_members = 0
@@ -157,7 +160,9 @@ class Checker:
 
 
 class FaultState:
-    """Tracks which faults of a timeline are active. The attributes are as in `Snapshot`.
+    """A tracker of the faults that are active as a run's scheduled fault actions are applied.
+
+    The public attributes have the same meaning as the `Snapshot` fields of the same names.
 
     `nat_groups` gives each node's NAT group, or 0 for a public node. Nodes in different groups
     reach each other only through public nodes.
@@ -189,11 +194,11 @@ class FaultState:
 
     @property
     def finished(self) -> bool:
-        """Whether all actions have been applied."""
+        """Whether all scheduled fault actions have been applied."""
         return self._applied == len(self._actions)
 
     def advance_to(self, now: int) -> None:
-        """Apply the actions up to and including `now` (ns)."""
+        """Apply the scheduled fault actions up to and including `now` (ns)."""
         while self._applied < len(self._actions) and self._actions[self._applied][0] <= now:
             when, action = self._actions[self._applied]
             self._applied += 1

@@ -24,10 +24,9 @@ from priomon_sim.runner.events import max_suspicion_time
 
 
 class VersionsGrow(Checker):
-    """An observer's version of an origin never decreases.
+    """Checks that the version that one node stores of another node's data never decreases.
 
-    The exceptions are a generation that a newer one has replaced, and a departed node that is
-    forgotten.
+    A node may, however, drop the data of a peer that has restarted or departed.
     """
 
     def __init__(self, cluster: ClusterInfo) -> None:
@@ -54,7 +53,7 @@ class VersionsGrow(Checker):
 
 
 class HeldWasPublished(Checker):
-    """A node stores only versions that were published, and has its own latest version."""
+    """Checks that each node stores only published versions, including its own latest one."""
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
         name = self.cluster.name
@@ -74,7 +73,7 @@ class HeldWasPublished(Checker):
 
 
 class NoResurrection(Checker):
-    """Once an observer has seen a generation of a node, it never stores an older generation."""
+    """Checks that a node that has seen a peer restart never again stores the peer's old data."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
@@ -125,8 +124,8 @@ def convergence_time(
 ) -> int:
     """Return how long (ns) after the last fault all nodes must have a correct view.
 
-    The bound adds up the worst case of each step: waiting for a probe, the probe itself at the
-    worst local health, the longest suspicion, and the refutation of any false verdict.
+    The result adds up the worst case of each step of failure detection: waiting for a ping, the
+    ping's longest timeout, the longest suspicion, and the refutation of any false verdict.
     """
     rotation = 2 * nodes * gossip.period
     probe = max(gossip.period, 2 * detection.probe_timeout) * (1 + MAX_AWARENESS_SCORE)
@@ -137,7 +136,7 @@ def convergence_time(
 
 
 class DeathsRefuted(Checker):
-    """A live, reachable node refutes a false death in time, and is never marked as left."""
+    """Checks that a live, reachable node is never marked as left, or as dead for long."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
@@ -169,7 +168,7 @@ class DeathsRefuted(Checker):
 
 
 class NobodyBuriedAlive(Checker):
-    """When a node returns from a partition, it does not cause healthy nodes to be declared dead.
+    """Checks that a node returning from a partition does not get healthy nodes declared dead.
 
     Random packet loss can cause a false death, and so can a fault that ends before all nodes have
     reached a verdict. The check therefore runs only on clusters without packet loss, and is
@@ -216,7 +215,7 @@ class NobodyBuriedAlive(Checker):
 
 
 class SlowIsNotDead(Checker):
-    """No running node is ever declared dead if low bandwidth is the network's only problem.
+    """Checks that no running node is declared dead if low bandwidth is the only network problem.
 
     Crashes may happen as well. Recovery is checked by `Converges`.
     """
@@ -233,7 +232,7 @@ class SlowIsNotDead(Checker):
 
 
 class Converges(Checker):
-    """After the last fault, all connected live nodes get a correct view in time.
+    """Checks that all connected live nodes get a correct view soon enough after the last fault.
 
     In a correct view, the live nodes have each other's updates, consider each other alive, and
     consider no dead node alive. `converged_at` is the first time (ns) since the last fault at which
@@ -276,7 +275,7 @@ class Converges(Checker):
             yield f"{seconds:.1f} s after the last fault, {self._describe(snapshot, wrong)}"
 
     def _describe(self, snapshot: Snapshot, wrong: NDArray[np.bool_]) -> str:
-        """Describe the first (observer, origin) pair with a wrong view, and count such pairs."""
+        """Describe the first node with a wrong view of a peer, and count all such pairs."""
         name = self.cluster.name
         pairs = np.argwhere(wrong).tolist()
         observer, origin = pairs[0]
@@ -291,7 +290,7 @@ class Converges(Checker):
         return f"{name(observer)} {view}, but {truth} ({len(pairs)} wrong pairs)"
 
     def _wrong_pairs(self, snapshot: Snapshot) -> NDArray[np.bool_]:
-        """Return a mask of the (observer, origin) pairs in which the observer's view is wrong.
+        """Return a boolean matrix in which [i, j] is true if observer i has a wrong view of node j.
 
         Pairs are left out if the topology gives the observer no way to learn the truth.
         """
@@ -326,7 +325,7 @@ def _components(adjacent: NDArray[np.bool_], running: NDArray[np.bool_]) -> NDAr
 
 
 class BytesCounted(Checker):
-    """A node's traffic counter equals the encoded size of its datagrams. TCP is not checked."""
+    """Checks that a node's byte counter equals its datagrams' encoded size, ignoring TCP."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
@@ -348,7 +347,7 @@ class BytesCounted(Checker):
 
 
 class DatagramsFit(Checker):
-    """A datagram has the size that it reports, and does not exceed the limit."""
+    """Checks that each datagram encodes to its reported size and fits the datagram size limit."""
 
     def check_message(self, message: SentMessage) -> Iterator[str]:
         limit = self.cluster.gossip.datagram_limit
@@ -362,7 +361,7 @@ class DatagramsFit(Checker):
 
 
 class MemoryBounded(Checker):
-    """The failure detector's table sizes are bounded by the node count and by fixed limits."""
+    """Checks that the failure detector's tables stay within the node count and fixed limits."""
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
         known_counts = np.count_nonzero(snapshot.versions, axis=1).tolist()

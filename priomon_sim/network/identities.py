@@ -8,9 +8,9 @@ PORT = 7946
 
 
 def node_identities(count: int) -> list[Identity]:
-    """Return the first-generation identities of `count` nodes.
+    """Return an `Identity` (name, generation and key) for the first start of each of `count` nodes.
 
-    They are sorted by key, and a node's index is its position in that order.
+    The result is sorted by key, and a node's index is its position in the result.
     """
     digits = len(str(count - 1))
     identities = []

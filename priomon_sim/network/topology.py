@@ -121,7 +121,7 @@ def check_connected(graph: Graph, allow: bool) -> None:
 
 
 def hop_counts(graph: Graph) -> NDArray[np.uint16]:
-    """Return all shortest path lengths, uint16 [nodes, nodes], or `UNREACHABLE` for no path."""
+    """Return a matrix of the hop counts between all pairs of nodes; `UNREACHABLE` means no path."""
     return np.asarray(distances(np.arange(len(graph.neighbours)), *_adjacency_arrays(graph)))
 
 
@@ -146,7 +146,7 @@ def _adjacency_arrays(graph: Graph) -> tuple[NDArray[np.int64], NDArray[np.int64
 def distances(
     roots: NDArray[np.int64], starts: NDArray[np.int64], targets: NDArray[np.int64]
 ) -> NDArray[np.uint16]:
-    """Return the hop counts from each root to every node, uint16 [roots, nodes].
+    """Return a matrix of hop counts, with one row per root node and one column per node.
 
     This is a breadth-first search from many roots at once, on a graph in CSR form.
     """

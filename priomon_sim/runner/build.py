@@ -79,7 +79,7 @@ class ClusterPlan:
 
     @property
     def per_cable(self) -> bool:
-        """Whether this is an underlay whose edges have conditions of their own."""
+        """Whether messages are routed over graph edges that have their own network conditions."""
         return self.hops is not None and bool(self.graph.conditions)
 
     @property
@@ -108,9 +108,9 @@ class Simulation:
 def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPlan:
     """Work out the cluster that a scenario describes.
 
-    `series`, if given, replaces the workload: for each node, the values that a real agent measured,
-    float64 [samples, metrics]. Raises `PriomonError` if the graph, links, recording or fan-out are
-    invalid.
+    `series`, if given, replaces the workload with values that real agents measured. Each node has
+    one array, with a row per sample and a column per metric. Raises `PriomonError` if the graph,
+    links, recording or fan-out are invalid.
     """
     _check_size(scenario, has_workload=series is None and scenario.workload is not None)
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
@@ -231,7 +231,7 @@ def build_simulation(
 def create_dispatcher(
     scenario: Scenario, plan: ClusterPlan, generations: Generations
 ) -> EventDispatcher:
-    """Create the event dispatcher of a simulated or live run."""
+    """Create the dispatcher that feeds a run's faults and membership events to its measurements."""
     grace = max_suspicion_time(scenario.detection.settings(), scenario.nodes, plan.gossip.period)
     return EventDispatcher(plan.timeline.actions, generations, grace)
 
@@ -243,7 +243,10 @@ def schedule_faults(driver: Driver, timeline: Timeline) -> None:
 
 
 def apply_action(driver: Driver, action: Action, event: Any = None) -> None:
-    """Apply an action now. `event` is ignored; the clock passes it to its callbacks."""
+    """Apply a fault action, such as stopping a node or cutting links, to the simulation now.
+
+    `event` is unused. The parameter lets this function serve as a clock callback.
+    """
     match action:
         case StopNode(node, announced):
             driver.stop(node, announced)
@@ -294,7 +297,11 @@ def _default_series(scenario: Scenario, plan: ClusterPlan) -> Series:
 
 
 def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequence[int]]:
-    """Return each node's peers: its neighbours in an overlay, or all other nodes in an underlay."""
+    """Return each node's gossip peers.
+
+    The peers are the node's graph neighbours, or all other nodes if the graph only routes messages
+    (an underlay).
+    """
     if scenario.topology.role == "underlay":
         return [topology.OtherNodes(scenario.nodes, node) for node in range(scenario.nodes)]
     peers = graph.successors or graph.neighbours
@@ -312,7 +319,10 @@ def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequenc
 def _link_overrides(
     scenario: Scenario, names: Sequence[str], default: links.LinkModel
 ) -> tuple[LinkOverrides, dict[int, links.LinkModel]]:
-    """Return the models from `network.links`: first by link, then by uplink or downlink."""
+    """Convert the setting `network.links` to two mappings of link models.
+
+    The first is for links between two nodes, and the second for nodes' uplinks and downlinks.
+    """
     overrides: LinkOverrides = {}
     lines: dict[int, links.LinkModel] = {}
     for link in scenario.network.links:

@@ -98,7 +98,8 @@ class DaskPool(WorkerPool[Point, Outcome]):
     def compute(self, task: Point) -> Outcome:
         """Submit a run to the scheduler and wait for the result.
 
-        Also raises `CodeMismatchError`, and `ClusterError` if the scheduler is lost.
+        Raises `WorkerDiedError`, `RunTimeoutError`, `CodeMismatchError` if the worker runs other
+        code, and `ClusterError` if the scheduler is lost.
         """
         advice = (
             "lost the connection to the Dask scheduler; finished runs are saved, "

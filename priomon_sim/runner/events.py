@@ -34,10 +34,13 @@ ObserversOf = Callable[[int], Iterable[int]]
 
 
 class EventDispatcher:
-    """Passes fault actions and membership events to `verdicts`, a `DetectionTracker`.
+    """A dispatcher that feeds faults and membership events to a `DetectionTracker` in time order.
+
+    The attribute `verdicts` is that tracker.
 
     `grace` (ns) is how long after a fault a suspicion or a declared death is still attributed to
-    that fault. If `recorder` is set, it also receives the membership changes, for the replay.
+    that fault. If the attribute `recorder` is set, the recorder also receives the membership
+    changes, for the replay.
     """
 
     def __init__(
@@ -55,7 +58,7 @@ class EventDispatcher:
     def dispatch_until(
         self, now: int, events: Iterable[MembershipEvent], observers_of: ObserversOf
     ) -> None:
-        """Dispatch all actions and events up to the time `now` (ns).
+        """Dispatch all fault actions and membership events up to the time `now` (ns).
 
         `events` may be in any order. Those later than `now` are kept for the next call.
         """

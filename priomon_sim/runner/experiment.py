@@ -213,7 +213,7 @@ def run_header(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence
 
 
 def _mark_processes(header: RunHeader, processes: Processes) -> RunHeader:
-    """Give a run with SimPy processes a unique scenario hash, and a remark that names them.
+    """Give a run that has SimPy processes a unique scenario hash and a note listing the processes.
 
     Processes can change anything, so such a run must never replace a stored run or be reused in
     place of another run.

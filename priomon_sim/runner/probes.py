@@ -111,13 +111,13 @@ class Prober:
         self.observer.windows.record_bytes_sent(driver.now, sum(driver.traffic.bytes_sent))
 
     def _buffer_arrivals(self, rows: NDArray[np.int64]) -> None:
-        """Convert rows of the delivery log to the observer's format, and keep them."""
+        """Buffer delivery log rows until the next snapshot, in the format of `Observer`."""
         at, observer, _, version, track, previous = rows.T
         origin = self._origins[track]
         self._arrivals.append(np.column_stack((at, observer, origin, previous, version)))
 
     def _track_updates(self) -> ClusterSnapshot:
-        """Take a snapshot of the cluster, pass it to the observer, and return it.
+        """Pass a new cluster snapshot to the observer for update tracking, and return the snapshot.
 
         The observer also receives the deliveries since the previous snapshot.
         """
@@ -167,7 +167,7 @@ def write_ending(simulation: Simulation, observer: Observer) -> list[tuple[float
 
 
 def make_ending(scenario: Scenario, **counted: Any) -> RunFacts:
-    """Combine a scenario's settings with the totals of its run, as input for the summary."""
+    """Return the `RunFacts` for a run's summary: scenario settings plus the totals in `counted`."""
     return RunFacts(
         scenario=scenario.name,
         seed=scenario.seed,
@@ -186,7 +186,8 @@ def make_ending(scenario: Scenario, **counted: Any) -> RunFacts:
 def line_bandwidths(scenario: Scenario, plan: ClusterPlan) -> list[Bandwidth]:
     """Return each node's uplink and downlink bandwidth.
 
-    In an underlay, bandwidths belong to the graph's edges instead, and the list is empty.
+    The list is empty if messages are routed over the topology graph (an underlay), because the
+    bandwidths then belong to the graph's edges.
     """
     if scenario.topology.role == "underlay":
         return []
@@ -222,7 +223,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
 
 
 def take_snapshot(simulation: Simulation) -> ClusterSnapshot:
-    """Return a snapshot of the versions that all nodes (latest generations) have of each other."""
+    """Return a snapshot of which version each node currently has of every node's data."""
     driver = simulation.driver
     log = driver.publications
     publications = Publications(log.newest.copy(), log.times, log.last_change, log.levels)

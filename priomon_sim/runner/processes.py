@@ -240,7 +240,7 @@ class Cluster:
         return index
 
     def _apply(self, action: Action) -> None:
-        """Apply an action now, and add it to the timeline for the fault table and the replay."""
+        """Apply a fault action now, and log the action for the fault table and the replay."""
         now = self._driver.now
         insort(
             self._simulation.plan.timeline.actions, (now, action), key=lambda planned: planned[0]

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class RunCounts:
-    """The progress of a batch of runs. `done` includes the `failed` ones."""
+    """The progress counters of a batch of runs. The field `done` also counts failed runs."""
 
     total: int
     done: int = 0
@@ -48,7 +48,8 @@ def run_progress(
 ) -> Iterator[Callable[[int], None]]:
     """Show a progress bar for one run, and yield a callback that takes the run's time in ns.
 
-    Until the first call, the bar says that the nodes are being created. `doing` extends its label.
+    Until the first call, the bar says that the nodes are being created. The text `doing` is added
+    to the bar's label.
     """
     label = f"{scenario.name} (seed {scenario.seed}) {doing}".rstrip()
     duration = scenario.duration / 1e9

@@ -23,7 +23,7 @@ from priomon_sim.scenario.document import Scenario
 def create_recorder(
     plan: ClusterPlan, generations: Generations, dispatcher: EventDispatcher
 ) -> Recorder:
-    """Create the replay recorder of a simulated or live run, and feed it membership changes."""
+    """Create a run's replay recorder, and subscribe the recorder to membership changes."""
     recorder = Recorder(plan.metrics, generations.node, select_tracked_slots(generations.slots))
     dispatcher.recorder = recorder
     return recorder
@@ -70,9 +70,9 @@ class ReplayRecorder:
 
 
 def publications_of(log: PublicationLog, slots: Iterable[int]) -> list[tuple[Any, Any]]:
-    """Return the times and quantised values of the updates that the given origins published.
+    """Return the times and quantised values of the updates that some nodes published.
 
-    The result is input for `Recorder.finish`.
+    `slots` are those nodes' indexes in `log`. The result is input for `Recorder.finish`.
     """
     publications = []
     for slot in slots:
@@ -138,7 +138,7 @@ def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[
 def _find_open_partition(
     faults: Iterable[dict[str, Any]], start: float, nodes: list[int]
 ) -> dict[str, Any] | None:
-    """Find a partition with this start time and these nodes that is only one-way so far."""
+    """Return the partition of `nodes` at `start` that has only one direction recorded, or None."""
     for fault in faults:
         if fault.get("apart") is False and fault["from"] == start and fault["nodes"] == nodes:
             return fault

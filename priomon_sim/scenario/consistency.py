@@ -28,7 +28,10 @@ CHECKS: list[tuple[set[str], Rule]] = []
 
 
 def check(*keys: str) -> Callable[[Rule], Rule]:
-    """Return a decorator that registers a rule. The rule is skipped if one of `keys` is invalid."""
+    """Return a decorator that registers a function as a check for conflicting scenario settings.
+
+    `keys` are the top-level settings that the check needs. If one is invalid, the check is skipped.
+    """
 
     def register(rule: Rule) -> Rule:
         CHECKS.append((set(keys), rule))
@@ -38,10 +41,10 @@ def check(*keys: str) -> Callable[[Rule], Rule]:
 
 
 def find_conflicts(scenario: Scenario, invalid_keys: set[str]) -> Iterator[Conflict]:
-    """Yield all conflicts in a scenario that do not involve the top-level `invalid_keys`.
+    """Yield the conflicts between a scenario's settings, skipping those in `invalid_keys`.
 
-    Those keys hold placeholders instead of the user's values, so any conflict with them would be
-    spurious.
+    `invalid_keys` are top-level settings that failed validation. Their values were replaced by
+    placeholders, so a conflict with them would be spurious.
     """
     for keys, rule in CHECKS:
         if keys & invalid_keys:

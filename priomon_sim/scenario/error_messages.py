@@ -47,7 +47,7 @@ def explain_errors(error: ValidationError, source: Source, schema: Schema) -> li
 
 
 def fix_quotes_and_case(error: ValidationError, source: Source) -> bool:
-    """Repair quoted numbers and keywords in the wrong case, and return whether any were found.
+    """Unquote numbers and correct the letter case of keywords. Return whether anything changed.
 
     The models are strict, but `'2'` for 2 and `Crash` for crash are unambiguous.
     """

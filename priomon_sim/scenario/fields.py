@@ -102,9 +102,9 @@ def yaml_default(default: Any) -> Any:
 def at_least(
     other: str, format_value: Callable[[Any], str] = "{:g}".format, above: bool = False
 ) -> AfterValidator:
-    """Return a validator that requires a field to be at least the earlier field `other`.
+    """Return a pydantic validator that rejects a value below that of the field named `other`.
 
-    With `above`, the field must be strictly greater.
+    That field must be declared earlier in the model. With `above`, equal values are rejected too.
     """
 
     def check(value: Any, info: ValidationInfo) -> Any:
@@ -121,9 +121,10 @@ def at_least(
 
 @dataclass(frozen=True)
 class Keyword:
-    """Metadata for an optional type: in files, None is written as `word`, not as an empty value.
+    """A pydantic annotation that makes scenario files write None as a keyword, such as "auto".
 
-    `others` lists further keywords and the values that they stand for.
+    The attribute `word` is that keyword. The attribute `others` lists further (keyword, value)
+    pairs.
     """
 
     word: str
@@ -172,9 +173,11 @@ OrPriority = Annotated[T | None, Keyword("priority")]
 
 @dataclass(frozen=True)
 class Shorthand:
-    """Metadata that lets a file give a single value instead of a whole mapping.
+    """A pydantic annotation that lets a scenario file abbreviate a mapping to a single value.
 
-    A value of the type `bare` is expanded to `{**rest, key: value}`.
+    For example, `loss: 20%` stands for a whole loss model. The attribute `key` is the key under
+    which the value is stored, `rest` has the mapping's other (key, value) pairs, and `bare` is the
+    value's type for the JSON Schema.
     """
 
     key: str
@@ -199,7 +202,7 @@ class Shorthand:
 
 @dataclass(frozen=True)
 class ClassName:
-    """Metadata for a string that names a strategy, a detector or a filter.
+    """A pydantic annotation for a string that names a strategy, a detector or a filter.
 
     Untrusted input, such as a request to the orchestrator, can choose a known name but cannot
     import a module with MODULE:CLASS.

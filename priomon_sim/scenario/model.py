@@ -166,7 +166,7 @@ class Scenario(Settings):
         return merged
 
     def _set_origin(self, source: Source, folder: Path) -> None:
-        """Remember the source, and the folder that file paths are relative to."""
+        """Store the scenario's parsed YAML, and the folder that file paths are relative to."""
         self._folder = folder
         self._origin = _Origin(source, dict(vars(self)))
 
@@ -179,8 +179,8 @@ class Scenario(Settings):
     def older_nodes(self, names: Sequence[str], homes: Sequence[int] | None) -> list[int]:
         """Return the indexes of the nodes that run an older release.
 
-        `homes` is the result of `Network.nat_groups`; random picks exclude nodes behind NAT. Raises
-        `SettingError` for an unknown node name.
+        `homes` has each node's NAT group, or 0 for a public node. If the scenario selects the nodes
+        at random, only public nodes are picked. Raises `SettingError` for an unknown node name.
         """
         if self.older is None:
             return []

@@ -200,9 +200,9 @@ class Space(Settings):
         return paths
 
     def parts(self) -> list[list[Values]]:
-        """Return the lists of points whose Cartesian product is this set, without the key `either`.
+        """Return the lists of sweep points whose Cartesian product makes up this parameter space.
 
-        Raises `SettingError`.
+        The points under the key `either` are not included. Raises `SettingError`.
         """
         parts = []
         for path, axis in self.grid.items():
@@ -230,7 +230,7 @@ class Space(Settings):
         return size
 
     def points(self) -> Iterator[Values]:
-        """Yield all points. The last part changes fastest."""
+        """Yield every point (combination of settings), varying the last of `parts()` fastest."""
         parts = self.parts()
         if self.either:
             parts.append([point for space in self.either for point in space.points()])

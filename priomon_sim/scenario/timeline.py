@@ -50,7 +50,10 @@ MAX_STEPS = 1_000_000  # the most actions that the faults of one run may have pe
 
 
 class TimelineError(SettingError):
-    """Some faults are impossible. `findings` maps each one's index to the reason."""
+    """Some of a scenario's faults cannot happen, for example because they start after the run ends.
+
+    The attribute `findings` maps the index of each such fault to the reason.
+    """
 
     def __init__(self, findings: Mapping[int, str]) -> None:
         self.findings = findings
@@ -59,10 +62,11 @@ class TimelineError(SettingError):
 
 
 class Timeline:
-    """The schedule of a run's faults.
+    """The schedule of a run's faults, expanded into actions such as stopping a node.
 
-    `actions` has (time in ns, action) pairs in time order. `generations[i]` is the number of times
-    that node i starts.
+    The attribute
+    `actions` has (time in ns, action) pairs in time order, and the attribute `generations` has the
+    number of times that each node starts.
     """
 
     def __init__(
@@ -73,7 +77,7 @@ class Timeline:
         duration: int,
         model: Callable[[Conditions], LinkModel],
     ) -> None:
-        """Expand the faults. Raises `TimelineError` if any of them is impossible."""
+        """Expand `faults` into timed actions. Raises `TimelineError` if a fault cannot happen."""
         self.actions: list[TimedAction] = []
         self.generations = [1] * len(names)
         self._names = names

@@ -63,7 +63,8 @@ class BaseTopology(Settings):
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
         """Return the name of each vertex. Raises `TopologyError`.
 
-        In complete and random graphs, the names are sorted by their protocol keys.
+        In complete and random graphs, the names are ordered by the numeric ID (key) that each node
+        has in the gossip protocol.
         """
         return [identity.name for identity in node_identities(nodes)]
 

@@ -129,10 +129,11 @@ MAX_PERCENT = {"cpu": 100_000.0, "memory": 200.0, "storage": 200.0}
 
 @dataclass(frozen=True, slots=True)
 class Trace:
-    """A recording as regular time series.
+    """Recorded metrics of real machines, resampled to a fixed interval.
 
-    `series[i]` belongs to `nodes[i]`. It has one row per `interval` seconds and one column per
-    metric. `filled` counts the values that fill gaps. `notes` explain how the file was read.
+    The field `series` has one array for each machine in `nodes`, with one row per `interval`
+    seconds and one column per metric. `filled` counts the values that were inserted to fill gaps,
+    and `notes` explain how the file was read.
     """
 
     nodes: list[str]
@@ -562,7 +563,7 @@ def _resample(
 def _fill_empty_cells(
     file: CsvFile, rows: MachineRows, metrics: Sequence[str], gaps: Gaps
 ) -> tuple[NDArray[np.float64], int]:
-    """Return the values with each NaN replaced by the value above it, and the number replaced."""
+    """Replace each NaN with the previous row's value. Return the result and the number replaced."""
     values = np.column_stack([np.frombuffer(column) for column in rows.values])
     missing = np.isnan(values)
     if not missing.any():

@@ -55,7 +55,11 @@ MetricColumns = Annotated[Columns, Shorthand("columns", str | list[str])]
 
 
 class ColumnMap(Settings, extra="allow"):
-    """The mapping from a trace's columns to metrics. Keys except `node` and `time` name metrics."""
+    """The settings that say which columns of a recorded CSV file hold which data.
+
+    The key `node` names the column with the machine's name, and the key `time` names the column
+    with the time. Every other key is a metric's name, and its value selects that metric's columns.
+    """
 
     node: OrNone[str] = yaml_default("none")
     """The column with the machine's name; none: the trace has only one machine. Default: none."""
@@ -79,7 +83,10 @@ RECORDED_COLUMNS = {
 
 
 class Trace(Settings):
-    """A recording of real machines. If it has too few, nodes reuse them from random offsets."""
+    """A workload that replays metrics recorded on real machines.
+
+    If there are more nodes than recorded machines, the extra nodes start at random offsets.
+    """
 
     kind: Literal["trace"]
     path: FilePath
@@ -125,7 +132,7 @@ class MetricModel(Settings):
 
     @abstractmethod
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
-        """Generate `steps` values, `interval` seconds apart. A longer series has the same start."""
+        """Generate `steps` values, `interval` seconds apart. More steps only append values."""
 
 
 class Constant(MetricModel):

@@ -28,16 +28,16 @@ LAST_LEG = 4  # an exchange has four messages
 
 
 class Counters(Digest):
-    """The first message of an exchange: all version counters, and the sender's record."""
+    """The first message of a gossip exchange: all known version counters and the sender's state."""
 
     stream = True
 
 
 class Records(Delta):
-    """The second, third or fourth message of an exchange, as given by `leg`.
+    """A reply in a gossip exchange. The attribute `leg` is the message's number, from 2 to 4.
 
-    The second answers the counters, the third carries the requested records, and the fourth is the
-    empty HTTP response to the third.
+    An exchange starts with a `Counters` message. The second message answers the counters, the third
+    carries the requested node states (records), and the fourth is an empty HTTP response.
     """
 
     stream = True
@@ -50,7 +50,7 @@ class Demon(Strategy):
     streams = True
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Post all counters and this node's record to each peer."""
+        """Send each peer all known version counters and this node's own state."""
         replica = self.replica
         count = len(replica.versions)
         row = Row(count)
@@ -60,7 +60,7 @@ class Demon(Strategy):
         self.outbox += [(peer, post) for peer in peers]
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Answer a peer's counters, or store its records and send the ones that it requests."""
+        """Answer a peer's version counters, or store received states and send requested ones."""
         if isinstance(message, Counters):
             self._answer_counters(message, source, now)
         elif isinstance(message, Records) and message.recipient == self.replica.key:

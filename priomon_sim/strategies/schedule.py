@@ -26,7 +26,7 @@ class Schedule(Filter):
         self._previous = 0.0
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """Return whether to publish this sample. `position` is in units of the error bound."""
+        """Return whether to publish a sample. `position` is its value in error bounds."""
         step = abs(position - self._previous)
         self._previous = position
         self._skipped += 1

@@ -56,7 +56,7 @@ class BaseScenario:
         return validate_source(source, self.folder)
 
     def _locate(self, path: str, value: Any) -> tuple[Location, Location]:
-        """Return where the sweep names the setting `path`, and where it lists `value` for it.
+        """Return the file locations of the setting `path` and of its `value` in the sweep section.
 
         A value from a range is not listed, so it gets the location of the range.
         """
@@ -101,7 +101,7 @@ class Plan:
     goals: Sequence[Goal] = ()
 
     def runs(self) -> Iterator[tuple[Point, int]]:
-        """Yield (point, seed) for each run. All points run with one seed before the next seed."""
+        """Yield a (combination of settings, seed) pair for each run, ordered by seed."""
         for index, seed in enumerate(self.seeds):
             for point in self.points:
                 if point.seeds is None or index < point.seeds:
@@ -296,7 +296,7 @@ def _validate_points(plan: Plan) -> None:
 
 
 def saving_sweep(scenario: Scenario) -> tuple[str, str]:
-    """Return the `--set` pair that defines the sweep for a bandwidth saving breakdown.
+    """Return the `--set` override for a sweep that measures where a bandwidth saving comes from.
 
     The subcommand `saving` runs this sweep. It compares the baseline, the digest strategy and the
     scenario's strategy, the last two with and without the filter. Raises `SettingError` if the

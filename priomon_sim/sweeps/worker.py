@@ -29,7 +29,7 @@ class TimeLimitError(PriomonError):
 
 
 def run_point(base: BaseScenario, point: Point) -> Outcome:
-    """Run a point with its seed. An error is returned as a failed outcome instead of raised."""
+    """Simulate one combination of sweep settings and seed. Errors become a failed `Outcome`."""
     started = time.perf_counter()
 
     def check_time_limit(now: int) -> None:

@@ -39,7 +39,7 @@ class TuningResult:
 
     @property
     def best(self) -> Trial:
-        """The best trial. Its settings are chosen if it meets all goals."""
+        """The best-ranked trial, whose settings are recommended if the trial meets all goals."""
         return self.trials[0]
 
     @property

@@ -113,7 +113,10 @@ def sample_tpe(
 
 
 def _suggest_candidate(trial: Any, space: SearchSpace) -> Candidate:
-    """Let an Optuna trial pick an index on each axis. All axes except the strategy are ordered."""
+    """Return the candidate settings that an Optuna trial picks from the search space.
+
+    Optuna treats the strategy as categorical, and the choices of every other setting as ordered.
+    """
     choices = {}
     for axis in space.axes:
         if axis.name == "strategy":

@@ -44,7 +44,10 @@ class TuneError(PriomonError):
 
 @dataclass(frozen=True, slots=True)
 class TuningProblem:
-    """A search space, goals, and the measure to minimise. `plan` has no points yet."""
+    """The input of a settings search: a search space, goals, and the measure to minimise.
+
+    The field `plan` is a sweep plan with the scenario and the goals, but no points to run yet.
+    """
 
     plan: Plan
     space: SearchSpace
@@ -99,11 +102,11 @@ def load_problem(
 
 
 def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
-    """Return `--set` pairs that fix the sampling and probe intervals, for a fair comparison.
+    """Return `--set` pairs that give all candidates the same sampling and measurement intervals.
 
     By default, nodes sample once per gossip period, so a candidate with a longer period would
-    produce fewer updates. Probes that are in step with the samples would always see the same phase,
-    and miss any shorter lag.
+    produce fewer updates. Measurements in step with the samples would always come equally long
+    after a sample, and miss any lag shorter than that.
     """
     sample_interval = scenario.sample_every or scenario.gossip.period
     probe_interval = scenario.measure.every
@@ -117,11 +120,11 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """A candidate and its results over the seeds that it has run with.
+    """One candidate combination of settings, with its results over the seeds run so far.
 
-    For each goal, `worst` has the worst value of any seed, and `misses` has the fraction of the
-    limit by which that value misses the goal. `cost` is the median of the objective. A run that
-    failed or has no value counts as infinitely bad.
+    For each goal, the field `worst` has the worst value of any seed, and `misses` has the fraction
+    of the limit by which that value misses the goal. `cost` is the median of the objective. A run
+    that failed or has no value counts as infinitely bad.
     """
 
     number: int

@@ -50,7 +50,10 @@ class Axis:
 
 @dataclass(frozen=True, slots=True)
 class SearchSpace:
-    """All combinations of the axes' choices. `strategy` applies if the strategy is not an axis."""
+    """The combinations of settings that the tuner can try, with one `Axis` per dimension.
+
+    The field `strategy` is the gossip strategy to use if no axis varies the strategy.
+    """
 
     axes: tuple[Axis, ...]
     strategy: str
@@ -171,11 +174,11 @@ def _round_duration(nanoseconds: float) -> str:
 
 
 def _bound_factors(goals: Sequence[Goal]) -> list[float]:
-    """Return the scale factors for the error bounds that are worth trying.
+    """Return the factors by which the search may scale the metrics' error bounds.
 
-    The bounded filter lets the error grow up to the bound, so a goal for the error that remains
-    once all updates have arrived (`SETTLED_ERROR`) caps the factor. Narrower bounds cost traffic,
-    and help only with errors that include updates in flight.
+    The filter withholds changes smaller than the error bound, so an error of that size remains
+    after all updates have arrived. A goal for this remaining error (`SETTLED_ERROR`) therefore caps
+    the factor. Factors below 1 cost traffic, and are tried only if an error goal may need them.
     """
     error_goals = [goal for goal in goals if "error" in goal.measure.name]
     settled_goals = [goal for goal in goals if goal.measure.name == SETTLED_ERROR]
@@ -195,7 +198,7 @@ def _scale_bounds(factor: float, scenario: Scenario) -> Values:
 
 
 def _scale_silences(factor: float, scenario: Scenario) -> Values:
-    """Return settings that multiply each metric's maximum silence by `factor`."""
+    """Return settings that multiply each metric's longest time between updates by `factor`."""
     values = {}
     for metric in scenario.enabled_metrics():
         nanoseconds = round(metric.longest_silence * factor * SECOND)
