@@ -90,8 +90,8 @@ def _progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
 
 @cache
 def warn_if_not_compiled() -> None:
-    """Print a one-time warning if the simulator is not compiled and PRIOMON_PURE is not set."""
-    if not (IS_COMPILED or os.environ.get("PRIOMON_PURE")):
+    """Print a one-time warning if the simulator could be compiled and PRIOMON_PURE is unset."""
+    if not (IS_COMPILED or os.environ.get("PRIOMON_PURE") or sys.platform == "win32"):
         note = (
             "note: the simulator is running as plain Python; to make it several times faster, "
             "run: priomon sim compile"
