@@ -134,7 +134,7 @@ def test_machine_page_shows_facts_and_health_and_admin_accepts_a_problem(
     log_in_as_admin(visitor, key)
     until(lambda: "md0 on nas is degraded: 1 of 2 disks" in visitor.read("#notices"))
     check_appearance(visitor, "front")
-    visitor.driver.find_element(By.LINK_TEXT, "nas").click()
+    visitor.open("/#machine=nas")
     until(lambda: "Accept" in visitor.read("#health ul") and "of 16 GB" in visitor.read("#one"))
     assert "Failing" in visitor.read("#health li")
     assert "Reboot\npending" in visitor.read("#facts")

@@ -11,8 +11,7 @@ const ACCEPT_HELP = "Accept a known problem to stop its alert until it gets wors
 
 export class HealthCard {
   #name = "";
-  #drawnItems = ""; // the list is redrawn only when this changes, so its buttons keep the focus
-  #changedItem = ""; // the kind and name of the item whose button was pressed last
+  #drawnItems = ""; // the list is redrawn only when this changes
 
   // `onChange` is called after an item has been accepted, or that has been undone.
   constructor(onChange) {
@@ -40,9 +39,11 @@ export class HealthCard {
     const mayAccept = items.length > 0 && (await isAdmin());
     if (drawnItems !== this.#drawnItems) return; // newer items have arrived meanwhile
 
+    const focusedItem = document.activeElement.dataset.item;
     this.items.replaceChildren(...items.map((item) => this.#listItem(item, mayAccept)));
-    this.items.querySelector(".changed")?.focus();
-    this.#changedItem = "";
+    for (const action of this.items.querySelectorAll("button")) {
+      if (action.dataset.item === focusedItem) action.focus();
+    }
     if (!items.length) this.help.replaceChildren("No problems found.");
     else if (mayAccept) this.help.replaceChildren(ACCEPT_HELP);
     else this.help.replaceChildren(loginLink(), " to accept a known problem.");
@@ -57,7 +58,7 @@ export class HealthCard {
     if (mayAccept) {
       const action = button(item.accepted ? "Undo" : "Accept", () => this.#toggle(item));
       action.ariaLabel = `${item.accepted ? "Undo accepting" : "Accept"} ${item.name}`;
-      action.classList.toggle("changed", `${item.kind} ${item.name}` === this.#changedItem);
+      action.dataset.item = `${item.kind} ${item.name}`;
       element.append(action);
     }
     return element;
@@ -66,8 +67,6 @@ export class HealthCard {
   async #toggle({ kind, name, accepted }) {
     const { error } = await send("v1/accepted", { node: this.#name, kind, name, undo: accepted });
     setText(this.error, error ?? "");
-    if (error) return;
-    this.#changedItem = `${kind} ${name}`;
-    this.onChange();
+    if (!error) this.onChange();
   }
 }
