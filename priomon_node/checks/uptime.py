@@ -24,7 +24,7 @@ SHOWN_DAYS = 30
 MAX_CHECKS = 1000
 MAX_STEP_SECONDS = 30.0  # after a longer time between two calls, the agent was suspended
 SAVE_SECONDS = 900  # the file is also saved within a minute after a check went up or down
-SUMMARY_SECONDS = 60  # how long a computed summary is reused
+SUMMARY_SECONDS = 60  # how long the summary of a check that is up is reused
 DIGITS = 6
 IS_UP: Mapping[str, bool] = {"up": True, "warning": True, "down": False}
 
@@ -131,6 +131,8 @@ class UptimeLog:
                 self._unrecorded += 1
                 continue
             self._records[key].add(elapsed, previous[key], unix_now)
+            if not previous[key]:  # a check that is down must not keep showing 100%
+                self._summaries.pop(key, None)
             if is_up != previous[key]:
                 self._state_changes += 1
 

@@ -49,6 +49,13 @@ def test_only_time_up_or_down_is_counted(harness):
     assert harness.read()["uptime"] == {"1d": 0.75, "30d": 0.75, "90d": 0.75}
 
 
+def test_uptime_falls_as_soon_as_a_check_is_down(harness):
+    harness.spend(30, row("up"))
+    assert harness.log.fill(row("up"), NOON + harness.seconds)["uptime"]["1d"] == 1
+    harness.spend(20, row("down"))
+    assert harness.log.fill(row("down"), NOON + harness.seconds)["uptime"]["1d"] == 0.75
+
+
 def test_time_in_which_the_agent_was_suspended_or_stopped_is_left_out(harness):
     harness.spend(60, row("down"))
     harness.seconds += 3600
