@@ -53,8 +53,9 @@ REPUBLISH_DELAY_NS = 10 * SECOND  # after a renewal
 class ConflictResolver:
     """Gives `node` a new identity when other nodes no longer accept its current one.
 
-    `replica` is the node's replica. A renewal moves its slots, so the node's outbox must be empty
-    when `renew` or `set_description` is called. All times are in ns.
+    `replica` is the node's replica. A new identity changes the replica's indexes. Unsent messages
+    refer to those indexes, so the node's outbox must be empty when `renew` or `set_description` is
+    called. All times are in ns.
 
     Attributes:
         name: The name that the node wants to have.
@@ -95,22 +96,26 @@ class ConflictResolver:
 
     @property
     def address(self) -> Address:
-        """The node's current address, even if its identity still has the previous one."""
+        """The node's current network address.
+
+        After `set_address`, other nodes keep seeing the old address until `renew` announces the
+        change.
+        """
         return self._template.address
 
     def set_address(self, address: Address) -> None:
-        """Record the node's new address. The next call of `renew` announces it."""
+        """Record the node's new address, to be announced by the next call of `renew`."""
         self._template = replace(self._template, address=address)
 
     def set_description(self, about: str, now: int) -> None:
-        """Change the node's description, which starts a new generation."""
+        """Change the metadata that the node publishes, which gives the node a new identity."""
         self._template = replace(self._template, about=about)
         self._take_new_identity(self._replica.identity.name != self.name, now)
 
     # Conflicts of other nodes
 
     def send_corrections(self, sender: int, source: Peer, now: int) -> None:
-        """Notify other nodes of identity conflicts that a received message revealed about them."""
+        """Send nodes the identity stored under their name, if theirs may be outdated or forged."""
         replica = self._replica
         if replica.contested.get(sender) and self._may_correct(now):
             slot = replica.known(sender)
@@ -137,7 +142,7 @@ class ConflictResolver:
         return now >= self._corrected_at + CORRECTION_INTERVAL_NS
 
     def _departure_of(self, key: int) -> Claim | None:
-        """Return the claim that an origin is dead or has left, or None if neither applies."""
+        """Return a membership claim that the node `key` is dead or has left, or None if neither."""
         if self._node.detection is None:
             return None
         peer = self._node.detection.membership.peer_state(key)
@@ -150,7 +155,10 @@ class ConflictResolver:
     # Conflicts of this node
 
     def renew(self, now: int) -> str | None:
-        """Take a new identity if one is needed, and return the reason. Otherwise return None."""
+        """Give the node a new identity (name and generation) if the current one no longer works.
+
+        Return the reason for the change, or None if nothing changed.
+        """
         if self._republish_at is not None and now >= self._republish_at:
             self._republish_at = None
             self._republish(now)
@@ -250,7 +258,7 @@ class ConflictResolver:
             self.name = truncate_utf8(self._template.name, MAX_NAME_BYTES - len(suffix)) + suffix
 
     def _republish(self, now: int) -> None:
-        """Publish all metrics with the next sample, under a version that is hard to predict."""
+        """Make the next sample publish all metrics, with an unpredictable version number."""
         self._node.publisher.reset()
         skipped = now // MILLISECOND % MAX_SKIPPED_VERSIONS
         self._replica.passed_over = self._replica.versions[self._replica.own] + skipped

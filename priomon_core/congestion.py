@@ -250,9 +250,9 @@ class Congestion(Activity):
     def note_joining(self, now: int) -> None:
         """Record that a message arrived while this node knew no other node.
 
-        A join takes two round trips. If it drags on, the seed's network link is probably
-        overloaded, and the node cannot measure that yet, because it sends echoes only to known
-        nodes.
+        A join takes two round trips. If the join takes much longer, the seed node's network link is
+        probably overloaded. The joining node cannot measure that yet, because round trips are
+        measured only to known nodes.
         """
         self._join_began_at = min(self._join_began_at, now)
         if now - self._join_began_at > SLOW_JOIN_NS:
@@ -260,7 +260,7 @@ class Congestion(Activity):
 
     @property
     def unanswered(self) -> int:
-        """The number of consecutive echoes that were late, lost or are still in flight."""
+        """The number of consecutive round-trip probes that are late, lost or still in flight."""
         return len(self._unconfirmed)
 
     def needs_counting(self) -> bool:
@@ -392,11 +392,11 @@ class Congestion(Activity):
         return self._queueing_delay(round_trip) > target
 
     def _count_overdue(self, now: int) -> int:
-        """Return how many echoes in a row are late or lost."""
+        """Return how many echoes (round-trip probes) in a row are late or lost."""
         return sum(self._is_late(now - sent_at) for sent_at in self._unconfirmed)
 
     def _react_to_late_echoes(self, now: int) -> None:
-        """Lower the rate if enough echoes were late.
+        """Lower the rate limit if enough echoes (round-trip probes) came back late.
 
         A full queue also drops echoes, so lost echoes count too, but only if at least one echo came
         back late.
@@ -506,9 +506,10 @@ class Congestion(Activity):
         return max(self._sent.busy_until, self._reserved_until, now) - now
 
     def reserve_line(self, size: int, now: int) -> None:
-        """Add a message to the `backlog` immediately.
+        """Add the transmission time of a queued message to the send backlog immediately.
 
-        `count_sent` sees the message only after the node has handled the current input.
+        Otherwise the backlog would grow only when `count_sent` is called, which happens after the
+        node has handled the current input.
         """
         if self.rate:
             duration = (size + DATAGRAM_OVERHEAD) * SECOND // self.rate
@@ -537,7 +538,7 @@ class Congestion(Activity):
         return self._count_overdue(now) >= needed
 
     def _was_clear(self, now: int) -> bool:
-        """Return whether a check is running, and a recent check found no queue."""
+        """Return whether a congestion check is running, and a recent check found no delay."""
         return self.state is State.CHECKING and now - self._clear_at < 3 * MAX_CHECK_PAUSE_NS
 
     def is_loss_likely(self, now: int) -> bool:
@@ -586,7 +587,7 @@ class Congestion(Activity):
         return bool(self.rate or self.rate_of(self.key_at(peer)))
 
     def link_rate(self, key: int) -> int:
-        """Return the bytes per second allowed on the tree link to a neighbour, or 0 for no limit.
+        """Return the bytes per second allowed to a broadcast tree neighbour, or 0 for no limit.
 
         Each end divides its rate limit among its tree links, and the smaller share applies.
         """
@@ -620,8 +621,9 @@ class Congestion(Activity):
     def are_slow_lines_rare(self) -> bool:
         """Return whether most nodes have no rate limit, and can take work off the slow nodes.
 
-        If many nodes have a limit, their reports spread slowly. So the peers that recently answered
-        echoes serve as a sample, which shows this sooner.
+        If many nodes have a limit, their reports spread slowly, and counting the reports would
+        underestimate them. The peers that recently answered a round-trip probe therefore serve as a
+        sample.
         """
         if 3 * len(self.reports.limited) > self._replica.roster_size:
             return False
@@ -675,7 +677,7 @@ class Congestion(Activity):
     # The status that users see
 
     def backlog_of(self, key: int) -> int:
-        """Return the waiting time that `note_backlog` last recorded for a node."""
+        """Return how long the oldest update to or from a node had waited, when last recorded."""
         return self._backlogs.get(key, (0, 0))[0]
 
     def status(self, now: int) -> LineStatus:

@@ -72,7 +72,10 @@ THIS_RELEASE = Release(__version__, 1, 3)
 
 
 class Description(NamedTuple):
-    """A parsed description. `budget` is in bytes per month, and 0 if the node has none."""
+    """The parsed metadata that a node publishes about itself, such as its metrics and tags.
+
+    The field `budget` is the node's data budget in bytes per month, or 0 for none.
+    """
 
     metrics: tuple[Metric, ...]
     tags: Mapping[str, str]
@@ -166,7 +169,7 @@ def _is_known_by_name(metric: Metric) -> bool:
 
 
 def _metric_line(metric: Metric) -> _Line:
-    """Return the `m` line that describes a metric.
+    """Return the line, starting with `m`, that defines a metric in a node's description.
 
     The line does not name the metric's filter. It records only whether the filter guarantees the
     error bound.
@@ -240,7 +243,7 @@ def _parse_release(version: str, highest: str, lowest: str = "1") -> Release:
 
 
 def _parse_standard_metrics(words: Sequence[str]) -> list[Metric]:
-    """Return the metrics of a `u` line, up to the first name that this release does not know."""
+    """Parse the standard metrics that a description's `u` line lists, up to an unknown name."""
     metrics = []
     for word in words:
         metric = standard_metric(word)

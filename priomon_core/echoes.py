@@ -91,7 +91,7 @@ def is_bulk(message: Message) -> bool:
 
 
 class LineMonitor(Receiver):
-    """The part of a node that sends and answers echoes. All times are in ns.
+    """The part of a node that sends and answers echoes (round-trip probes). Times are in ns.
 
     `others(n)` returns up to n random live peers.
     """
@@ -142,7 +142,7 @@ class LineMonitor(Receiver):
             self._notify_neighbours(now)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Store the reports of an echo, and answer it or measure its round trip."""
+        """Store an echo's link reports, then answer a request or time the round trip of a reply."""
         assert isinstance(message, Echo)
         congestion = self._congestion
         is_urgent = congestion.is_enabled and self._store_reports(message.reports, now)
@@ -167,7 +167,7 @@ class LineMonitor(Receiver):
         return congestion.round_trip(now) < TARGET_DELAY_NS
 
     def _store_reports(self, reports: Sequence[LineReport], now: int) -> bool:
-        """Store reports, and return whether a new one changes how long suspicions last."""
+        """Store reports on nodes' network links. Return whether suspicion timeouts are affected."""
         is_urgent = False
         for report in reports:
             if report.key == self._replica.key:
@@ -179,8 +179,9 @@ class LineMonitor(Receiver):
     def defend_slow_suspects(self, message: Message, source: Peer) -> None:
         """Reply to suspicions of slow nodes with the reports about those nodes.
 
-        Gossip brings a report to most nodes, but a single node without it would declare the suspect
-        dead. A node repeats a suspicion just before it times out, so it gets this reply in time.
+        A report says that a node's network link is slow. Gossip brings the report to most nodes,
+        but a single node without the report would declare the suspect dead. Each node repeats its
+        suspicion just before the timeout, and so receives this reply in time.
         """
         congestion = self._congestion
         if isinstance(message, Echo) or congestion.line_rate(message.sender):
@@ -191,10 +192,10 @@ class LineMonitor(Receiver):
             self._send_reports(source, message.sender, sorted(reports)[:MAX_REPORTS])
 
     def _verify_hearsay(self) -> None:
-        """Pick a random peer, and if it is only guessed to be slow, let it confirm or deny that.
+        """Pick a random peer, and ask it to confirm or deny any guess that its link is slow.
 
-        Other echoes avoid slow peers, so the peer would not hear of the guess. All nodes together
-        send it about one such echo per round.
+        Other echoes avoid slow peers, so the peer would not hear of the guess. Across the cluster,
+        the peer is picked about once per round.
         """
         for peer in self._others(1):
             key = self._key_if_echoing(peer)
@@ -282,7 +283,7 @@ class LineMonitor(Receiver):
         return fallback
 
     def _key_if_echoing(self, peer: Peer) -> int | None:
-        """Return a peer's key, or None if it does not support echoes or has a data budget."""
+        """Return a peer's key, or None if the peer has a data budget or cannot answer echoes."""
         key = self._directory.key_at(peer)
         if key is None or self._replica.format_with(key) < ECHO_FORMAT or self._replica.pace(key):
             return None
@@ -296,8 +297,9 @@ class LineMonitor(Receiver):
     def _deny_hearsay(self, now: int) -> bool:
         """Refute another node's guess that this node is slow, and return whether it was refuted.
 
-        Otherwise its peers would take too long to detect its failure. The node first needs a timely
-        echo as proof, so this is called again for each echo until the question is settled.
+        While the guess stands, peers use longer timeouts and would be slow to detect a crash of
+        this node. The node first needs a timely echo as proof, so this is called again for each
+        echo until the question is settled.
         """
         congestion = self._congestion
         if congestion.rate or now - self._denied_at < WINDOW_NS:
@@ -335,7 +337,7 @@ class LineMonitor(Receiver):
         congestion.add_report(self._report, now)
 
     def _notify_neighbours(self, now: int) -> None:
-        """Send this node's report to the neighbours whose share of the rate has changed."""
+        """Report this node's rate limit to the neighbours whose share of the limit has changed."""
         congestion = self._congestion
         share = congestion.rate / max(len(congestion.neighbours), 1)
         for key in self._notified.keys() - congestion.neighbours:
@@ -360,7 +362,7 @@ class LineMonitor(Receiver):
         self._outbox.append((peer, Echo(self._replica.key, number, is_answer, backlog, reports)))
 
     def _reports_for(self, key: int, is_answer: bool) -> tuple[LineReport, ...]:
-        """Return the reports for an echo. A rate-limited node always includes its own."""
+        """Return the link reports to attach to an echo, including this node's if it is limited."""
         congestion = self._congestion
         count = 1 if congestion.line_rate(key) else MAX_REPORTS - 1
         reports = {report.key: report for report in congestion.reports.take_unforwarded(count)}

@@ -60,7 +60,7 @@ def put_level(out: bytearray, level: int) -> None:
 
 
 def put_identity(out: bytearray, identity: Identity) -> None:
-    """Append an identity. Raises `SettingError` if its host is not an IP address."""
+    """Append a node's `Identity`. Raises `SettingError` if its host is not an IP address."""
     host = pack_host(identity.address.host)
     address_type = IPV4 if len(host) == 4 else IPV6
     if identity.about:
@@ -77,7 +77,7 @@ def put_identity(out: bytearray, identity: Identity) -> None:
 
 
 def put_claims(out: bytearray, claims: Sequence[Claim]) -> None:
-    """Append a list of claims."""
+    """Append a list of membership claims, such as "this node is suspect"."""
     put_varint(out, len(claims))
     for claim in claims:
         out.append(claim.state)
@@ -90,10 +90,11 @@ def put_claims(out: bytearray, claims: Sequence[Claim]) -> None:
 def put_versions(
     out: bytearray, versions: Row | None, roster: tuple[int, int] | None, keys: LongRow, start: int
 ) -> None:
-    """Append the non-zero versions of a row that begins at slot `start`.
+    """Append a version vector, leaving out the nodes whose version is 0 (unknown).
 
-    If `roster` (size and checksum of the set of known origins) is given, the checksum comes first.
-    Otherwise, each version is preceded by its key.
+    `versions[i]` belongs to the node with the key `keys[start + i]`. If `roster` (the size and
+    checksum of the set of known nodes) is given, the checksum is written instead of the keys.
+    Otherwise, each version is preceded by its node's key.
     """
     assert versions is not None, "an unreadable digest is never forwarded"
     if roster is not None:
@@ -192,14 +193,14 @@ class Reader:
             raise WireError(f"{what} at byte {start}: {error}") from None
 
     def version(self, minimum: int) -> int:
-        """Read a version that is at least `minimum`."""
+        """Read a version number, and check that the number is at least `minimum`."""
         number = self.varint("version")
         if not minimum <= number <= MAX_VERSION:
             raise WireError(f"expected a version from {minimum} to {MAX_VERSION}, found {number}")
         return number
 
     def key_after(self, previous: int) -> int:
-        """Read the next key of a sorted list."""
+        """Read a node key, and check that the key is greater than `previous`."""
         key = self.integer("key")
         if key <= previous:
             raise WireError(f"key {key:08x} out of order")
@@ -239,7 +240,7 @@ class Reader:
         return NEGATIVE_FLAG - number
 
     def identity(self) -> Identity:
-        """Read an identity."""
+        """Read a node's identity: its name, generation, address and description."""
         name = self.text("name")
         generation = self.varint("generation")
         kind = self.byte("kind of address")
@@ -259,7 +260,7 @@ class Reader:
             raise WireError(f"identity at byte {self.position}: {error}") from None
 
     def finish(self) -> tuple[Claim, ...]:
-        """Read the claims at the end of a message, and check that nothing follows them."""
+        """Read the membership claims that end a message, and check that no bytes are left."""
         claims: tuple[Claim, ...] = ()
         if self.data[0] & CLAIMS_FLAG:
             claims = tuple([self._claim() for _ in range(self.count(_MIN_CLAIM_BYTES, "claims"))])

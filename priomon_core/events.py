@@ -7,7 +7,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """The base class of events: at time `at` (ns), about the node with this `key` and `name`."""
+    """The base class of membership events, such as a node joining or dying.
+
+    The field `at` is the time (ns). The fields `key` and `name` identify the node concerned.
+    """
 
     at: int
     key: int
@@ -16,7 +19,7 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class Joined(Event):
-    """A new node became known. Only agents report this; a simulation inspects the replicas."""
+    """A new node became known. Only real agents emit this event; simulated nodes do not."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -60,7 +60,7 @@ def explain_state(
 
 
 def name_of(replica: Replica, key: int, former: Mapping[int, str]) -> str:
-    """Return a readable name for a key, from `former` if the origin is no longer known."""
+    """Return a readable name for a node's key, from `former` if the node is no longer known."""
     slot = replica.own if key == replica.key else replica.known(key)
     if slot is None:
         return former.get(key, UNKNOWN_NAME)

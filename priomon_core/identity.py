@@ -44,7 +44,9 @@ class Address(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """One generation of one node. `about` is its description (see description.py).
+    """The name, address and metadata of a node during one generation, such as between restarts.
+
+    The field `about` is the metadata as text (see description.py).
 
     Raises `SettingError` if a field cannot be encoded on the wire.
     """
@@ -115,7 +117,7 @@ def _full_name(name: str, address: Address) -> str:
 
 
 def origin_key(name: str, generation: int) -> int:
-    """Return the 32-bit key of an origin, which is the same on every machine."""
+    """Return the 32-bit ID (key) of one generation of a node. All machines compute the same ID."""
     digest = blake2b(f"{generation}:{name}".encode(), digest_size=KEY_BYTES).digest()
     return int.from_bytes(digest, "big")
 

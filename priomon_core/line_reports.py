@@ -71,12 +71,12 @@ class LineReport(NamedTuple):
 
     @property
     def status(self) -> LineStatus:
-        """The report as shown to users."""
+        """The status of the network link, in the form that is shown to users."""
         behind = decode_age(self.behind) if self.behind else 0
         return LineStatus(self.rate, self.is_bottleneck, self.is_overloaded, behind)
 
     def differs_visibly(self, other: LineReport) -> bool:
-        """Return whether this report differs enough from an earlier one to be gossiped again."""
+        """Return whether the link's status or rate differs enough from `other` to gossip again."""
         if (self.is_bottleneck, self.is_overloaded) != (other.is_bottleneck, other.is_overloaded):
             return True
         return max(self.rate, other.rate) > 2 * min(self.rate, other.rate)
@@ -162,7 +162,7 @@ class LineReports:
         return True
 
     def take_unforwarded(self, count: int) -> list[LineReport]:
-        """Return up to `count` reports for one echo, starting with the least forwarded."""
+        """Return up to `count` reports to forward in one message, the least often sent first."""
         keys = sorted(self._forwards_left, key=self._forwards_left.__getitem__, reverse=True)
         del keys[count:]
         for key in keys:

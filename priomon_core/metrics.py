@@ -143,7 +143,10 @@ class Metric:
 
     @property
     def keeps_bound(self) -> bool:
-        """Whether the metric's filter guarantees that the published value is within the bound."""
+        """Whether the metric's filter keeps the published value close to the measured one.
+
+        If true, the two never differ by more than the tolerated error, the attribute `bound`.
+        """
         return self.filter in ("none", "bounded")
 
     @property
@@ -155,7 +158,7 @@ class Metric:
         return min(MAX_LEVEL, int(exponent / self._divisor * STEPS_PER_BOUND))
 
     def position(self, value: float) -> float:
-        """Return the position of a finite value on the metric's scale, in error bounds."""
+        """Convert a finite value to multiples of the tolerated error, on the metric's scale."""
         if self.scale != "log":
             return value / self._divisor
         if value > self.floor:
@@ -163,7 +166,7 @@ class Metric:
         return 0.0
 
     def level(self, value: float) -> int:
-        """Quantize a finite value, without rounding it across the alarm threshold."""
+        """Quantize a finite value to an integer (level) on the same side of the alarm threshold."""
         try:
             level = round(self.position(value) * STEPS_PER_BOUND)
         except OverflowError:  # the position is infinite
@@ -186,7 +189,10 @@ class Metric:
         return 0.0
 
     def error(self, level: int, value: float) -> float:
-        """Return the distance between a quantized value and the true value, in error bounds."""
+        """Return how far a quantized value (`level`) is from the true `value`.
+
+        The result is a multiple of the metric's tolerated error, the attribute `bound`.
+        """
         return abs(self.position(value) - level / STEPS_PER_BOUND)
 
 

@@ -24,7 +24,10 @@ _IPV4_BYTES = 4
 
 
 def nat_address(router: str, machine: Address) -> Address | None:
-    """Return the placeholder for a machine behind a router, or None unless both use IPv4."""
+    """Return a placeholder address that encodes a machine's private and NAT router addresses.
+
+    Return None unless both addresses are IPv4.
+    """
     router_ip = ip_address(router)
     machine_ip = ip_address(machine.host)
     if router_ip.version == 6 or machine_ip.version == 6:
@@ -34,14 +37,14 @@ def nat_address(router: str, machine: Address) -> Address | None:
 
 
 def hashed_address(name: str, port: int) -> Address:
-    """Return a placeholder that is derived from a node's name."""
+    """Return a placeholder address for a node behind NAT, made from a hash of the node's name."""
     digest = blake2b(name.encode(), digest_size=7).digest()
     return Address(str(IPv6Address(DISCARD_PREFIX + b"\0" + digest)), port)
 
 
 @lru_cache(maxsize=1 << 15)
 def nat_group_of(host: str) -> bytes | None:
-    """Return the NAT group of a placeholder, or None for an ordinary address."""
+    """Return the ID of the NAT that a placeholder address is behind; None for other addresses."""
     if not host.startswith("100:"):  # avoids parsing most addresses
         return None
     packed = ip_address(host).packed
@@ -54,7 +57,7 @@ def nat_group_of(host: str) -> bytes | None:
 
 
 def local_address_of(address: Address) -> Address:
-    """Return the private address in a placeholder. Any other address is returned unchanged."""
+    """Return the private address encoded in a NAT placeholder address, or else `address` itself."""
     group = nat_group_of(address.host)
     if group is None or len(group) > _IPV4_BYTES:
         return address

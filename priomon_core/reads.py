@@ -208,7 +208,10 @@ class Read:
 
     @property
     def since(self) -> int:
-        """The version after which queries ask for changes. It is 0 if answers must be compared."""
+        """The version after which this read's queries ask for changes.
+
+        This is the reader's own version, or 0 (all values) if the answers must be compared.
+        """
         return 0 if self.level.agrees else self.own.version
 
     @property
@@ -281,10 +284,10 @@ class Reads(Receiver):
         self._retry_timer = RetryTimer()
 
     def start(self, target: int, level: Level, within: int, now: int, state: StateOf) -> int:
-        """Start a read of the origin `target` with the timeout `within`, and return its number.
+        """Start a quorum read of the node `target`'s values, and return the read's ID number.
 
-        `state` returns the membership state for a key. The read may end at once. Raises
-        `QueryError` if it cannot start.
+        `within` is the timeout, and `state` returns the membership state for a node's key. The read
+        may end at once. Raises `QueryError` if it cannot start.
         """
         replica = self._replica
         slot = replica.known(target)
@@ -372,7 +375,7 @@ class Reads(Receiver):
         self._advance(answer.number, read, now)
 
     def _advance(self, number: int, read: Read, now: int) -> None:
-        """Query more nodes if a read needs them, and end it if it can make no more progress."""
+        """Query more nodes if a read needs answers, and end the read if no progress is possible."""
         if read.missing > 0 and now < read.end:
             if now >= read.next_step:
                 self._step(number, read, now)

@@ -37,7 +37,7 @@ class Directory(Protocol):
         ...
 
     def home(self, key: int) -> object:
-        """Return the NAT group of an origin, or None if all nodes can reach it directly."""
+        """Return the ID of the NAT that a node is behind, or None if it is directly reachable."""
         ...
 
 
@@ -85,7 +85,10 @@ class Relays:
         return len(groups - {None, self._directory.home(self._replica.key)})
 
     def due_keepalives(self, now: int) -> list[int]:
-        """Expire old mappings, and return the relays to ping now. Call this once per round."""
+        """Return the relays to ping now in order to keep this node's NAT mappings open.
+
+        This also forgets expired NAT mappings. Call this once per round.
+        """
         own = self._replica.key
         is_behind_nat = self._directory.home(own) is not None
         if not is_behind_nat and not self._open_mappings and not self._keepalive_sent:

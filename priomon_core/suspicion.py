@@ -13,11 +13,12 @@ MAX_CONFIRMATIONS = 3
 
 
 class Suspicion:
-    """A suspicion that started at `began` and times out at `deadline`. All times are in ns.
+    """The timer that runs while a node is suspected of having failed. All times are in ns.
 
-    `accusers` maps each accuser's key to the time at which its accusation arrived. `needed`
-    confirmations reduce the timeout to its minimum. `needed` is at most `possible`, the number of
-    nodes that could confirm, so in a cluster of two the timeout starts at its minimum.
+    The attributes `began` and `deadline` are the timer's start and end. `accusers` maps each
+    accuser's key to the time at which its accusation arrived. `needed` confirmations reduce the
+    timeout to its minimum. `needed` is at most `possible`, the number of nodes that could confirm,
+    so in a cluster of two the timeout starts at its minimum.
     """
 
     __slots__ = ("accusers", "began", "deadline", "factor", "max_timeout", "min_timeout", "needed")

@@ -45,11 +45,11 @@ MIN_RETRY_NS = 2 * SECOND
 
 
 class Throttle:
-    """The send schedule of the tree link `link` to the node `key`. All times are in ns.
+    """A rate limiter for the broadcast tree link to the neighbour `key`. All times are in ns.
 
     Attributes:
         critical_since: When the oldest unsent critical update was noticed, or `NEVER`.
-        pulse: The last pulse that was sent over the link.
+        pulse: The last heartbeat of the tree's root that was sent over the link.
         lost: The range of pushes that the peer has reported missing.
         owes_ack: Whether the peer is waiting for an acknowledgement.
     """
@@ -87,12 +87,12 @@ class Throttle:
         self._sent_origins: set[int] = set()
 
     def set_rate(self, rate: int) -> None:
-        """Set this tree link's share of the lower rate limit, in bytes per second."""
+        """Set the rate at which this node may send to the neighbour, in bytes per second."""
         self._rate = rate
         self._batch = max(rate * self._period // SECOND, MIN_BATCH)
 
     def poll(self, group: PeerGroup, now: int) -> None:
-        """Refill the bucket, and look for critical updates if the link's log has changed."""
+        """Refill the token bucket, and note whether critical updates are waiting to be sent."""
         earned = self._rate * (now - self._filled_at) / SECOND
         self._tokens = min(self._tokens + earned, self._batch)
         self._filled_at = now
@@ -112,7 +112,7 @@ class Throttle:
         return self._tokens >= 0
 
     def has_spare(self) -> bool:
-        """Return whether the bucket holds enough for a worthwhile push of ordinary updates."""
+        """Return whether the token bucket holds enough for a batch of non-critical updates."""
         return self._tokens >= max(MIN_BATCH, self._batch // 2)
 
     def spend(self, size: int, now: int) -> None:
@@ -176,7 +176,7 @@ class Throttle:
         return self._copy_selected(updates, {each.position for each in waiting})
 
     def _reserved_bytes(self) -> int:
-        """Return the space for ordinary updates in a push that is sent for another reason."""
+        """Return the bytes that non-critical updates may add to a push that is sent anyway."""
         rate = self._congestion.line_rate(self._key)
         at_least = rate * MIN_RESERVED_NS // SECOND
         at_most = rate * MAX_RESERVED_NS // SECOND
@@ -214,8 +214,9 @@ class Throttle:
     def _copy_selected(self, updates: Entries, waiting: Container[int]) -> Entries:
         """Return the updates whose position is not in `waiting`.
 
-        The link's first update of an origin carries everything since version 1. The peer may have
-        missed updates while the network was overloaded, and requesting each would cost far more.
+        The first time that a node's update is sent over this link, the update is widened to all
+        changes since version 1. The peer may have missed updates while the network was overloaded,
+        and requesting each would cost far more.
         """
         values = self._replica.values
         selected = new_entries(updates.count)

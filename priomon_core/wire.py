@@ -155,7 +155,7 @@ def put_update(out: bytearray, version: int, age: int, levels: tuple[Change, ...
 def put_changes(
     out: bytearray, values: Values, slot: int, since: int, version: int, now: int
 ) -> None:
-    """Append an update with an origin's changes after version `since`."""
+    """Append an update with the values that one node has changed after version `since`."""
     age = encode_age(values.age(slot, version, now))
     put_update(out, version, age, values.changes(slot, since, version))
 
@@ -177,7 +177,7 @@ def read_update(reader: Reader, min_version: int) -> Update:
 
 
 def put_pulse(out: bytearray, pulse: Pulse | None) -> None:
-    """Append a pulse, if there is one."""
+    """Append a pulse (the heartbeat of the broadcast tree's root), if there is one."""
     if pulse is None:
         return
     put_integer(out, pulse.root)
@@ -187,7 +187,7 @@ def put_pulse(out: bytearray, pulse: Pulse | None) -> None:
 
 
 def read_pulse(reader: Reader) -> Pulse:
-    """Read a pulse."""
+    """Read a pulse (the heartbeat of the broadcast tree's root)."""
     root = reader.integer("root")
     number = reader.varint("pulse")
     hops = reader.byte("hops")
@@ -196,7 +196,10 @@ def read_pulse(reader: Reader) -> Pulse:
 
 
 def _row_by_key(replica: AgentReplica, keys: Sequence[int], versions: Sequence[int]) -> Row:
-    """Return a row with these versions at the slots of these keys, creating missing slots."""
+    """Return a version vector in the replica's order, given node keys and their versions.
+
+    Keys that the replica does not have yet are added to the replica.
+    """
     slots = [replica.slot(key) for key in keys]  # keys ascend, so no insertion moves a slot
     row = Row(len(replica.versions))
     for slot, version in zip(slots, versions, strict=True):
@@ -206,7 +209,7 @@ def _row_by_key(replica: AgentReplica, keys: Sequence[int], versions: Sequence[i
 
 
 def _row_by_rank(present: Row, versions: Sequence[int]) -> Row:
-    """Return a row with these versions, in order, at the slots where `present` is not 0."""
+    """Return a version vector with `versions` placed, in order, where `present` is not 0."""
     remaining = iter(versions)
     return row_of([next(remaining) if cell else 0 for cell in present])
 
@@ -329,7 +332,10 @@ def _fill_delta(
     updates: Mapping[int, Update],
     requests: Mapping[int, int],
 ) -> None:
-    """Add the identities to the replica, and add the usable entries to an empty delta."""
+    """Fill an empty `Delta` with the decoded updates and requests that this node can use.
+
+    Node identities in the message are added to the replica.
+    """
     accepted = {identity.key: replica.introduce(identity) is not None for identity in identities}
     delta.count = len(replica.versions)
     delta.row = Row(delta.count)
@@ -468,7 +474,10 @@ def _resolve_entries(
     identities: Sequence[Identity],
     positional: bool,
 ) -> tuple[Entries, dict[int, Update]]:
-    """Add the identities to the replica, and return the usable entries with their updates."""
+    """Return the decoded push entries that this node can use, with their updated values.
+
+    Node identities in the message are added to the replica.
+    """
     refused = set()
     for identity in identities:
         if replica.introduce(identity) is None and identity != replica.identity:

@@ -19,37 +19,49 @@ PREFIX = "accepted "  # of the keys; machine, kind and name follow, separated by
 
 
 class Acceptance(NamedTuple):
-    """An item of a machine, as it was when a user accepted it."""
+    """A user's acknowledgement of a known problem with a machine's disk, container or similar item.
+
+    The field `item` holds the item's health at the time when the user accepted the problem.
+    """
 
     machine: str
     item: HealthItem
 
     @property
     def key(self) -> str:
-        """The key in the configuration store."""
+        """The key under which this acceptance is saved in the shared configuration store."""
         return _key(self.machine, self.item)
 
 
 def accept(config: Store, machine: str, item: HealthItem, now: int) -> None:
-    """Accept the current health of an item. Raises `StoreFullError`."""
+    """Record that a user accepts the current problem of an item, such as a disk or container.
+
+    Raises `StoreFullError`.
+    """
     text = encode_json([item.state, item.predicate, item.damage])
     config.put({_key(machine, item): text}, now, None)
 
 
 def revoke(config: Store, acceptances: Iterable[Acceptance], now: int) -> None:
-    """Remove acceptances."""
+    """Delete acceptances from `config`, so that their problems no longer count as acknowledged."""
     config.remove([acceptance.key for acceptance in acceptances], now)
 
 
 def is_accepted(config: Store, machine: str, item: HealthItem, now: int) -> bool:
-    """Return whether a user has accepted an item's current health, or a worse one."""
+    """Return whether a user has acknowledged the problem of an item, such as a disk or container.
+
+    The result is False if the item's health may have become worse since the acknowledgement.
+    """
     entry = config.get(_key(machine, item), now)
     acceptance = None if entry is None else _decode(entry.key, entry.text)
     return acceptance is not None and not item.may_be_worse_than(acceptance.item)
 
 
 def list_acceptances(config: Store, now: int, machine: str | None = None) -> list[Acceptance]:
-    """Return the acceptances for all machines, or for one, sorted by machine, kind and name."""
+    """Return the health problems that users have accepted, on all machines or on one.
+
+    The result is sorted by machine, and then by the item's kind and name.
+    """
     prefix = PREFIX if machine is None else f"{PREFIX}{machine}\t"
     decoded = (_decode(entry.key, entry.text) for entry in config.find(prefix, now))
     return [acceptance for acceptance in decoded if acceptance is not None]

@@ -33,7 +33,10 @@ _MASK = (1 << 64) - 1
 
 
 class Tier(IntEnum):
-    """The preference for a machine. A tier is used only when those before it are exhausted."""
+    """A machine's rank in the choice of machines to run a check.
+
+    Machines of a later tier are chosen only when the earlier tiers have no machines left.
+    """
 
     PREFERRED = 0
     AVOIDED = 1  # a guest, or the target itself
@@ -46,7 +49,7 @@ class Tier(IntEnum):
 
 
 class Candidate(NamedTuple):
-    """A machine that may probe a check."""
+    """A machine that can be chosen to run a shared check."""
 
     name: str
     location: str = ""
@@ -70,10 +73,10 @@ def public_network_of(host: str) -> str:
 
 
 def shortlist(check: str, candidates: Iterable[Candidate], votes: int) -> list[Candidate]:
-    """Return the machines that `assign` may choose from, the best first.
+    """Return the best candidates for running a check, in order, for `assign` to choose from.
 
-    The result does not depend on any vote. Removing a candidate that is not in it changes nothing,
-    and a new candidate needs to be ranked only against the previous result.
+    The result does not depend on any vote. Removing a candidate that is not on the shortlist
+    changes nothing, and a new candidate needs to be ranked only against the previous result.
     """
     seed = _hash(check)
     length = MAX_MACHINES_PER_VOTE * votes
@@ -93,9 +96,10 @@ def shortlist(check: str, candidates: Iterable[Candidate], votes: int) -> list[C
 def assign(
     candidates: Sequence[Candidate], votes: int, abstaining: Container[str] = ()
 ) -> list[Candidate]:
-    """Choose from a `shortlist` until `votes` machines that are not `abstaining` are found.
+    """Choose the machines that run a check and vote on its result.
 
-    The result includes the abstaining machines that were chosen on the way.
+    Machines are taken from `candidates`, a result of `shortlist`, until `votes` of them are not in
+    `abstaining`. The result includes the abstaining machines that were chosen on the way.
     """
     remaining = [each for each in candidates if each.tier != Tier.METERED] or list(candidates)
     assigned = []

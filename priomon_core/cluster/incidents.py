@@ -91,12 +91,15 @@ class Subject(NamedTuple):
 
     @property
     def has_source(self) -> bool:
-        """Whether a feature reports the subject's state, as opposed to a rule on a metric."""
+        """Whether the subject, such as a check or a container, has a state of its own.
+
+        Machines and file systems do not: their incidents come from alert rules.
+        """
         return self.kind not in (MACHINE, FILESYSTEM)
 
 
 class Incident(NamedTuple):
-    """A rule, by its name, and a subject."""
+    """An alert's identity: the name of the rule, and the subject (such as a machine) concerned."""
 
     rule: str
     subject: Subject
@@ -134,7 +137,10 @@ def rule_of(incident: str) -> str:
 
 
 class RecordState(StrEnum):
-    """The state of an incident as its audience knows it. The values are stored and shared."""
+    """The state of an incident, as last reported to the recipients of notifications.
+
+    The enum's values are stored on disk and shared between nodes.
+    """
 
     FIRING = "firing"  # it fires, and the writer of the record will send the resolution
     UNOWNED = "handed-on"  # it fires, and any node may send the resolution
@@ -148,7 +154,7 @@ class RecordState(StrEnum):
 
     @property
     def is_firing(self) -> bool:
-        """Whether the audience certainly believes that the incident fires."""
+        """Whether the notification recipients were definitely told that the incident is firing."""
         return self in (RecordState.FIRING, RecordState.UNOWNED)
 
 
@@ -164,7 +170,10 @@ class AlertDetails(NamedTuple):
 
 
 class IncidentRecord(NamedTuple):
-    """A parsed record. `times` counts how often the incident has fired recently."""
+    """A parsed entry of the notification log: what has been reported about one incident.
+
+    The field `times` counts how often the incident has fired recently.
+    """
 
     state: RecordState = RecordState.RESOLVED
     times: int = 0
@@ -172,7 +181,7 @@ class IncidentRecord(NamedTuple):
 
 
 def parse_record(entry: Entry | None) -> IncidentRecord:
-    """Return the content of a record."""
+    """Parse an entry of the notification log into an `IncidentRecord`."""
     if entry is None:
         return IncidentRecord()
     return _parse(entry.text)
@@ -193,12 +202,15 @@ def record_age(entry: Entry) -> int:
 
 
 def open_incidents(node: HasStores, now: int) -> dict[str, Entry]:
-    """Return the records of the incidents that are open for either audience, by incident."""
+    """Return the notification log entries of all unresolved incidents, by incident key."""
     return NotificationLog(node, CLUSTER).open(now) | NotificationLog(node, MACHINES).open(now)
 
 
 class NotificationLog:
-    """The records of one audience. Incidents are given by their keys."""
+    """A shared log of what one audience (group of recipients) was told about each incident.
+
+    Methods identify incidents by their keys.
+    """
 
     def __init__(self, node: HasStores, audience: str = MACHINES) -> None:
         self._store = node.stores.incidents
@@ -206,7 +218,7 @@ class NotificationLog:
         self._ending_prefix = audience + "ending"
 
     def open(self, now: int) -> dict[str, Entry]:
-        """Return the records of the incidents that the audience may believe to fire."""
+        """Return the log entries of the incidents that recipients may believe to be firing."""
         start = len(self._record_prefix) + 1
         return {
             entry.key[start:]: entry
@@ -215,7 +227,7 @@ class NotificationLog:
         }
 
     def get(self, incident: str, now: int) -> IncidentRecord:
-        """Return what the audience knows about an incident."""
+        """Return what the recipients were last told about an incident."""
         return parse_record(self._record(incident, now))
 
     def record(
@@ -249,7 +261,7 @@ class NotificationLog:
         self._store.put(open_texts, now, None)
 
     def take_over(self, incidents: Iterable[str], state: RecordState, now: int) -> None:
-        """Change the state of some records and become their writer.
+        """Set the logged state of some incidents, and make this node the writer of their records.
 
         The records keep their age, because no notification was sent.
         """
@@ -269,7 +281,10 @@ class NotificationLog:
         self._store.put(texts, now, ANNOUNCEMENT_TTL_NS)
 
     def announcer_of(self, incident: str, now: int) -> int | None:
-        """Return the key of the node that announced a resolution after the record, or None."""
+        """Return the key of the node that announced it will send an incident's resolution.
+
+        Return None if there is no announcement, or if the incident's record is newer.
+        """
         ending = self._store.get(_entry_key(self._ending_prefix, incident), now)
         if ending is None:
             return None
@@ -279,7 +294,7 @@ class NotificationLog:
         return ending.writer
 
     def withdraw(self, incidents: str | Iterable[str], now: int) -> None:
-        """Take back the announced resolution of one incident or several."""
+        """Cancel the announcement that a node is about to report some incidents as resolved."""
         if isinstance(incidents, str):
             incidents = [incidents]
         self._store.remove(

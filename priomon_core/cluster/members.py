@@ -97,7 +97,9 @@ class Member(NamedTuple):
 
 
 class MemberRegistry:
-    """The `members` that `node` knows, by name.
+    """The list of the cluster's machines, including absent ones, as `node` knows it.
+
+    The attribute `members` maps each machine's name to its `Member`.
 
     In all methods, `now` is the node's time (ns) and `clock` the Unix time (s).
     """
@@ -222,7 +224,7 @@ class MemberRegistry:
         store.remove(obsolete, now)
 
     def _handle_missing(self, now: int, clock: int, may_share: bool) -> None:
-        """Drop guests that are gone, and write the entries of long-missing members."""
+        """Drop temporary members (guests) that are gone, and record other members as missing."""
         for name, due in list(self._share_at.items()):
             member = self.members.get(name)
             if member is None:
@@ -236,7 +238,7 @@ class MemberRegistry:
                 self._share(member, now, clock)
 
     def _share(self, member: Member, now: int, clock: int) -> None:
-        """Write the entry of a missing member, unless another node has already done so."""
+        """Record a missing member in the shared store, unless another node has already done so."""
         store = self._node.stores.members
         entry = store.get(MISSING + member.name, now)
         if entry is not None:
@@ -249,7 +251,7 @@ class MemberRegistry:
         store.put({MISSING + member.name: member.to_text()}, now, seconds * SECOND)
 
     def remove(self, name: str, now: int) -> None:
-        """Remove a machine that is not present, or this one when it is about to leave.
+        """Remove an absent machine from the cluster, or the local machine just before it leaves.
 
         The driver must then send the outbox. Raises `MemberError`.
         """
@@ -289,7 +291,7 @@ class MemberRegistry:
         return State.SUSPECT
 
     def is_missed(self, name: str, now: int) -> bool:
-        """Return whether other nodes have reported a member as down, or missed it for long."""
+        """Return whether a member was reported as down, or has long been recorded as missing."""
         for audience in (MACHINES, CLUSTER):
             record = NotificationLog(self._node, audience).get(f"{DOWN} {name}", now)
             if record.state == RecordState.FIRING:

@@ -106,10 +106,11 @@ LONG_GRACE_PERIOD_NS = 300 * SECOND
 
 
 class Difference(NamedTuple):
-    """A notification that is due at `at` (ns): the incident fires, or it is resolved.
+    """A difference between an incident's state and what was reported, which needs a notification.
 
-    `is_own` means that this node owns the incident. `is_announced` is False for a resolution that
-    this node has not announced yet.
+    The field `at` is when the notification is due (ns). `is_own` means that this node is
+    responsible for reporting the incident. `is_announced` is False for a resolution that this node
+    has not announced yet.
     """
 
     incident: str
@@ -225,7 +226,10 @@ class Notifier:
         self._leases.remove([self._lease_prefix + rule for rule in rules], now)
 
     def adopt(self, active: Container[str], now: int) -> None:
-        """Take over the `active` incidents without an owner, unless another node is faster."""
+        """Become the owner of the `active` incidents that have none, unless another node is faster.
+
+        An incident's owner is the node that is responsible for reporting its resolution.
+        """
         records = {key: record for key, record in self.log.open(now).items() if key in active}
         alive = set(live_keys(self._node)) if records else set()
         orphans = [
@@ -246,7 +250,7 @@ class Notifier:
             self._adoptable_since = None
 
     def owned(self, now: int) -> list[str]:
-        """Return the open incidents that this node owns."""
+        """Return the open incidents whose resolution this node is responsible for reporting."""
         own = self._node.replica.key
         return [
             incident
@@ -255,11 +259,14 @@ class Notifier:
         ]
 
     def release(self, now: int) -> None:
-        """Give up this node's incidents, because it has no channel for their resolutions."""
+        """Leave this node's open incidents to other nodes to report as resolved.
+
+        Call this when the node has no notification channel to send the resolutions through.
+        """
         self.log.take_over(self.owned(now), RecordState.UNOWNED, now)
 
     def adopt_all(self, now: int) -> list[str]:
-        """Adopt all incidents without an owner, firing or not, and return `owned`."""
+        """Take responsibility for all ownerless incidents, firing or not, and return `owned()`."""
         self.adopt(self.log.open(now), now)
         return self.owned(now)
 
@@ -343,7 +350,10 @@ class Notifier:
         return record_age(record) >= REMINDER_INTERVAL_NS
 
     def _end_of_grace(self, incident: str, state: RecordState, unwitnessed: Container[str]) -> int:
-        """Return until when (ns) to hold back a resolution, in case another node adopts it."""
+        """Return until when (ns) to delay reporting an ownerless incident as resolved, or 0.
+
+        The delay lets a node that still sees the incident firing take the incident over.
+        """
         since = self._ownerless_since.get(incident)
         if since is None or state != RecordState.FIRING:
             return 0
@@ -416,7 +426,10 @@ class Notifier:
         state.announced_at = now
 
     def _hold_lease(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
-        """Take or renew a rule's lease if it is this node's turn. Return whether it holds it."""
+        """Take or renew the lease (exclusive right) to send a rule's notifications.
+
+        Nodes take turns to try. Return whether this node now holds the lease.
+        """
         lease = self._leases.get(self._lease_prefix + rule, now)
         if lease is not None and lease.writer != self._node.replica.key:
             state.other_lease_at = now
@@ -437,7 +450,11 @@ class Notifier:
         return True
 
     def _is_ready(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
-        """Return whether the lease has settled, and the pings and any roll call are complete."""
+        """Return whether this node has waited long enough to send a rule's due notifications.
+
+        The node waits for competing claims to the right to send, and for pings that confirm the
+        changes. Some rules also need a majority of the nodes to answer a ping.
+        """
         first = min(each.at for each in due)
         last = max(each.at for each in due)
         last_in_batch = min(last, state.leased_at + BATCH_WAIT_NS)
@@ -449,7 +466,10 @@ class Notifier:
         return now >= max(pings_done_at, state.leased_at + SETTLE_TIME_NS)
 
     def _rank(self, rule: str, skipped: int | None, now: int) -> int:
-        """Return how many live nodes, apart from `skipped`, come before this one."""
+        """Return this node's position in the order in which nodes try to send a rule's alerts.
+
+        The first position is 0. Only live nodes other than `skipped` are counted.
+        """
         position = int.from_bytes(blake2b(rule.encode(), digest_size=KEY_BYTES).digest(), "big")
         last_sender = self.log.last_sender(now)
 
@@ -460,7 +480,7 @@ class Notifier:
         return sum(order(key) < own_order for key in live_keys(self._node) if key != skipped)
 
     def _self_doubt(self) -> int:
-        """Return this node's local health score, which rises when it is cut off."""
+        """Return a score that rises from 0 as this node sees signs of being cut off or slow."""
         return 0 if self._node.detection is None else self._node.detection.awareness.score
 
 

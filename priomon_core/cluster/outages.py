@@ -66,9 +66,10 @@ class Missing(NamedTuple):
 
 
 class Outages:
-    """The outages that `node` sees. Without a failure detector it sees none.
+    """Decides which machines `node` should report as down, and whether `node` itself is cut off.
 
-    `registry` adds the members that the node has not heard from.
+    Without a failure detector, no outages are found. The optional `registry` adds the members that
+    the node has not heard from.
     """
 
     def __init__(self, node: GossipNode, registry: MemberRegistry | None = None) -> None:
@@ -234,8 +235,8 @@ class Outages:
     ) -> list[int]:
         """Return the keys of the nodes that count when computing a majority.
 
-        A member that has not been heard since this node started is left out once the others have
-        missed it for a long time.
+        A member is left out if this node has never heard from the member, and other nodes have
+        reported the member as down or long missing.
         """
         assert self._node.detection is not None
         seen = self._node.detection.membership.peer_states

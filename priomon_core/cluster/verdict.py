@@ -32,7 +32,7 @@ REQUIRED_FAILURES_ALONE = 3
 
 
 class Status(StrEnum):
-    """The result of a vote; see the module's docstring."""
+    """The overall status of a check, as decided by the votes of the machines that run the check."""
 
     UP = "up"
     PARTIAL = "partial"
@@ -41,7 +41,7 @@ class Status(StrEnum):
 
 
 class Ballot(NamedTuple):
-    """An assigned machine and its vote, which is None if it has no current one."""
+    """A machine that is assigned to a check, and its current vote (None if there is none)."""
 
     machine: str
     location: str
@@ -87,7 +87,7 @@ class Verdict(NamedTuple):
 
     @property
     def seconds(self) -> float | None:
-        """The median response time of the machines that reach the target; of two, the shorter."""
+        """The median response time of the passing votes; the lower median for an even count."""
         passing = self.votes(Outcome.PASSING).values()
         times = sorted(vote.seconds for vote in passing if vote.seconds is not None)
         return times[(len(times) - 1) // 2] if times else None

@@ -44,7 +44,7 @@ class Outcome(StrEnum):
 
     @property
     def abstains(self) -> bool:
-        """Whether another machine has to vote instead."""
+        """Whether this outcome is an abstention, which makes another machine vote on the check."""
         return self in (Outcome.ABSTAINING, Outcome.OFFLINE)
 
 
@@ -67,7 +67,7 @@ class Vote(NamedTuple):
 
 
 def is_within_error_bound(published: float, measured: float) -> bool:
-    """Return whether a published response time still stands for the measured one."""
+    """Return whether a measured response time is too close to the published one to republish."""
     shorter, longer = sorted((published, measured))
     return longer <= max(shorter * ERROR_BOUND_FACTOR, shorter + ERROR_BOUND_SECONDS)
 

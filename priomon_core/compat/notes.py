@@ -180,7 +180,7 @@ class NoteTable(Receiver):
             self._store(note, now)
 
     def round(self, partners: Sequence[Peer], now: int) -> None:
-        """Drop expired notes, and start a comparison with the round's partners if one is due."""
+        """Drop expired notes, and periodically send the table's checksum to the gossip partners."""
         for key in [key for key, expiry in self._expiry.items() if expiry <= now]:
             self._drop(key)
         if self._roster != self._replica.roster:
@@ -215,12 +215,12 @@ class NoteTable(Receiver):
         self._send((source,), reply.values(), checksum)
 
     def checksum(self, now: int) -> int:
-        """Return the 32-bit hash of the notes that nodes compare."""
+        """Return a 32-bit hash of the notes that are not about to expire, for peers to compare."""
         text = "\n".join([f"{note.key} {note.counter} {note.writer}" for note in self.lasting(now)])
         return int.from_bytes(blake2b(text.encode(), digest_size=KEY_BYTES).digest(), "big")
 
     def lasting(self, now: int) -> list[Note]:
-        """Return the notes that nodes compare, sorted by key."""
+        """Return the notes that are not about to expire, sorted by key."""
         return [
             self._aged(note, now)
             for key, note in sorted(self.entries.items())

@@ -134,7 +134,7 @@ class NotesBridge:
         self._open_table().receive(message, source, now)
 
     def round(self, now: int) -> None:
-        """Compare the table with a peer's if that is due, and export what it lacks."""
+        """Sync the legacy note table with a peer when due, and copy missing store entries in."""
         peers = self._stores.peers
         if not peers.groups.legacy:
             self.table, self.withheld = None, 0

@@ -17,7 +17,7 @@ from priomon_core.strategy import Peer
 class NotesView(NoteTable):
     """A `NoteTable` that keeps each note in the store that its key belongs to.
 
-    The `bridge` exchanges notes with agents of those releases.
+    The attribute `bridge` exchanges notes (key-value entries) with agents older than 0.3.0.
     """
 
     # The view has no table of its own, so `NoteTable.__init__` is not called.
@@ -46,7 +46,7 @@ class NotesView(NoteTable):
 
     @property
     def young(self) -> int:
-        """See `Stores.start`."""
+        """The number of start-up rounds left in which the stores are compared with a peer's."""
         return self.stores.replicator.startup_comparisons
 
     @young.setter
@@ -89,7 +89,7 @@ class NotesView(NoteTable):
         import_notes(self.stores, [note], now)
 
     def round(self, partners: Sequence[Peer], now: int) -> None:
-        """Run the bridge's round. It chooses its own partners."""
+        """Sync notes with agents older than 0.3.0. The bridge chooses the peers itself."""
         self._now = now
         self.bridge.round(now)
 

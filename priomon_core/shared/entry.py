@@ -15,12 +15,12 @@ MAX_AGE_SECONDS = (1 << 32) - 1
 
 
 class Entry(NamedTuple):
-    """The `text` of a `key`, as the node with the key `writer` wrote it.
+    """One key-value pair of a replicated store. The field `writer` is the ID of the author node.
 
-    An entry without text is a tombstone: the key was removed. `counter` is the writer's hybrid
-    logical clock. `life` is the number of seconds until the entry expires, or `FOREVER`, and `age`
-    the number of seconds since it was written. Both are durations, so they hold on machines whose
-    clocks disagree.
+    The field `text` is the value. An entry without text is a tombstone: the key was removed.
+    `counter` is the writer's hybrid logical clock. `life` is the number of seconds until the entry
+    expires, or `FOREVER`, and `age` the number of seconds since it was written. Both are durations,
+    so they hold on machines whose clocks disagree.
     """
 
     key: str

@@ -65,7 +65,7 @@ def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], 
 
 
 def _differs(published: FileSystem, measured: FileSystem) -> bool:
-    """Return whether the published figures are out of their error bound."""
+    """Return whether a file system's measured size or usage has changed enough to republish."""
     # The size needs a tolerance too: a ZFS dataset's size changes with every write to its pool.
     tolerated_bytes = measured.size * ERROR_BOUND / 100
     return (

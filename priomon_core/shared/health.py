@@ -70,7 +70,7 @@ class HealthItem(NamedTuple):
 
     @property
     def is_clear(self) -> bool:
-        """Whether any earlier problem is over.
+        """Whether the item counts as healthy, so that any earlier problem is over.
 
         That includes a pool whose errors have never been readable and that is online again.
         """
@@ -79,7 +79,10 @@ class HealthItem(NamedTuple):
         return self.state is State.OK
 
     def may_be_worse_than(self, other: HealthItem) -> bool:
-        """Return whether this has a worse state, has more damage, or has become unknown."""
+        """Return whether this item is in worse health than `other`, or has become unknown.
+
+        Of two items in the same state, the one with more damage is worse.
+        """
         if self.state is State.UNKNOWN:
             return other.state is not State.UNKNOWN
         return (self.state.rank, self.damage) > (other.state.rank, other.damage)
@@ -100,12 +103,16 @@ class Counts(NamedTuple):
 
     @property
     def not_ok(self) -> int:
-        """The number of items that need an entry of their own."""
+        """The number of items that are failing, have a warning or are in an unknown state."""
         return self.failing + self.warning + self.unknown
 
 
 class Health(NamedTuple):
-    """The counts of a machine by kind, and the items that have entries."""
+    """The health of a machine's containers, disks and other items.
+
+    The field `counts` has the number of items in each state, by kind. The field `items` has the
+    items that the machine lists individually.
+    """
 
     counts: Mapping[str, Counts]
     items: Mapping[ItemKey, HealthItem]
@@ -143,7 +150,7 @@ def read_new_items(status: StatusStore, machine: str) -> Mapping[ItemKey, Health
 
 
 def machines_with_new_items(status: StatusStore) -> Collection[str]:
-    """Return the machines for which `read_new_items` has a result; in a healthy cluster, none."""
+    """Return the machines that list health items other than preexisting ones; usually none."""
     return status.machines_with(ITEMS_TOPIC)
 
 

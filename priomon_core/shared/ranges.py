@@ -23,7 +23,7 @@ def short_hash(number: int) -> int:
 
 
 class Range(NamedTuple):
-    """The fingerprints whose first `depth` hexadecimal digits are `prefix`.
+    """The range of entry hashes (fingerprints) whose first `depth` hex digits are `prefix`.
 
     The default is the whole store.
     """

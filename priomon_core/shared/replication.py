@@ -125,7 +125,7 @@ class Replicator:
     # Pushing
 
     def push(self, store: Store, entries: Sequence[Entry]) -> None:
-        """Spread entries that did not come from a `Sync` message."""
+        """Send peers some entries of `store` that did not arrive through replication."""
         number = self._stores.index(store)
         self._spread([EntryItem(number, entry) for entry in entries])
 
@@ -196,7 +196,7 @@ class Replicator:
     # Starting comparisons
 
     def round(self, now: int) -> None:
-        """Push the bulk entries that have waited, and start a comparison if one is due."""
+        """Send the queued non-urgent entries, and start syncing the stores with a peer when due."""
         self._answers_left = MAX_BURSTS_PER_ROUND * self._settings.burst
         self._push_bulk(now)
         if self._roster != self._replica.roster:  # a node has joined, or a partition has healed
@@ -234,7 +234,7 @@ class Replicator:
             self._routine_at = now + self._countdown * self._settings.period
 
     def catch_up(self) -> None:
-        """Compare with peers in the next rounds, because this node may have missed a change."""
+        """Sync the stores with peers in the next rounds, as this node may have missed a change."""
         self._compare_soon(AFTER_URGENT_CHANGE)
 
     def _compare_soon(self, position: int) -> None:
@@ -253,7 +253,7 @@ class Replicator:
     # Receiving
 
     def receive(self, message: Sync, source: Peer, now: int) -> None:
-        """Merge the entries of a message, and answer its part of a comparison.
+        """Merge a message's entries into the stores, and answer its hashes and entry requests.
 
         Stores of later releases are ignored.
         """
@@ -271,7 +271,10 @@ class Replicator:
             self._answer(message.ranges, source, now)
 
     def _correct(self, items: Sequence[EntryItem], source: Peer, now: int) -> None:
-        """Reply with newer versions, so that a node quickly learns that it has lost a lease."""
+        """Answer outdated entries with this node's newer versions of them.
+
+        A sender whose lease was overwritten by another node thus finds out quickly.
+        """
         newer = []
         for number, entry in items:
             held = self._item(number, entry.key, now)
@@ -309,7 +312,10 @@ class Replicator:
             self._send_repair(message, source, now)
 
     def _narrow(self, item: RangeItem) -> Iterator[RangeItem]:
-        """Yield the next step for each range whose hash differs."""
+        """Yield a reply for each range of entries whose hash differs from the peer's.
+
+        The reply lists the entries of a small range, or the hashes of a large range's parts.
+        """
         index = self._stores[item.store].index
         spans = item.span.split() if item.step == Step.SPLIT else [item.span]
         for span, their_hash in zip(spans, item.values, strict=True):

@@ -122,7 +122,10 @@ class StatusTable(Store):
         return not entry.text
 
     def is_urgent(self, entry: Entry) -> bool:
-        """Status waits for the next round, except for votes that can change a verdict."""
+        """Return whether to send an entry at once instead of in the next gossip round.
+
+        Only votes that can change a check's verdict are urgent.
+        """
         return entry.text.startswith(URGENT_MARK) and _split_key(entry.key)[1] == VOTE_TOPIC
 
     def merge(self, entry: Entry, now: int) -> bool:
@@ -136,9 +139,9 @@ class StatusTable(Store):
         return {machine_of(key) for key in self._records}
 
     def retain(self, members: Set[str]) -> None:
-        """Drop the entries of all other machines, and ignore them from now on.
+        """Drop the entries of machines that are not in `members`, and ignore them from now on.
 
-        This needs no tombstones, because every node does it.
+        No tombstones are needed, because every node drops the same entries on its own.
         """
         if members == self.members:
             return

@@ -62,7 +62,7 @@ class Writer:
         self._wall_offset = unix_ns - now
 
     def ticks(self, now: int) -> int:
-        """Return the wall clock as a counter, or 0 if it is unknown."""
+        """Return the wall-clock time in ticks, for versioning entries, or 0 if it is unknown."""
         if self._wall_offset is None:
             return 0
         ticks = (now + self._wall_offset - CLOCK_EPOCH_NS) // CLOCK_TICK_NS

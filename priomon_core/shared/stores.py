@@ -196,12 +196,12 @@ class Stores(Receiver):
         self._writer.set_wall_clock(unix_ns, now)
 
     def start(self, comparisons: int) -> None:
-        """Compare with peers in the next `comparisons` rounds, even if the stores are empty."""
+        """Sync the stores with peers in the next `comparisons` rounds, even if they are empty."""
         self.replicator.startup_comparisons = comparisons
         self.is_active = comparisons > 0 or any(self.all)
 
     def round(self, now: int) -> None:
-        """Drop expired entries, and push and compare as needed."""
+        """Drop expired entries, send queued changes, and sync with a peer when that is due."""
         for store in self.all:
             store.expire(now)
         self.status.reassert(now)

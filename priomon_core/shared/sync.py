@@ -24,7 +24,7 @@ _NO_ENTRY = Entry("", "", 0, 0, 0)  # precedes the first entry of a message
 
 
 class Step(IntEnum):
-    """The steps of a comparison, which say what the values of a `RangeItem` are."""
+    """A step in comparing two nodes' stores, which determines what a `RangeItem` contains."""
 
     HASH = 0  # the hash of the range
     SPLIT = 1  # the hashes of its 16 parts
@@ -49,11 +49,11 @@ class EntryItem(NamedTuple):
 
 
 class Sync(Message):
-    """Steps of a comparison, and entries.
+    """A message that replicates shared stores. It carries entries, and hashes to compare.
 
-    The entries of a `push` are new, and the recipient forwards them. An `urgent` message should be
-    sent before others. Any other one `is_bulk`: it may be dropped on a congested line, because the
-    next comparison repairs the loss.
+    If the attribute `push` is set, the entries are new and the recipient forwards them. If `urgent`
+    is set, the message should be sent before others. A message that is not urgent may be dropped on
+    a congested link, because the next comparison repairs the loss.
     """
 
     def __init__(
