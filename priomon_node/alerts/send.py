@@ -300,7 +300,7 @@ def mail(target: str, message: Message) -> str:
         abort_if_outdated()
         refused = server.send_message(email)
     if refused:
-        raise OSError(f"{host} refused {', '.join(refused)}")
+        raise OSError(f"{host} refused to accept mail for {', '.join(refused)}")
     return f"{host} accepted the message for {', '.join(recipients)}"
 
 

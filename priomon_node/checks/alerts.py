@@ -47,10 +47,10 @@ def down_incident(check: str) -> str:
 
 
 class CheckAlerts:
-    """An `AlertSource`.
+    """The `AlertSource` for checks that are down, slow or have an expiring certificate.
 
-    `read` returns the current definitions and verdicts, by name. `exists` also knows the checks
-    whose definitions this agent cannot read, for example while the cluster's key is replaced.
+    `read` returns the current check definitions and verdicts, by name. `exists` returns whether a
+    check exists, even if this agent cannot decrypt its definition, as during a key change.
     """
 
     rules = (*_RECOVERIES, NO_INTERNET)
@@ -68,7 +68,7 @@ class CheckAlerts:
         self._batch_started: int | None = None
 
     def problems(self, context: SourceContext) -> list[Problem]:
-        """See `AlertSource.problems`."""
+        """Return the problems of all checks, and of locations that have lost internet access."""
         checks, verdicts = self._read()
         if checks is not self._checks or verdicts is not self._verdicts:
             self._checks, self._verdicts = checks, verdicts
@@ -79,7 +79,10 @@ class CheckAlerts:
         return [problem for problem in self._problems if problem not in waiting]
 
     def _wait_for_batch(self, context: SourceContext) -> list[Problem]:
-        """Return the new outages that have to wait; see `MAX_BATCH_WAIT_NS`."""
+        """Return the new outages to hold back, so that related ones share one notification.
+
+        Outages are held back while other checks are about to fail, for at most `MAX_BATCH_WAIT_NS`.
+        """
         new = [
             problem
             for problem in self._problems
@@ -100,7 +103,10 @@ class CheckAlerts:
         return []
 
     def _ballots_by_location(self) -> dict[str, dict[str, list[Ballot]]]:
-        """Return the ballots on checks that may be public, by location and then by check."""
+        """Group the machines' votes on checks by the machine's location, and then by check.
+
+        Votes on targets that are known to have no public address are left out.
+        """
         locations: dict[str, dict[str, list[Ballot]]] = {}
         for check, verdict in self._verdicts.items():
             for ballot in verdict.ballots:
@@ -110,7 +116,7 @@ class CheckAlerts:
         return locations
 
     def _find_offline_locations(self) -> Iterator[Problem]:
-        """Yield a problem for each location that has no machine to replace its offline ones."""
+        """Yield a problem for each location that seems to have lost its internet connection."""
         for location, by_check in self._ballots_by_location().items():
             ballots = list(chain.from_iterable(by_check.values()))
             offline = {ballot.machine for ballot in ballots if ballot.outcome == Outcome.OFFLINE}
@@ -127,7 +133,7 @@ class CheckAlerts:
             yield Problem(NO_INTERNET, _location_subject(location), statement, severity)
 
     def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
-        """See `AlertSource.end_reason`."""
+        """Return why a check's or location's incident has ended, or None if that is unknown."""
         name = incident.subject.name
         if incident.rule == NO_INTERNET:
             by_check = self._ballots_by_location().get(name)
@@ -142,7 +148,7 @@ class CheckAlerts:
         return Reason.RECOVERED if _has_recovered(incident.rule, self._verdicts[name]) else None
 
     def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
-        """See `AlertSource.describe_resolution`."""
+        """Return the text that announces the end of a check's or location's incident."""
         name = incident.subject.name
         if incident.rule == NO_INTERNET:
             is_online = reason == Reason.RECOVERED
@@ -155,7 +161,7 @@ class CheckAlerts:
         return Statement(name, _RECOVERIES[incident.rule])
 
     def subjects(self) -> list[Subject]:
-        """See `AlertSource.subjects`."""
+        """Return everything that this source can alert on: all checks and all probe locations."""
         checks, verdicts = self._read()
         locations = {ballot.location for each in verdicts.values() for ballot in each.ballots}
         subjects = [Subject.of_cluster(CHECK, name) for name in checks]
@@ -192,12 +198,12 @@ def _has_recovered(rule: str, verdict: Verdict) -> bool:
 
 
 def _is_offline(verdict: Verdict) -> bool:
-    """Return whether a check has no voters because their location has no internet connection."""
+    """Return whether a check's state is unknown because the machines probing it are offline."""
     return not verdict.voters and bool(verdict.votes(Outcome.OFFLINE))
 
 
 def _shows_connection(ballot: Ballot) -> bool:
-    """Return whether a ballot on a public target was cast with a working internet connection."""
+    """Return whether a machine's vote on a public target shows that the machine is online."""
     vote = ballot.vote
     if vote is None:
         return False

@@ -26,7 +26,7 @@ DEPARTURE_GRACE_NS = 30 * SECOND  # long enough to restart an agent; see `Tier.D
 
 
 class _Member(NamedTuple):
-    """The properties of a machine that decide which checks it gets."""
+    """The properties of a machine that decide which checks are assigned to that machine."""
 
     candidate: Candidate
     labels: tuple[str, ...]
@@ -34,7 +34,7 @@ class _Member(NamedTuple):
 
 
 def location_of(machine: Machine) -> str:
-    """Return a machine's tag `location`, or else its public network, or else ""."""
+    """Return the value of a machine's `location` tag, or else its public network, or else ""."""
     return machine.tags.get(LOCATION_TAG) or public_network_of(machine.address.host)
 
 
@@ -44,10 +44,10 @@ def is_running(machine: Machine) -> bool:
 
 
 class Shortlists:
-    """The `shortlist` of each check that is not paused.
+    """A cache of the machines that are best suited to probe each check that is not paused.
 
-    Ranking all members for all checks takes seconds in a cluster of thousands. So a check is ranked
-    from scratch only when it has changed or has lost a machine from its shortlist.
+    Ranking all machines for all checks takes seconds in a cluster of thousands. A check's machines
+    are therefore ranked from scratch only when the check or one of its listed machines has changed.
     """
 
     def __init__(self, agent: Agent) -> None:
@@ -63,7 +63,10 @@ class Shortlists:
         machines: Mapping[str, Machine],
         sees_majority: bool,
     ) -> None:
-        """Bring `by_check` up to date. Without a majority, no machine counts as departed."""
+        """Update the attribute `by_check`, which lists the candidate machines for each check.
+
+        Unless this agent reaches a majority (`sees_majority`), no machine is treated as departed.
+        """
         changed = self._update_members(machines, sees_majority)
         if not changed and checks is self._checks:
             return

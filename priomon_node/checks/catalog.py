@@ -38,7 +38,7 @@ class CheckCatalog:
 
     @property
     def definitions(self) -> Mapping[str, CheckDefinition]:
-        """The current checks, sorted by name. It is the same object until a check changes."""
+        """The current checks, sorted by name. The same object is returned until one changes."""
         return self._table.read()
 
     def poll(self, sees_majority: bool) -> None:

@@ -54,7 +54,11 @@ def is_unanswered(result: ProbeResult) -> bool:
 
 
 def needs_test(result: ProbeResult) -> bool:
-    """Return whether a lost uplink could explain a result. Resolvers usually fail with it."""
+    """Return whether a probe's failure calls for a test of this machine's own connectivity.
+
+    That is so if the target did not answer, or if the DNS resolver failed. A lost internet
+    connection can cause both.
+    """
     return is_unanswered(result) or result.cause == Cause.RESOLVER
 
 
@@ -74,10 +78,10 @@ def lacks_default_route(result: ProbeResult) -> bool:
 
 
 class ConnectivityTester:
-    """Tests the network of `agent`'s machine.
+    """Tests whether this machine's own network is to blame for a failed probe.
 
-    `machines` returns the members by name. `references` returns the checks that can be used as
-    references, the most promising first.
+    `machines` returns the cluster's members by name. `references` returns other checks whose
+    targets can be probed to test the internet connection, the most promising first.
     """
 
     def __init__(
@@ -99,7 +103,7 @@ class ConnectivityTester:
         self._reference_results: dict[str, tuple[int, ProbeResult]] = {}  # with their start (ns)
 
     def observe(self, result: ProbeResult, started: int) -> None:
-        """Take note of any probe, which began at `started` (ns)."""
+        """Record that this machine was online at `started` (ns) if a public address answered."""
         cause = result.cause
         is_answer = cause is None or not (cause.is_inconclusive or is_unanswered(result))
         if is_answer and has_public_address(result):
@@ -108,9 +112,10 @@ class ConnectivityTester:
     async def test(
         self, check: CheckDefinition, failure: ProbeResult, since: int, roll_call: bool
     ) -> Connectivity:
-        """Return the connectivity since the time (ns) at which a probe ended with `failure`.
+        """Return the state of this machine's network since a probe ended with `failure`.
 
-        Without `roll_call`, the failure detector's view of the majority is good enough.
+        `since` is the time of that failure (ns). With `roll_call`, a majority of the machines must
+        have been heard from since then. Otherwise the failure detector's current view is used.
         """
         if self._outages.lacks_majority or (roll_call and not await self._hears_majority(since)):
             return Connectivity.CUT_OFF
@@ -189,7 +194,10 @@ class ConnectivityTester:
         return Connectivity.UNTESTABLE
 
     async def _probe_reference(self, reference: CheckDefinition, since: int) -> ProbeResult:
-        """Return the result of a probe of the reference that began no earlier than `since`."""
+        """Probe the target of the check `reference` to test this machine's internet connection.
+
+        An earlier result is reused if its probe began at or after `since` (ns).
+        """
         results = self._reference_results = {
             name: entry for name, entry in self._reference_results.items() if entry[0] >= since
         }

@@ -123,7 +123,7 @@ def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
 
 
 def read_definitions_file(file: Path) -> list[CheckDefinition]:
-    """Return the checks in a YAML file. Raises `SettingsError` with all of its mistakes."""
+    """Return the checks in a YAML file. Raises a `SettingsError` that lists every mistake."""
     document = read_file(file)
     checks = document.pop("checks", None)
     problems = [

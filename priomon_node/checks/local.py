@@ -20,7 +20,7 @@ _UNDESCRIBED = LocalCheck(kind="", target="")
 
 
 def local_check_rows(agent: Agent, machines: Iterable[Machine]) -> Iterator[CheckView]:
-    """Yield a row for each check of each of these machines."""
+    """Yield an API row for each check that is defined in one of these machines' own settings."""
     status = agent.node.stores.status
     has_checks = any(metric.unit == CHECK_UNIT for metric in cluster_metrics(agent))
     if not has_checks and not status.machines_with(DETAILS_TOPIC):

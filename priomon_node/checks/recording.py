@@ -25,7 +25,11 @@ METRICS = (
 
 
 class CheckRecorder:
-    """Samples the `rows` of all checks, while `sees_majority` says that they can be trusted."""
+    """Records the states of all checks at regular intervals.
+
+    `rows` returns the current states. They are trusted only while `sees_majority` returns True,
+    meaning that this agent can reach most machines.
+    """
 
     def __init__(
         self,
@@ -43,7 +47,7 @@ class CheckRecorder:
         self._due_at = agent.started_ns + WARM_UP_NS
 
     def poll(self) -> None:
-        """Record the current states if that is due. Call this once a second."""
+        """Record the checks' states if a new sample is due. Call this once a second."""
         now = self._agent.now_ns()
         if now < self._due_at:
             return
@@ -67,7 +71,7 @@ def describe_metrics() -> list[dict[str, str]]:
 
 
 def subject_kind(row: CheckView) -> str:
-    """Return the kind of subject that a row is in alerts and in the history."""
+    """Return "heartbeat" or "check": the kind that alerts and the history use for this row."""
     return "heartbeat" if row["kind"] == "heartbeat" else "check"
 
 

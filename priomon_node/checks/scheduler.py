@@ -42,12 +42,12 @@ class _Job:
         self.is_busy = False  # queued or running
 
     def expedite(self) -> None:
-        """Probe as soon as `RETRY_DELAY_NS` allows."""
+        """Move this check's next probe forward, to `RETRY_DELAY_NS` after the last one began."""
         self.due = min(self.due, self.started + RETRY_DELAY_NS)
 
 
 class Scheduler:
-    """Runs `probe` for each check whose verdict has a ballot for `agent`'s machine."""
+    """Schedules and runs the probes of the checks that are assigned to this machine."""
 
     def __init__(self, agent: Agent, probe: Probe, connectivity: ConnectivityTester) -> None:
         self._agent = agent
@@ -58,7 +58,7 @@ class Scheduler:
         self._queue: asyncio.Queue[_Job] = asyncio.Queue()
 
     def votes(self) -> dict[str, tuple[str, Vote]]:
-        """Return the revision of each check that was probed, and this machine's vote on it."""
+        """Return (definition revision, this machine's vote) by name for each probed check."""
         return {
             name: (job.check.revision, job.voter.vote)
             for name, job in self._jobs.items()
@@ -68,7 +68,10 @@ class Scheduler:
     def update(
         self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
     ) -> None:
-        """Follow the assignment, and queue the probes that are due. Call this once a second."""
+        """Update which checks this machine probes, and queue the probes that are due.
+
+        Call this once a second.
+        """
         now = self._agent.now_ns()
         own_name = self._agent.identity.name
         jobs = {}
@@ -97,9 +100,10 @@ class Scheduler:
     def _follow_changes(
         self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
     ) -> None:
-        """Expedite the checks for which a new vote disagrees with this machine's.
+        """Probe a check early if another machine's new result disagrees with this machine's.
 
-        A failure also expedites the other checks of its host, so that one message covers them all.
+        After a failure, the other checks of the same host are probed early too, so that one
+        notification covers them all.
         """
         failing_hosts = set()
         recovered = set()

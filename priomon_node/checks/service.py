@@ -75,7 +75,7 @@ class CheckService:
             self._scheduler.expedite_all()
 
     async def run(self) -> None:
-        """Run the probes that `poll` finds due."""
+        """Run the probes that `poll` has queued, until cancelled."""
         await self._scheduler.run()
 
     def poll(self) -> None:
@@ -136,14 +136,17 @@ class CheckService:
         return [checks[name] for name in names]
 
     def _down_since(self, name: str) -> int | None:
-        """Return when (ns) the current outage of a check began. The alert survives restarts."""
+        """Return when a check's current outage began (ns), or None if it is not down.
+
+        The time comes from the check's alert, which is preserved across restarts.
+        """
         alert = self._evaluator.alerts.get(down_incident(name))
         return None if alert is None or alert.state == "resolved" else alert.since
 
     # Rows
 
     def rows(self) -> list[CheckView]:
-        """Return the rows of the shared checks, the machines' own checks and the `row_sources`."""
+        """Return the API rows of all checks: shared ones, machines' own ones, and heartbeats."""
         checks, verdicts = self._read()
         rows = [self._describe(check, verdicts.get(name)) for name, check in checks.items()]
         rows += local_check_rows(self._agent, self._evaluator.machines.values())

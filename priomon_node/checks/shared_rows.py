@@ -18,9 +18,10 @@ _RESULT_STATES: Mapping[Outcome | None, ResultState] = {
 
 
 class StateTimes:
-    """The time at which this agent saw each check enter its state.
+    """The time at which this agent saw each check enter its current state.
 
-    A check that returns to its state after a time without a verdict has not left that state.
+    If a check's state is unknown for a while and then is the same as before, the original time is
+    kept.
     """
 
     def __init__(self) -> None:
@@ -28,7 +29,7 @@ class StateTimes:
         self._inputs: object = None
 
     def update(self, checks: Collection[str], verdicts: Mapping[str, Verdict], now: int) -> None:
-        """Record the states at `now` (ns). A check without a verdict is paused."""
+        """Record each check's state at `now` (ns). A check missing from `verdicts` is paused."""
         if (checks, verdicts) == self._inputs:
             return
         self._inputs = checks, verdicts

@@ -35,13 +35,13 @@ Summary = tuple[dict[str, float | None], list[float | None]]  # `uptime` and `da
 
 @dataclass(slots=True)
 class Record:
-    """The counters of one check. Days are calendar days in this machine's time zone."""
+    """One check's seconds of uptime and downtime, per hour and per local calendar day."""
 
     hours: Counters = field(default_factory=dict)
     days: Counters = field(default_factory=dict)
 
     def add(self, seconds: float, is_up: bool, unix_now: float) -> None:
-        """Count a time that ends now."""
+        """Add `seconds` of uptime or downtime to the hour and the day of `unix_now`."""
         hour, day = _hour_and_day(unix_now)
         for counters, number, limit in ((self.hours, hour, HOURS), (self.days, day, DAYS)):
             counters.setdefault(number, [0.0, 0.0])[0 if is_up else 1] += seconds
@@ -115,7 +115,10 @@ class UptimeLog:
         self._summaries = {}
 
     def record(self, rows: Iterable[CheckView], now: float, unix_now: float) -> None:
-        """Count the time since the last call. `now` is the agent's monotonic clock in seconds."""
+        """Add the time since the last call to each check's uptime or downtime.
+
+        `now` is the agent's monotonic clock in seconds.
+        """
         elapsed = now - self._recorded_at
         previous = self._is_up
         self._is_up = {_key(row): IS_UP[row["state"]] for row in rows if row["state"] in IS_UP}
@@ -137,7 +140,7 @@ class UptimeLog:
                 self._state_changes += 1
 
     def fill(self, row: CheckView, unix_now: float) -> CheckView:
-        """Set `uptime` and `days` in a row, and return it."""
+        """Fill in the fields `uptime` and `days` of a check's API row, and return the row."""
         key = _key(row)
         if key not in self._summaries:
             self._summaries[key] = self._records.get(key, Record()).summarize(unix_now)
@@ -145,7 +148,7 @@ class UptimeLog:
         return row
 
     def warnings(self) -> Iterator[str]:
-        """Yield a warning if some checks get no uptime."""
+        """Yield a warning if there are too many checks to record the uptime of all of them."""
         if self._unrecorded:
             yield (
                 f"Uptime is recorded for at most {MAX_CHECKS:,} checks, "
@@ -153,7 +156,10 @@ class UptimeLog:
             )
 
     def _start_record(self, key: CheckKey) -> bool:
-        """Add a record, if necessary in place of the one that has been unused for longest."""
+        """Create the uptime record of a check. Return False if there is no room.
+
+        At the limit of `MAX_CHECKS`, the record that has been unused for longest is dropped.
+        """
         if len(self._records) >= MAX_CHECKS:
             unused = self._records.keys() - self._is_up.keys()
             if not unused:

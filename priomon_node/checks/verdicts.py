@@ -30,7 +30,7 @@ SYNC_TIME_NS = 15 * SECOND
 
 
 class VerdictTable:
-    """The verdicts of one agent."""
+    """This agent's verdict on each check, such as up or down, computed from the machines' votes."""
 
     def __init__(self, agent: Agent) -> None:
         self.verdicts: Mapping[str, Verdict] = {}
@@ -85,7 +85,11 @@ class VerdictTable:
             self.verdicts = verdicts
 
     def _track_arrivals(self, live: Mapping[str, int], now: int) -> set[str]:
-        """Return the other machines whose votes may be out of date; see `SYNC_TIME_NS`."""
+        """Record when each machine became reachable, and return the peers that only just did.
+
+        For the first `SYNC_TIME_NS`, this agent's copy of such a peer's votes on checks may be out
+        of date.
+        """
         if now - self._updated_at > SYNC_TIME_NS:  # this machine was suspended
             self._live_since = {}
         self._updated_at = now
@@ -101,7 +105,11 @@ def _current_vote(
     unsynchronized: set[str],
     machine: str,
 ) -> Vote | None:
-    """Return a machine's vote, or None if it has none or is not among the live `generations`."""
+    """Return a machine's vote on a check, or None if it has not voted or is not running.
+
+    `generations` has an entry for each running machine. A failing vote from a machine in
+    `unsynchronized` may be out of date, so it is downgraded to `RETRYING`.
+    """
     if machine not in generations:
         return None
     vote = read_vote(status, machine, check.name, vote_stamp(check.revision, generations[machine]))

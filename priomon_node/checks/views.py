@@ -47,7 +47,7 @@ class CheckView(TypedDict):
 
 
 def check_view(name: str, kind: str, target: str, state: CheckState, reason: str = "") -> CheckView:
-    """Return a row in which all other fields are empty."""
+    """Return a check's API row with the given fields set and all other fields empty."""
     return {
         "name": name,
         "kind": kind,

@@ -25,7 +25,7 @@ _ABSTENTIONS = {
 
 
 class Voter:
-    """The vote of this machine on one revision of a check."""
+    """Turns this machine's probe results for one check into a vote, such as passing or failing."""
 
     def __init__(self, check: CheckDefinition) -> None:
         self.vote: Vote | None = None
@@ -39,12 +39,12 @@ class Voter:
 
     @property
     def outcome(self) -> Outcome | None:
-        """The outcome of the vote, if there is one."""
+        """The outcome of this machine's vote, such as passing, or None if it has not voted."""
         return None if self.vote is None else self.vote.outcome
 
     @property
     def is_in_doubt(self) -> bool:
-        """Whether a failure has yet to be confirmed, so that the next probe should follow soon."""
+        """Whether the last probe failed and a quick retry is needed to confirm the failure."""
         has_failed = self.last_result is not None and self.last_result.cause is not None
         return has_failed and self.outcome in (Outcome.PASSING, Outcome.RETRYING)
 
@@ -119,7 +119,7 @@ class Voter:
         return vote._replace(certificate_expires=max(0, int(certificate.not_after)))
 
     def _cast(self, vote: Vote) -> None:
-        """Replace the vote if it differs. It is urgent if it can begin or end an alert."""
+        """Replace this machine's vote, marking a change as urgent if it can affect an alert."""
         previous = self.vote
         if previous is not None and vote == previous._replace(is_urgent=False):
             return

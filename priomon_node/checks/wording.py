@@ -84,7 +84,7 @@ def describe_expiry(verdict: Verdict) -> str:
 
 
 def describe_vote(check: CheckDefinition, vote: Vote | None) -> str:
-    """Return what one machine saw, or "" if all is well."""
+    """Describe the problem that one machine saw when probing a check, or return "" if none."""
     if vote is None:
         return "no result yet"
     slow = f"slow: {describe_slow(check, vote.seconds)}" if vote.is_slow else ""

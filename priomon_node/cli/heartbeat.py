@@ -71,7 +71,9 @@ def add(agent: Client, as_json: bool, **fields: str | None) -> None:
     If NAME exists, this changes its schedule and grace period. The URL stays the same.
     """
     if (fields["every"] is None) == (fields["cron"] is None):
-        raise click.UsageError("say when the job runs, with either --every or --cron")
+        raise click.UsageError(
+            "the job's schedule is required; give either --every or --cron, but not both"
+        )
     if fields["cron"] is not None and fields["timezone"] is None:
         fields["timezone"] = _local_timezone()
     response = agent.request("POST", "/v1/heartbeats", "heartbeat", fields)

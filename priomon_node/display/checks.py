@@ -43,7 +43,7 @@ INDENT = "  "  # also the gap between cells
 
 
 def check_title(check: Json) -> str:
-    """Return a check's name, and its machine if it is one of that machine's own checks."""
+    """Return a check's name, plus the machine's name if the check is local to one machine."""
     return f"{check['name']} on {check['node']}" if check["node"] else str(check["name"])
 
 

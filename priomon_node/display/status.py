@@ -29,7 +29,7 @@ def render_facts(facts: Json | None) -> list[Line]:
 
 
 def render_health(health: Json | None) -> list[Line]:
-    """Render the counts of a machine's items, and a line for each item that is not ok."""
+    """Render a machine's numbers of containers, disks and so on, and a line for each problem."""
     if health is None or not health["summary"]:
         return []
     lines = [_labelled("Health", health["summary"])]

@@ -204,7 +204,7 @@ def _names_width(overview: Json) -> int:
 
 
 def _min_values_width(metrics: Sequence[Json]) -> int:
-    """Return the smallest width of the cells for these metrics and the age."""
+    """Return the smallest total width of the columns for these metrics and for the data's age."""
     width = GAP + AGE_COLUMNS
     for metric in metrics:
         is_bar = metric["unit"] == "%"

@@ -41,7 +41,7 @@ def install_handlers(
 
 
 def has_terminal() -> bool:
-    """Return whether this process has an open controlling terminal, which Windows does not know."""
+    """Return whether this process has an open controlling terminal. Always False on Windows."""
     if sys.platform == "win32":
         return False
     try:

@@ -51,7 +51,10 @@ class Connector:
         """See `ProbeResult.addresses`."""
 
     def on_connected(self, timeout_reason: str) -> None:
-        """Note that the server has accepted a connection, and what a timeout means from now on."""
+        """Record that the server accepted a connection, so that a timeout now counts as a stall.
+
+        `timeout_reason` is the failure text to report if the probe then times out.
+        """
         self.timeout_cause, self.timeout_reason = Cause.STALLED, timeout_reason
 
     async def resolve(self, host: str, port: int) -> list[Endpoint]:

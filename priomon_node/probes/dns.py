@@ -91,9 +91,11 @@ def _describe_failure(target: Target, error: dns.exception.DNSException) -> Prob
 
 
 def _matches(record: dns.rdata.Rdata, expected: str) -> bool:
-    """Return whether a TXT record contains the text, or another record has it as whole fields.
+    """Return whether a DNS record matches the expected text.
 
-    So "mail.example" matches the MX record "10 mail.example.", but 10.0.0.1 is not 10.0.0.12.
+    A TXT record matches if it contains the text. Other record types must contain the text as whole
+    fields: "mail.example" matches the MX record "10 mail.example.", but 10.0.0.1 does not match
+    10.0.0.12.
     """
     if isinstance(record, TXTBase):
         return expected.encode() in b"".join(record.strings)
@@ -101,7 +103,7 @@ def _matches(record: dns.rdata.Rdata, expected: str) -> bool:
 
 
 def _normalize(text: str) -> str:
-    """Return the fields of a record in one spelling, each between spaces."""
+    """Return a DNS record's fields in a canonical spelling, each surrounded by spaces."""
     fields = [field.strip('"').removesuffix(".").lower() for field in text.split()]
     canonical = [str(parse_address(field)) if is_ip_address(field) else field for field in fields]
     return f" {' '.join(canonical)} "

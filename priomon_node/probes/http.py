@@ -263,7 +263,7 @@ class HttpRequest:
 
 
 class _Resolver(AbstractResolver):
-    """Lets aiohttp look up names with a function of ours."""
+    """An aiohttp resolver that delegates host name lookups to the given function."""
 
     def __init__(self, look_up: Callable[[str, int], Awaitable[list[Endpoint]]]) -> None:
         self._look_up = look_up

@@ -74,7 +74,10 @@ class Target:
 
     @property
     def without_password(self) -> str:
-        """`text` with *** for the password, or for a user name that has none and may be a token."""
+        """The target as text, with its password replaced by ***.
+
+        A user name without a password is replaced too, because it may be a token.
+        """
         login, has_login, _ = urlsplit(self.url).netloc.rpartition("@")
         if not has_login:
             return self.text
@@ -83,7 +86,7 @@ class Target:
 
     @property
     def has_hidden_password(self) -> bool:
-        """Whether the URL has the placeholder of `without_password` instead of a password."""
+        """Whether the URL has the placeholder *** instead of a password."""
         parts = urlsplit(self.url)
         return HIDDEN in (parts.username, parts.password)
 
@@ -94,7 +97,7 @@ class Target:
 
     @property
     def public_text(self) -> str:
-        """`text` without the login and the query of a URL, for everyone who may see the check."""
+        """The target as text without a URL's login and query, safe to show to any user."""
         if self.kind != "http":
             return self.text
         parts = urlsplit(self.url)

@@ -116,7 +116,7 @@ def _parse_command(raw: RawValue) -> tuple[str, ...]:
         except ValueError as error:
             raise SettingError(f"the command cannot be split into words: {error}") from None
     if not arguments:
-        raise SettingError("expected a program and its arguments")
+        raise SettingError("expected a program and its arguments, found an empty command")
     return tuple(arguments)
 
 

@@ -420,5 +420,5 @@ def _parse_keys(name: str, entry: RawValue) -> dict[str, Any]:
     if isinstance(entry.value, str):
         return {"severity": read_severity(entry)}
     if not isinstance(entry.value, dict):
-        raise SettingError("expected keys such as 'for: 10m', or off")
+        raise SettingError("expected the rule's settings, such as 'for: 10m', or the word off")
     return read_keys(entry.value, KEY_READERS, f"alerts.{name}")

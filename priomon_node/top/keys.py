@@ -61,7 +61,7 @@ def handle_key(key: str, view: View, overview: Json, page: int) -> View:
 
 
 def _handle_checks_key(key: str, view: View, first: int, count: int) -> View:
-    """Handle a key on the screen of checks, where `first` of `count` checks is at the top."""
+    """Handle a key press on the checks screen. `first` is the index of the top visible check."""
     moves = {
         "up": -1,
         "down": 1,

@@ -192,7 +192,7 @@ def _render_check_screen(snapshot: Snapshot, first: int, width: int, rows: int) 
 
 
 def _with_checks_key(keys: Keys, overview: Json) -> Keys:
-    """Add the key for the screen of checks before those for help and quit, if there are checks."""
+    """Add the shortcut "c" for the checks screen to the footer's keys, if there are checks."""
     if not overview.get("checks"):
         return keys
     return (*keys[:-2], ("c", "checks"), *keys[-2:])
@@ -386,7 +386,7 @@ def _render_history(history: RecentHistory, metric: Json, columns: int, rows: in
 
 
 def _notes(snapshot: Snapshot, node: Json) -> list[Line]:
-    """Return the text below a machine's panels. A small screen has room only for its start."""
+    """Return the lines to show below a machine's metric panels, the most important first."""
     details = snapshot.details
     texts = []
     for event in reversed(details.history.events):

@@ -94,7 +94,7 @@ class Poller:
         return self._latest
 
     def follow(self, machine: tuple[str, int] | None) -> None:
-        """Also poll the details of `machine`, a (name, history points) pair, or stop if None."""
+        """Set the machine whose details are polled, as (name, history points), or None to stop."""
         if machine != self._followed:
             self._followed = machine
             self._poll_now.set()
@@ -135,7 +135,7 @@ class BusiestFetcher:
         self._fetched_at = 0.0
 
     def latest(self, name: str) -> Json | None:
-        """Return the lists last fetched for a machine, if any. Start a refresh if one is due."""
+        """Return a machine's last fetched busiest processes, if any. Start a refresh if due."""
         fetched_name, busiest = self._fetched
         is_stale = time.monotonic() - self._fetched_at > BUSIEST_CACHE_SECONDS
         is_idle = self._thread is None or not self._thread.is_alive()

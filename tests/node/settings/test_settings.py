@@ -530,7 +530,10 @@ def test_every_metric_field_can_be_set_in_the_settings_file() -> None:
             "a: {unit: x, bound: 1, http: 'file:///etc/passwd', field: g}",
             "metrics.a.http: expected an address",
         ),
-        ("a: {unit: x, bound: 1, command: 'who \"'}", "metrics.a.command: cannot be split"),
+        (
+            "a: {unit: x, bound: 1, command: 'who \"'}",
+            "metrics.a.command: the command cannot be split",
+        ),
         ("a: {unit: x, bound: 1, command: []}", "metrics.a.command: expected a program"),
         (
             "a: {unit: x, bound: 1, file: f, priority: urgent}",
