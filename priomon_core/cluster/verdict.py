@@ -80,6 +80,12 @@ class Verdict(NamedTuple):
         return self.status in (Status.UP, Status.PARTIAL)
 
     @property
+    def may_be_public(self) -> bool:
+        """Whether a machine has found the target's address to be public, or none has voted yet."""
+        votes = self.votes(*Outcome).values()
+        return not votes or any(vote.is_public for vote in votes)
+
+    @property
     def is_slow(self) -> bool:
         """Whether most of the machines that reach the target find it slow."""
         passing = self.votes(Outcome.PASSING).values()

@@ -184,7 +184,8 @@ class ConnectivityTester:
             result = await self._probe_reference(reference, since)
             # Sites on one server fail together, which says nothing about this machine.
             is_other_server = silent_addresses.isdisjoint(result.addresses)
-            if result.cause == Cause.RESOLVER or (is_unanswered(result) and is_other_server):
+            is_silent = is_unanswered(result) and has_public_address(result)
+            if result.cause == Cause.RESOLVER or (is_silent and is_other_server):
                 silent_servers += 1
                 silent_addresses.update(result.addresses)
         if self._online_at >= since:

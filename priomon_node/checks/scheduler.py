@@ -23,10 +23,12 @@ from priomon_node.checks.voter import Voter
 # From the start of one probe to that of an extra one. An outage must last this long to count.
 RETRY_DELAY_NS = 10 * SECOND
 MAX_FAILING_INTERVAL_SECONDS = 60.0  # so that a check with a long interval recovers promptly
-# A TLS handshake needs about 0.3 MB, which the process does not return to the system. Spacing the
-# probes keeps them from overlapping, while the limit leaves room for many that wait for a timeout.
-START_SPACING_SECONDS = 0.05
-MAX_CONCURRENT_PROBES = 32
+# A TLS connection needs about 0.3 MB, which the process does not return to the system. So a probe
+# starts only when the previous one has finished or has had a head start. The first probe of a kind
+# gets more time, because it loads libraries, and all later ones would pile up behind it.
+HEAD_START_SECONDS = 0.1
+FIRST_HEAD_START_SECONDS = 5.0
+MAX_CONCURRENT_PROBES = 32  # leaves room for many probes that wait for their timeout
 
 
 class _Job:
@@ -125,6 +127,7 @@ class Scheduler:
     async def run(self) -> None:
         """Run the queued probes."""
         slots = asyncio.Semaphore(MAX_CONCURRENT_PROBES)
+        started_kinds = set()
 
         def finish(job: _Job, _: object) -> None:
             job.is_busy = False
@@ -136,7 +139,10 @@ class Scheduler:
                 job = await self._queue.get()
                 task = tasks.create_task(self._probe_once(job))
                 task.add_done_callback(partial(finish, job))
-                await asyncio.sleep(START_SPACING_SECONDS)
+                is_first = job.check.kind not in started_kinds
+                started_kinds.add(job.check.kind)
+                head_start = FIRST_HEAD_START_SECONDS if is_first else HEAD_START_SECONDS
+                await asyncio.wait([task], timeout=head_start)
 
     async def _probe_once(self, job: _Job) -> None:
         if self._jobs.get(job.check.name) is not job:

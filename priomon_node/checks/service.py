@@ -127,7 +127,7 @@ class CheckService:
         names = [
             name
             for name, verdict in verdicts.items()
-            if any(vote.is_public for vote in verdict.votes(*Outcome).values())
+            if verdict.may_be_public
             and verdict.status != Status.DOWN
             and self._down_since(name) is None
             and (not checks[name].nodes or matches(checks[name].nodes, labels))

@@ -15,7 +15,7 @@ from priomon_node.checks.connectivity import (
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.probes.result import Cause, ProbeResult
 
-MEDIAN_PROBES = 7  # the response time is the median of this many probes, which ignores outliers
+MEDIAN_PROBES = 9  # the response time is the median of this many probes, which ignores outliers
 REMEMBERED_PROBES = 30
 
 _ABSTENTIONS = {

@@ -501,8 +501,9 @@ def test_one_machine_runs_the_maximum_number_of_checks_with_bounded_concurrency(
     cluster.start("n0")
     for number in range(MAX_CHECKS):
         cluster.add_check(f"site{number}").seconds = 9
-    cluster.wait(9)
-    assert len(cluster.internet.probes) == scheduler.MAX_CONCURRENT_PROBES
-    cluster.wait(35)
+    cluster.wait(45)
+    starts = [probe.time for probe in cluster.internet.probes]
+    overlaps = [sum(start <= other < start + 8.99 for other in starts) for start in starts]
+    assert max(overlaps) == scheduler.MAX_CONCURRENT_PROBES
     assert [row["state"] for row in cluster.any_service.rows()] == ["up"] * MAX_CHECKS
     assert cluster.agents["n0"].node.stores.status.dropped("n0") == 0
