@@ -23,8 +23,8 @@ LOGIN = "Basic bW9uOnNAbcOp"  # mon:s@mé
 linux_only = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux's loopback network")
 
 
-def prober_for(text, use_proxy=False, **options):
-    return Prober(parse_target(text), WAIT_SECONDS, HttpOptions(**options), use_proxy)
+def prober_for(text, use_proxy=False, timeout=WAIT_SECONDS, **options):
+    return Prober(parse_target(text), timeout, HttpOptions(**options), use_proxy)
 
 
 def probe(text, guard=None, **options):
@@ -35,15 +35,15 @@ def outcome(text, **options):
     return probe(text, **options)[:2]
 
 
-def outcome_at_deadline(text, is_waiting, **options):
+def outcome_at_deadline(text, is_waiting, timeout=WAIT_SECONDS, **options):
     """Start a probe, and move the clock to its deadline once `is_waiting()` is true."""
 
     async def scenario():
         loop = asyncio.get_running_loop()
-        probing = asyncio.create_task(prober_for(text, **options).probe())
+        probing = asyncio.create_task(prober_for(text, timeout=timeout, **options).probe())
         await asyncio.to_thread(until, is_waiting)
         now = loop.time
-        loop.time = lambda: now() + WAIT_SECONDS
+        loop.time = lambda: now() + timeout
         return await probing
 
     return asyncio.run(scenario())[:2]
@@ -274,8 +274,11 @@ def test_timeout_in_the_tls_handshake_names_that_step(form):
             connection.settimeout(WAIT_SECONDS)
             return connection.recv(1)
 
-        result = outcome_at_deadline(form.format(address), receive_client_hello, verify_tls=False)
-    reason = f"{address} did not finish the TLS handshake within {WAIT_SECONDS:g} s"
+        # asyncio has its own limit of 60 s for a handshake, which must not expire first.
+        result = outcome_at_deadline(
+            form.format(address), receive_client_hello, timeout=30, verify_tls=False
+        )
+    reason = f"{address} did not finish the TLS handshake within 30 s"
     assert result == (Cause.STALLED, reason)
 
 
