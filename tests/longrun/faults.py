@@ -1,6 +1,6 @@
 """Faults that can be injected into the agent, to show that the judge finds them.
 
-Release 0.2.0 had the first three.
+Release 0.2.0 had the first three. The last one needs --checks.
 """
 
 from unittest.mock import patch

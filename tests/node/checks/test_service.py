@@ -340,6 +340,19 @@ def test_only_the_majority_replaces_machines_and_notifies(cluster):
     assert cluster.check_alerts == []
 
 
+def test_votes_from_before_a_suspend_do_not_resolve_an_outage(cluster):
+    site = start(cluster, 1)
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 70)
+    site.failure = None
+    cluster.until(lambda: cluster.row("shop")["state"] == "up", 40)
+    cluster.wait(5)
+    site.failure = Cause.TIMEOUT
+    cluster.loop.now += 3600
+    cluster.wait(60)
+    assert len(cluster.check_alerts) == 1
+
+
 def test_single_machine_decides_after_three_failures(cluster):
     site = start(cluster, 1)
     site.failure = Cause.STATUS
