@@ -55,8 +55,12 @@ class Alert(NamedTuple):
     subject: str = ""
 
     @property
-    def is_about_disk(self):
-        return bool(self.machine and self.subject)
+    def sampling_interval(self):
+        """The time between two measurements of a disk, and 0 for other alerts.
+
+        Agents can miss a break that is shorter, and can see a condition last that much longer.
+        """
+        return DISK_INTERVAL if self.machine and self.subject else 0
 
     @property
     def probe_lag(self):
@@ -281,7 +285,7 @@ class Judge:
         for alert in sorted(self.active):
             track = self.tracks.setdefault(alert, Track())
             if track.holds != (alert in conditions):
-                is_short_break = alert.is_about_disk and time - track.changed < DISK_INTERVAL
+                is_short_break = time - track.changed < alert.sampling_interval
                 if not track.holds and not is_short_break:
                     track.measured_since = time
                 track.holds = not track.holds
@@ -289,7 +293,8 @@ class Judge:
                 track.due_since = None
                 track.reported_lost = False
             held = time - track.changed
-            if track.holds and time - track.measured_since >= conditions[alert] - TICK_SECONDS:
+            measured = time - track.measured_since + alert.sampling_interval
+            if track.holds and measured >= conditions[alert] - TICK_SECONDS:
                 track.last_firing = time
 
             if track.holds:

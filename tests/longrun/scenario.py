@@ -142,6 +142,17 @@ class Scenario:
     def any_server(self):
         return self.random.choice(list(filter(self.is_settled, self.running_servers())))
 
+    def server_that_lists(self, worker):
+        """Return a server that has a dead worker in its list of members.
+
+        A server that was down while the worker ran learns of it only after about two minutes.
+        """
+        server = self.any_server()
+        is_recent = self.world.time() - worker.started < SETTLE_SECONDS
+        if is_recent and server.started > worker.started:
+            return min(self.running_servers(), key=lambda host: host.started)
+        return server
+
     async def add_host(self, role, mount_points=("/",)):
         number = next(self._numbers)
         host = Host(self.world, number, f"{role}-{number}", mount_points, guest=role == "guest")
@@ -218,7 +229,7 @@ class Scenario:
         # So that some stay down for long, and across events.
         while len(self.dead_workers) > 2 * WORKERS_PER_WAVE:
             worker = self.dead_workers.pop(self.random.randrange(len(self.dead_workers)))
-            await self.any_server().request("DELETE", f"/v1/nodes/{worker.name}")
+            await self.server_that_lists(worker).request("DELETE", f"/v1/nodes/{worker.name}")
             self.record("removed", worker.name)
             self.counts["removals"] += 1
 

@@ -35,6 +35,16 @@ CASES = {
     "resolution never sent": (FULL_THEN_FREED, [fired(170)], ["lost"]),
     "condition shorter than the rule's time": ([disk(100, 99), disk(130, 40)], [], []),
     "alert before the rule's time": (FULL_THEN_FREED, [fired(110), resolved(470)], ["false"]),
+    "condition that measurements can take for long enough": (
+        [disk(100, 99), disk(152, 40)],
+        [fired(165), resolved(230)],
+        [],
+    ),
+    "condition too short for any measurement": (
+        [disk(100, 99), disk(140, 40)],
+        [fired(165), resolved(230)],
+        ["false"],
+    ),
     "break too short to be measured": (
         [*FULL_THEN_FREED, disk(130, 40), disk(139, 99)],
         [fired(170), resolved(470)],
