@@ -59,11 +59,12 @@ def _cost(nodes: int, metered: int) -> float:
 
 
 def throttle_factor(spent: float, share: float, budget: int) -> int:
-    """Return n such that a node stays in budget by sending updates with only every n-th pulse.
+    """Return the factor n by which a node must slow its updates to stay within its data budget.
 
     `spent` is the number of bytes used this month, and `share` is the budget prorated to today. The
-    other pulses (tree heartbeats) carry a keepalive, which costs less than half as much. A node may
-    overspend by one day's budget, because starting up costs as much as several hours of operation.
+    node sends updates with only every n-th heartbeat of the broadcast tree. The other heartbeats
+    carry a keepalive, which costs less than half as much. A node may overspend by one day's budget,
+    because starting up costs as much as several hours of operation.
     """
     day = budget / 31
     if spent > share + 2 * day or spent > budget - day / 2:

@@ -188,7 +188,7 @@ class FailureDetection(Receiver):
     # Rounds
 
     def needs_to_gossip(self, now: int) -> bool:
-        """Return whether to start an exchange only to spread claims, within the data budget."""
+        """Return whether to gossip just to spread membership claims, within the data budget."""
         if not self.membership.is_unsettled() or not self._congestion.has_room(None, now):
             return False
         interval = self.replica.pace(self.replica.key)
@@ -220,7 +220,7 @@ class FailureDetection(Receiver):
         return self._congestion.rate_of(key) > 0 and self._congestion.are_slow_lines_rare()
 
     def on_round_started(self, messages: Outbox, now: int) -> None:
-        """Mark the first message to each partner as a probe, and run this round's checks."""
+        """Use a gossip round's first messages as liveness probes, and ping doubtful nodes."""
         for peer, message in messages:
             message.probe = self.detector.probes
             key = self._directory.key_at(peer)
@@ -247,7 +247,8 @@ class FailureDetection(Receiver):
         """Probe a node that has published nothing for a long time.
 
         The rotation skips nodes behind NAT or with a data budget, so their death could go
-        unnoticed. In each round, one node of the cluster checks one origin. Both rotate.
+        unnoticed. In each round, one node of the cluster checks one other node, and both roles
+        rotate.
         """
         replica = self.replica
         cycle, slot = divmod(now // self.membership.period, len(replica.versions))
@@ -602,7 +603,7 @@ class FailureDetection(Receiver):
     # This node's own life cycle
 
     def on_new_identity(self, now: int) -> None:
-        """Reset the node's own state after it has taken a new identity."""
+        """Reset the node's own membership state after a change of its name or generation."""
         self._ack = Call(self.replica.key, _ACK)
         self.membership.incarnation = 0
         self._drain_replica_events(now)
@@ -644,9 +645,9 @@ class FailureDetection(Receiver):
 
 
 def _live_versions(message: Message) -> tuple[int, Row | None]:
-    """Return (first slot, versions) if a message lists only nodes that its sender considers alive.
+    """Return a message's version vector if that lists only nodes the sender considers alive.
 
-    For any other message, return (0, None).
+    The result is (replica index of the first version, versions), or (0, None) for other messages.
     """
     if isinstance(message, Digest) and message.roster is None:
         return message.start, message.versions

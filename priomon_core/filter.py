@@ -77,7 +77,7 @@ class PluginFilter(Filter):
 
 
 class MetricRule:
-    """A metric with its precomputed constants, shared by all nodes that measure it."""
+    """A metric and its precomputed filter constants, shared by all nodes that have the metric."""
 
     def __init__(self, metric: Metric) -> None:
         self.metric = metric
@@ -97,7 +97,7 @@ class MetricRule:
             self._divisor = metric.bound
 
     def locate(self, value: float) -> float:
-        """Return `Metric.position` of a sample, or NaN if the sample is not finite.
+        """Return a sample in multiples of the metric's error bound, or NaN if it is not finite.
 
         Raises `SampleError` if the value is outside the range that can be quantized.
         """

@@ -61,7 +61,7 @@ _NO_ENTRIES = new_entries(0)
 
 
 class Flow:
-    """A builder that turns a node's pending updates into numbered pushes.
+    """A builder that turns a node's unsent updates into numbered `Push` messages for the tree.
 
     Attributes:
         parent: The log of updates to send to the parent, or None until the node first has a parent.
@@ -175,7 +175,7 @@ class Flow:
         return pushes
 
     def empty_push(self, number: int, since: int) -> Push:
-        """Return a push without updates."""
+        """Return a `Push` message without updates."""
         return self._new_push(_NO_ENTRIES, number, since)
 
     def _new_push(self, updates: Entries, number: int, since: int) -> Push:
@@ -382,7 +382,7 @@ class Link:
         return ~received & ((one << end_bit) - 1)
 
     def begin(self, number: int) -> None:
-        """Open the link, and expect the pushes after `number`."""
+        """Open the link, and expect the peer's next `Push` message to be number `number + 1`."""
         self.expected = number + 1
         self.out_of_order.clear()
         self.has_gap = False
@@ -438,7 +438,8 @@ class Heartbeat:
     def decline(self, declines: bool) -> None:
         """Refuse to be the root, or stop refusing.
 
-        A node that declines follows any other root, and offers a pulse that no node follows.
+        A node that declines accepts any other node as the tree's root, and advertises a heartbeat
+        that no node follows.
         """
         if declines == self.declines:
             return
@@ -447,7 +448,7 @@ class Heartbeat:
             self._reset_pulse()
 
     def _reset_pulse(self) -> None:
-        """Stop following another root."""
+        """Stop following another root's heartbeat, and offer to be the root unless declining."""
         if self.declines:
             self.pulse = Pulse(NO_ROOT, 0, 0)
         else:
@@ -458,7 +459,7 @@ class Heartbeat:
         return self.pulse.root == self._replica.key
 
     def check_root(self, departed: Container[int], now: int) -> bool:
-        """Become the root if the old one departed or timed out. Return whether this is the root."""
+        """Become the tree's root if the old root is gone. Return whether this node is the root."""
         if self.is_root():
             return True
         old = self.pulse
@@ -474,7 +475,7 @@ class Heartbeat:
         return self.is_root()
 
     def beat(self, has_updates: bool, now: int) -> bool:
-        """Create the root's next pulse if it is due, and return whether a pulse was created."""
+        """Create the root's next heartbeat (pulse) if due, and return whether one was created."""
         self._root_since = self._root_since or now
         pause = now - self.pulse_at
         if self._is_metered():
@@ -494,7 +495,7 @@ class Heartbeat:
         return True
 
     def follow(self, pulse: Pulse, round_trip: int, now: int) -> None:
-        """Adopt a pulse from the parent, whose round-trip time is `round_trip`."""
+        """Adopt the root's heartbeat (pulse) from the parent, which is `round_trip` ns away."""
         margin = max(round_trip * 2, self._gossip_period // SLACK_DIVISOR)
         self._lead = decode_age(pulse.lead) + margin
         hops = min(pulse.hops + 1, _NO_FREE_LINK_HOPS - 1)
@@ -502,7 +503,7 @@ class Heartbeat:
         self.pulse_at = now
 
     def _next_child_lead(self) -> int:
-        """Return how long before a pulse the children must push, encoded by `encode_age`.
+        """Return how long before a heartbeat the children must send, encoded by `encode_age`.
 
         Each call also reduces the extra lead time that late updates have added.
         """
@@ -517,21 +518,18 @@ class Heartbeat:
             self._slack = min(self._slack + late, max_slack)
 
     def lateness(self, now: int) -> int:
-        """Return how long the next pulse is overdue.
-
-        The result is negative if it is not due yet.
-        """
+        """Return how long the root's next heartbeat is overdue; negative if it is not due yet."""
         periods = 1 if self.pulse.busy or self._is_metered() else _IDLE_PULSE_PERIODS
         return now - self.pulse_at - self.grace - periods * self.period
 
     def is_overdue(self, now: int) -> bool:
-        """Return whether the pulse is so late that the node should look for another parent."""
+        """Return whether the root's heartbeat is so late that the node needs another parent."""
         return self.lateness(now) > PARENT_TIMEOUT_PERIODS * self.period
 
     def is_better(
         self, offered: Pulse, has_parent: bool, departed: Container[int], now: int
     ) -> bool:
-        """Return whether a pulse from a node other than the parent offers a better root or path."""
+        """Return whether a heartbeat (pulse) from a non-parent offers a better root or path."""
         own = self.pulse
         if self.declines and offered.root == self._replica.key:
             return False  # this node sent the pulse before it stepped down
@@ -565,7 +563,8 @@ class Heartbeat:
     def next_turn(self, after: int) -> int:
         """Return the first time after `after` at which to push to the parent.
 
-        That is shortly before a pulse is due, and earlier for nodes that are further from the root.
+        That is shortly before the root's next heartbeat is due, and earlier for nodes that are
+        further from the root.
         """
         first = self.pulse_at - min(self._lead, self.period * 3 // 4)
         return first + ((after - first) // self.period + 1) * self.period

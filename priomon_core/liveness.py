@@ -245,7 +245,10 @@ class Membership:
         return None
 
     def _is_credible(self, claim: Claim, now: int) -> bool:
-        """Return whether a claim may change a state; see "Unreliable accusers" above."""
+        """Return whether to trust a membership claim.
+
+        An accusation is not trusted if the accuser, or this node, may recently have been cut off.
+        """
         key, state, _, accuser = claim
         if state not in ACCUSATIONS:
             return True
@@ -279,13 +282,13 @@ class Membership:
         return self._broadcast(Claim(claim.key, State.ALIVE, self.incarnation))
 
     def on_superseded(self, key: int, newer: int, now: int) -> None:
-        """Drop the state of the origin `key`, which the generation `newer` has replaced."""
+        """Drop the state of the node `key`, which has restarted with the key `newer`."""
         self._drop(key)
         self._needs_tidy = True
         self.events.append(Restarted(now, newer, self.name(newer), key))
 
     def readmit(self, key: int) -> None:
-        """Accept a forgotten node's updates again."""
+        """Accept updates again from a node that was forgotten after it died or left."""
         if key in self.refused:
             del self.refused[key]
             self.replica.admit(key)
@@ -369,7 +372,7 @@ class Membership:
             self.rebroadcast(key)
 
     def doubt_itself(self, now: int) -> None:
-        """Hold back all accusations for a while, because this node may be cut off itself."""
+        """Stop announcing other nodes as suspect or dead for a while: this node may be cut off."""
         self._doubts_itself_until = now + SELF_DOUBT_PERIODS * self.period
 
     # Timers

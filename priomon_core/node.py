@@ -329,7 +329,7 @@ class GossipNode(Receiver):
     # Quorum reads
 
     def query(self, target: int, level: Level, within: int, now: int) -> int:
-        """Start a read of the origin with the key `target`, and return the read's number.
+        """Start a quorum read of the node with the key `target`, and return the read's number.
 
         `ended_reads` returns the outcome after at most `within` ns. Raises `QueryError`, and sends
         nothing, if the target is unknown or the consistency level needs more nodes than are known.

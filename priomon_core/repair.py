@@ -114,7 +114,7 @@ class Scuttlebutt(Strategy):
         self.send_digest(peers)
 
     def watch_roster(self) -> None:
-        """Count the rounds since the set of known origins changed. Call this once per round."""
+        """Count the rounds since the set of known nodes (roster) changed. Call once per round."""
         known = self.replica.roster_size
         checksum = self.replica.roster_checksum
         if known == self._stable_roster[0] and checksum == self._stable_roster[1]:
@@ -125,11 +125,11 @@ class Scuttlebutt(Strategy):
             self._stable_rounds = 0
 
     def is_stable(self) -> bool:
-        """Return whether the set of known origins is stable enough for messages to omit keys."""
+        """Return whether the set of known nodes is stable enough for messages to omit node keys."""
         return self._stable_rounds >= self._settling
 
     def send_digest(self, peers: Sequence[Peer]) -> None:
-        """Send the versions of all known origins to each peer."""
+        """Send each peer a digest: the version that this node has of every known node."""
         positional = self.is_shared or self.is_stable()
         digest = self._build_digest(0, self.replica.versions.length, positional)
         for part in self._split_digest(digest):
@@ -156,7 +156,7 @@ class Scuttlebutt(Strategy):
         self.send_digest((peer,))
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Send a delta that only requests newer versions of the origins in `slots`."""
+        """Ask a peer for newer versions of the nodes whose replica indexes are in `slots`."""
         replica = self.replica
         row = zero_row(replica.versions.length)
         requests = 0
@@ -169,7 +169,7 @@ class Scuttlebutt(Strategy):
         self.send(draft, peer, now)
 
     def _build_digest(self, start: int, count: int, positional: bool) -> Digest:
-        """Return the digest of `count` slots from `start` on, even if it exceeds a datagram."""
+        """Return a digest of `count` versions from index `start` on, however large it is."""
         replica = self.replica
         is_whole = count == replica.versions.length
         row = uninitialized_row(count)
@@ -428,7 +428,7 @@ class Repair(Scuttlebutt):
         self.outbox.append((peer, summary))
 
     def exchange(self, peer: Peer) -> None:
-        """Send a digest, skipping the hashes, to a peer that knows a different set of origins."""
+        """Send a full digest, without comparing hashes first, to a peer that knows other nodes."""
         positional = self.replica.roster_size < self._transfer.portion
         digest = self._build_digest(0, self.replica.versions.length, positional)
         for part in self._split_digest(digest):
@@ -456,7 +456,10 @@ class Repair(Scuttlebutt):
         Scuttlebutt.send(self, draft, peer, now)
 
     def fetch(self, came: int, now: int) -> None:
-        """Record that `came` new origins arrived, and request the next batch if it is due."""
+        """Continue downloading unknown nodes' data, and request the next batch if it is due.
+
+        `came` is the number of new nodes whose data has just arrived.
+        """
         if not self._is_fetching:
             return
         slots = self._transfer.next(came, now)
@@ -546,7 +549,7 @@ TRANSFER_TIMEOUT_PERIODS = 5  # without progress; the peer is then gone, or lack
 
 
 class Transfer:
-    """A batched download of the origins that one peer knows and this node lacks.
+    """A batched download from one peer of the origins (publishing nodes) that this node lacks.
 
     The peer is the node `key` at `peer`. `lacking` maps the key of each missing origin to the time
     of its last request, and `portion` is the size of a batch.
@@ -582,7 +585,10 @@ class Transfer:
             self.lacking.setdefault(keys[draft.start + offset], long_ago)
 
     def next(self, came: int, now: int) -> list[int]:
-        """Record that `came` new origins arrived, and return the slots to request now."""
+        """Return the replica indexes of the nodes whose data should be requested now.
+
+        `came` is the number of new nodes whose data has just arrived.
+        """
         self._awaited -= came
         if came:
             self._progress_at = now
@@ -596,7 +602,7 @@ class Transfer:
         return self._request_batch(now)
 
     def _request_batch(self, now: int) -> list[int]:
-        """Remove the received origins from `lacking`, and return the slots of the next batch."""
+        """Stop waiting for the nodes that have arrived, and return the next batch's indexes."""
         batch: list[int] = []
         for key, asked_at in list(self.lacking.items()):
             slot = self._replica.values.find(key)

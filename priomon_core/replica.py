@@ -44,7 +44,9 @@ IDENTITY_CHECKS = 5  # attempts to verify an identity; datagrams get lost, and a
 
 
 class Replica:
-    """One node's version vector: the latest version that it has of each origin.
+    """One node's version vector: its latest version of the data of each origin (publishing node).
+
+    A slot is an origin's index in the vector.
 
     Attributes:
         own, key: The node's own slot and key.
@@ -94,7 +96,10 @@ class Replica:
         return self.roster_size, self.roster_checksum
 
     def roster_of(self, start: int, count: int) -> tuple[int, int]:
-        """Return the size and checksum of the present origins in `count` slots from `start` on."""
+        """Return the number and checksum of the known, live nodes in a range of the vector.
+
+        The range has `count` entries from index `start` on. Suspected nodes count as live.
+        """
         return table.compute_roster(self.present_in(start, count), self.values.keys, start)
 
     def checksum(self) -> int:
@@ -104,14 +109,14 @@ class Replica:
         return self._checksum
 
     def known(self, key: int) -> int | None:
-        """Return the slot of an origin, or None if the node has no version of it."""
+        """Return the index of the node `key` in the version vector, or None without its data."""
         slot = self.values.find(key)
         if slot is None or not self.versions.cells[slot]:
             return None
         return slot
 
     def interval(self, start: int, count: int) -> Row:
-        """Return a writable view of `count` versions from slot `start` on."""
+        """Return a writable view of `count` versions from index `start` on."""
         if count == self.versions.length:
             return self.versions
         return self.versions.part(start, count)
@@ -126,7 +131,7 @@ class Replica:
         return self.present_in(0, self.versions.length)
 
     def present_in(self, start: int, count: int) -> Row:
-        """Return the part of `present()` that covers `count` slots from `start` on."""
+        """Return `count` versions from index `start` on, with 0 for nodes that died or left."""
         versions = self.interval(start, count)
         if self.withheld is None:
             return versions
@@ -146,7 +151,7 @@ class Replica:
     # Data budgets; see data_budget.py
 
     def pace(self, key: int) -> int:
-        """Return an origin's send interval (ns), or 0 if it is unknown or has no data budget."""
+        """Return the send interval (ns) that a node's data budget imposes; 0 if none is known."""
         if not self.metered:
             return 0
         slot = self.known(key)
@@ -155,7 +160,7 @@ class Replica:
         return send_interval(self.values.budget[slot], self.roster_size, self.metered)
 
     def is_spared(self, key: int) -> bool:
-        """Return whether to avoid contacting an origin because of its data budget."""
+        """Return whether to avoid contacting a node in order to save its monthly data budget."""
         if not self.metered:
             return False
         if self.metered < self.roster_size:  # nodes without a budget can do the work
@@ -175,7 +180,7 @@ class Replica:
     # Attaching other state
 
     def companion(self) -> Row:
-        """Return a new array of zeros, one per slot, that is resized together with `versions`."""
+        """Return a new array with a zero per node, which is resized with the version vector."""
         row = zero_row(self.versions.length)
         self.companions.append(row)
         return row
@@ -284,7 +289,7 @@ class Replica:
             self.has_events = True
 
     def survey(self) -> None:
-        """Recompute the size and checksum of the roster after origins were added or removed."""
+        """Recompute the size and checksum of the set of known nodes after it has changed."""
         self.roster_size, self.roster_checksum = self.roster_of(0, self.versions.length)
         self.metered = 0
         if self.values.has_budgets:
@@ -294,7 +299,7 @@ class Replica:
     # Departed origins
 
     def withhold(self, key: int, departed: bool) -> None:
-        """Set whether an origin has departed. If so, it keeps its values but leaves the roster."""
+        """Set whether a node has died or left. If so, its values are kept but not advertised."""
         slot = self.values.find(key)
         if slot is None:
             return
@@ -318,7 +323,7 @@ class Replica:
         return delta.introductions > 0 or delta.news > 0 or delta.requests > 0
 
     def names_present(self, delta: Delta) -> bool:
-        """Return whether a delta has an entry for an origin that has not departed."""
+        """Return whether a delta has an entry for a node that has not died or left."""
         slots = (slot for slot, entry in enumerate(delta.row, delta.start) if entry)
         return any(not (self.withheld and self.withheld[slot]) for slot in slots)
 
@@ -335,13 +340,13 @@ class Replica:
             slot = -1 if older is None else older[slot]
 
     def admit(self, key: int) -> None:
-        """Accept updates of a forgotten origin again."""
+        """Accept a node's updates again after `forget`."""
         slot = self.values.find(key)
         if slot is not None and self.barred is not None:
             self.barred[slot] = 0
 
     def tidy(self) -> None:
-        """Free the slots of origins that have no version. With fixed slots, this does nothing."""
+        """Remove unused entries from the version vector. This base class does nothing."""
 
     def _clear(self, slot: int) -> None:
         self.versions[slot] = 0
@@ -386,7 +391,10 @@ class LatestValues(Values):
     # Identities
 
     def identity(self, slot: int) -> Identity:
-        """Return the identity in a slot. Raises `LookupError` if only its key is known so far."""
+        """Return the `Identity` of the node at index `slot`.
+
+        Raises `LookupError` if only the node's key is known so far.
+        """
         identity = self._identities[slot]
         if identity is None:
             raise LookupError(f"origin {self.keys[slot]:08x} has not been introduced")
@@ -410,7 +418,7 @@ class LatestValues(Values):
         return self._by_address.get(address)
 
     def set_identity(self, slot: int, identity: Identity) -> None:
-        """Record the identity of the origin in a slot."""
+        """Record the `Identity` (name, generation and address) of the node at index `slot`."""
         if self._identities[slot] != identity:
             self.identity_changes += 1
         self._unindex(slot)
@@ -454,7 +462,7 @@ class LatestValues(Values):
     # Slots
 
     def insert(self, key: int) -> int:
-        """Insert a slot for an origin of which only the key is known, and return it."""
+        """Add a node of which only the key is known, and return the node's index (slot)."""
         slot = bisect_left(self.keys, key)
         self._resize(slot, 1)
         self.keys[slot] = key
@@ -599,7 +607,7 @@ class AgentReplica(Replica):
         return self.latest.identity(slot).address
 
     def home(self, key: int) -> bytes | None:
-        """Return the NAT group of an origin, or None if it is unknown or directly reachable."""
+        """Return the ID of the NAT that a node is behind; None if the node is public or unknown."""
         address = self.peer_of(key)
         if address is None:
             return None
@@ -608,7 +616,7 @@ class AgentReplica(Replica):
     # Adding origins
 
     def slot(self, key: int) -> int | None:
-        """Return an origin's slot, creating it if needed.
+        """Return a node's slot (index in the version vector), adding the node if needed.
 
         Returns None if the origin is refused or the replica is full.
         """
@@ -618,7 +626,7 @@ class AgentReplica(Replica):
         return slot
 
     def introduce(self, identity: Identity) -> int | None:
-        """Record an identity that another node sent, and return its slot.
+        """Record a received node `Identity`, and return the node's index in the version vector.
 
         Returns None for this node itself, a refused origin, a known key with a different identity,
         or an old generation, and if the replica is full.
@@ -656,7 +664,7 @@ class AgentReplica(Replica):
         return slot
 
     def doubt(self, key: int) -> None:
-        """Schedule a check of an origin's identity, because it sent from an unexpected address."""
+        """Plan to ask a node to confirm its `Identity`, after a message from an unusual address."""
         if len(self.contested) < MAX_EVENTS:
             self.contested.setdefault(key, IDENTITY_CHECKS)
 

@@ -287,7 +287,7 @@ def compute_roster(versions: Row, keys: LongRow, start: int) -> tuple[int, int]:
 
 
 def count_common(versions: Row, others: LongRow) -> int:
-    """Count the slots that are non-zero in both rows."""
+    """Count the indexes at which both arrays are non-zero."""
     cells = versions.cells
     other_cells = others.cells
     count = 0
@@ -444,7 +444,7 @@ def drop_superseded(versions: Row, younger: Row, out: Row) -> int:
 
 
 def hash_version(key: int, version: int) -> int:
-    """Return the 32-bit hash of an origin at a version."""
+    """Return a 32-bit hash of a node's key and a version number."""
     mixed = (key + version * _GOLDEN_RATIO) & _MASK_32
     mixed = ((mixed ^ (mixed >> 16)) * _MIX_1) & _MASK_32
     mixed = ((mixed ^ (mixed >> 15)) * _MIX_2) & _MASK_32
@@ -582,7 +582,7 @@ class Values:
     # Implemented by subclasses
 
     def publish(self, slot: int, version: int, changes: Sequence[Change], now: int) -> None:
-        """Record that the origin in `slot` publishes `changes` as `version` at `now` (ns)."""
+        """Record that the node at index `slot` publishes `changes` as `version` at `now` (ns)."""
         raise NotImplementedError
 
     def store(self, slot: int, update: Update, now: int, base: int | None = None) -> None:
@@ -602,13 +602,13 @@ class Values:
         raise NotImplementedError
 
     def identity(self, slot: int) -> Identity:
-        """Return the identity of the origin in a slot."""
+        """Return the `Identity` (name, generation and address) of the node at index `slot`."""
         raise NotImplementedError
 
     # Lookups
 
     def find(self, key: int) -> int | None:
-        """Return the slot of an origin, or None if it has none."""
+        """Return the index (slot) of the node with this key, or None if the key is unknown."""
         slot = bisect_left(self.keys, key)
         if slot < len(self.keys) and self.keys[slot] == key:
             return slot

@@ -152,7 +152,7 @@ class Tree(Strategy):
         return self._repair.seeks(now) and self._intervals.may_search(now)
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Send a pulse if this node is the root, advertise the pulse, and maintain the links."""
+        """Send the tree's heartbeat if this node is the root, advertise it, and maintain links."""
         if self._is_near_slow_line or self.congestion.is_active:
             self._adapt_to_slow_lines(now)
         if self._intervals.own or self._is_near_slow_line:
@@ -185,7 +185,7 @@ class Tree(Strategy):
         self._repair.greet(peer, now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Ask a peer for newer versions of the origins in `slots`."""
+        """Ask a peer for newer versions of the nodes whose replica indexes are in `slots`."""
         self._repair.request(slots, peer, key, now)
 
     def flush(self, now: int) -> None:
@@ -318,7 +318,7 @@ class Tree(Strategy):
     def _receive_comparison(
         self, message: Message, source: Peer, link: Link | None, now: int
     ) -> None:
-        """Handle any message other than a push."""
+        """Handle an anti-entropy message, in which nodes compare versions and repair gaps."""
         nearest = link or self._parent
         self._repair.is_shared = nearest is not None and self._shares_roster(nearest)
         self._repair.receive(message, source, now)
@@ -372,7 +372,7 @@ class Tree(Strategy):
             link.invalidate_sync()
 
     def _shares_roster(self, link: Link) -> bool:
-        """Return whether a neighbour knows the same origins, as far as this node can tell."""
+        """Return whether a neighbour appears to know the same set of nodes (roster) as this one."""
         if link.roster_checksum < 0:
             return self._repair.is_stable()
         return link.roster_checksum == self.replica.roster_checksum
@@ -501,7 +501,7 @@ class Tree(Strategy):
     # The shape of the tree
 
     def _pulse_if_root(self, now: int) -> None:
-        """Become the root if the old one is gone. As the root, send a pulse if one is due."""
+        """Become the root if the old root is gone. As the root, send a heartbeat (pulse) if due."""
         was_root = self._heartbeat.is_root()
         if not self._heartbeat.check_root(self.departed, now):
             return
@@ -546,7 +546,7 @@ class Tree(Strategy):
         self._prune(children[-1])
 
     def _offer_to(self, peers: Sequence[Peer], compares: bool = True) -> None:
-        """Advertise this node's pulse to peers, and ask for theirs.
+        """Advertise this node's tree root and distance to it (its pulse), and ask for the peers'.
 
         With `compares`, the same message also starts an anti-entropy exchange if one is due.
         """
@@ -558,7 +558,7 @@ class Tree(Strategy):
             self.outbox.append((peer, summary))
 
     def _needs_parent(self, now: int) -> bool:
-        """Return whether the node is not in a tree, or its pulse is overdue."""
+        """Return whether the node is not in a tree, or the root's heartbeat is overdue."""
         if not self.links:
             return True
         if self._parent is None and (self._intervals.is_leaf or not self._heartbeat.is_root()):
@@ -589,7 +589,7 @@ class Tree(Strategy):
         return degree - used
 
     def _offered_pulse(self, peer_root: int) -> Pulse:
-        """Return the pulse to advertise to a non-neighbour whose root is `peer_root`.
+        """Return the heartbeat (pulse) to advertise to a non-neighbour whose root is `peer_root`.
 
         A node without a free link reports `NO_FREE_LINK_HOPS`. A NAT relay always accepts a node
         from another tree, because that tree may have no other route to the rest of the cluster.
@@ -670,12 +670,12 @@ class Tree(Strategy):
                 self._repair.compare(link.peer, firm=True)
 
     def _set_pulse_period(self) -> None:
-        """Expect one pulse per period, or per send interval if the parent's link is metered."""
+        """Expect one root heartbeat per gossip period, or fewer if a data budget requires that."""
         interval = self._intervals.own if self._parent is None else self._parent.interval
         self._heartbeat.period = max(self._period, interval)
 
     def _receive_offer(self, message: Summary, peer: Peer, now: int) -> None:
-        """Handle a pulse that a peer advertises.
+        """Handle a pulse (a tree root's heartbeat) that a peer advertises.
 
         If it is better than this node's pulse, adopt it or request a link to the peer. If it is
         worse, reply with this node's pulse.
@@ -705,13 +705,13 @@ class Tree(Strategy):
         return self._needs_parent(now) and self._early_sends.try_acquire(now)
 
     def _is_better(self, offered: Pulse, sender: int, now: int) -> bool:
-        """Return whether the pulse from the node `sender` offers a better root or path."""
+        """Return whether the heartbeat (pulse) from `sender` offers a better tree root or path."""
         if self.replica.is_spared(sender):
             return False
         return self._heartbeat.is_better(offered, self._parent is not None, self.departed, now)
 
     def _receive_pulse(self, pulse: Pulse, link: Link, now: int) -> None:
-        """Handle a pulse that arrived over a link."""
+        """Handle a pulse (the root's heartbeat) that arrived over a tree link."""
         own = self._heartbeat.pulse
         is_same_root = pulse.root == own.root
         if link is self._parent and is_same_root:
@@ -837,7 +837,7 @@ class Tree(Strategy):
             self._forward(push, link, is_latest, now)
 
     def _forward(self, push: Push, link: Link, is_latest: bool, now: int) -> None:
-        """Pass on the updates of a push that brought no new pulse."""
+        """Forward the updates of a `Push` that brought no new heartbeat from the root."""
         if link is not self._parent:  # updates from below wait for the next push to the parent
             if link.group is None and self._repair.is_stable():
                 self._heartbeat.note_child_update(now)
@@ -1036,7 +1036,7 @@ class Tree(Strategy):
             self._send(push, link, is_last)
 
     def _send(self, push: Push, link: Link, with_pulse: bool = True) -> None:
-        """Add an ack to a push, add the pulse if the recipient is a child, and send the push."""
+        """Send a `Push` with an ack added, and with the root's heartbeat if it goes to a child."""
         push.got = link.expected
         push.size += varint_size(push.got)
         if push.missing:
@@ -1162,7 +1162,7 @@ class LinkIntervals:
         return not self.own or self._search_backoff.try_now(self.own, now)
 
     def is_due(self, link: Link, now: int) -> bool:
-        """Return whether this pulse should carry all updates to a metered child.
+        """Return whether a child with a data budget is due all updates with this heartbeat.
 
         This is always false on an unmetered parent, because its metered leaves poll it instead. The
         margin of a quarter interval allows for pulses that arrive early.

@@ -127,7 +127,7 @@ class UpdateLog:
         return first_above(self.numbers, self.count, number)
 
     def vacate(self, slot: int, by: int) -> None:
-        """Adjust the records after a slot was inserted or removed; see `PeerGroup.vacate`."""
+        """Renumber the records' node indexes (slots) after a node was inserted or removed."""
         count = self.count
         self.count = 0
         for index in range(count):
@@ -224,7 +224,7 @@ class PeerGroup:
                 log.append(entries.slots[index], entries.before[index], link, 0)
 
     def log_delta(self, delta: Row, start: int) -> None:
-        """Log the updates that the node is about to apply from a delta row at slot `start`."""
+        """Log the updates that the node is about to apply from a delta that begins at `start`."""
         log = self._unsent_with_space(0)
         entries = delta.cells
         versions = self._versions.cells
@@ -247,7 +247,7 @@ class PeerGroup:
                     log.previous[index] = delta.cells[i]
 
     def vacate(self, slot: int, by: int) -> None:
-        """Adjust the logs after a slot was inserted (`by` 1), cleared (0) or removed (-1)."""
+        """Adjust the logs after a node was inserted (`by` 1), cleared (0) or removed (-1)."""
         self.unsent.vacate(slot, by)
         self.unacked.vacate(slot, by)
 

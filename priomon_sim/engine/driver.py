@@ -262,7 +262,9 @@ class Driver:
             self._start_timer(index)
 
     def _create_node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
-        """Create the generation of node `index` that occupies `slot`, with an empty replica.
+        """Create a freshly started instance of node `index`, which has no data yet.
+
+        `slot` is the instance's index in the table of all node generations.
 
         Its first gossip round starts after `phase` ns, or at a random time if `phase` is None.
         """
@@ -327,7 +329,7 @@ class Driver:
         return {metric.name: value for metric, value in zip(self._metrics, row, strict=True)}
 
     def true_values(self) -> NDArray[np.float64]:
-        """Return every node's latest sample, float64 [nodes, metrics]; NaN if it has none yet."""
+        """Return the latest samples, a row per node and a column per metric; NaN for none yet."""
         starts = np.array([*self._series_starts])
         taken = np.array(self.samples)
         rows = self._all_series[starts[:-1] + (taken - 1) % np.diff(starts)]
@@ -574,7 +576,7 @@ class Driver:
         return total
 
     def sample_counts(self) -> NDArray[np.int64]:
-        """Return the numbers of published and filtered samples, int64 [nodes, metrics, 2]."""
+        """Return the (published, filtered) sample counts, indexed by node and then by metric."""
         counts = self._past_sample_counts.copy()
         row = LongRow(counts.size, counts)
         for index, node in enumerate(self.nodes):

@@ -83,7 +83,7 @@ class PublicationLog(Values):
         self._grow(INITIAL_VERSIONS)
 
     def find(self, key: int) -> int | None:
-        """Return the slot of the origin with this key, or None."""
+        """Return the index (slot) of the node with this key, or None."""
         return self._slots.get(key)
 
     def publish(self, slot: int, version: int, changes: Sequence[Change], now: int) -> None:
@@ -148,7 +148,7 @@ class PublicationLog(Values):
         self._levels = LongRow(self.levels.size, self.levels)
 
     def store(self, slot: int, update: object, now: int, base: int | None = None) -> None:
-        """Do nothing, because the origin has already put this publication in the log."""
+        """Do nothing, because the publishing node has already put the update in this shared log."""
 
     def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
         """Return (metric, quantised value) for each metric changed in (`since`, `version`]."""
@@ -168,5 +168,5 @@ class PublicationLog(Values):
         return times
 
     def identity(self, slot: int) -> Identity:
-        """Return the identity of the origin in `slot`."""
+        """Return the `Identity` (name, generation and address) of the node at index `slot`."""
         return self.identities[slot]

@@ -109,10 +109,10 @@ class Traffic:
 
 
 class DeliveryLog:
-    """A log of the messages that gave a node a new version of a tracked origin.
+    """A log of the messages that delivered updates from a sample of nodes, the tracked origins.
 
-    `tracks` lists the slots of the tracked origins. `held`, int32 [nodes, tracks], contains each
-    node's current version of each tracked origin, and the log keeps it up to date. When the buffer
+    The argument `tracks` lists the replica indexes of those origins. `held[i, j]` is node i's
+    current version of the j-th tracked origin, and the log keeps `held` up to date. When the buffer
     is full or flushed, `consume` receives the buffered rows in time order: (at, observer, source,
     version, track, previous version).
     """
@@ -131,7 +131,7 @@ class DeliveryLog:
         self._count = 0
 
     def record(self, now: int, observer: int, source: int, versions: Row) -> None:
-        """Log each tracked origin whose version at `observer` was changed by a message."""
+        """Log the updates of tracked nodes that a message has just delivered to `observer`."""
         tracks, held, cells = self._tracks.cells, self._held.cells, self._cells.cells
         first = observer * self._tracks.length
         for track in range(self._tracks.length):

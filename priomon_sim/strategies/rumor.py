@@ -52,7 +52,7 @@ class Rumor(Strategy):
         self.deadline = 0
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Run anti-entropy with each peer if it is due, and push all hot updates."""
+        """Run anti-entropy with each peer if due, and push the updates that are still spreading."""
         compare = self._repair.due(False)
         for peer in peers:  # the failure detector uses this first message as its probe
             if compare:
@@ -66,14 +66,14 @@ class Rumor(Strategy):
         self._repair.greet(peer, now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Request newer versions of the origins in `slots` from another node.
+        """Ask a peer for newer versions of the nodes whose replica indexes are in `slots`.
 
         `key` identifies that node, and `peer` is its address.
         """
         self._repair.request(slots, peer, key, now)
 
     def flush(self, now: int) -> None:
-        """Push the hot updates, except those of low priority."""
+        """Push the updates that are still spreading, except those of low priority."""
         self._push_periodic(Priority.MEDIUM, self.choose(), now)
 
     def published(self, now: int) -> None:
@@ -99,7 +99,7 @@ class Rumor(Strategy):
         self.deadline = now + self._interval
 
     def _push(self, lowest: Priority, peers: Sequence[Peer], now: int) -> None:
-        """Push the hot updates of priority `lowest` or higher to each peer."""
+        """Push the still spreading updates of priority `lowest` or higher to each peer."""
         flow = self._flow
         since = flow.number
         hot = flow.pending(self._hot_log, lowest, now, not self._repair.is_stable())
