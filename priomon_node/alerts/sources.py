@@ -68,10 +68,11 @@ class AlertSource(Protocol):
         """Return the conditions that hold now. This is called once a second."""
 
     def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
-        """Return why an incident that `problems` did not return has ended, or None if unknown.
+        """Return why an incident has ended, or None if that is unknown.
 
-        The incident may have been reported by another agent, or before a restart. Missing data is
-        unknown, never `Reason.RECOVERED`. Return `Reason.DELETED` if the subject does not exist.
+        This is called for incidents that `problems` no longer lists. They may have been reported by
+        another agent, or before a restart. If data is missing, return None rather than
+        `Reason.RECOVERED`. Return `Reason.DELETED` if the subject does not exist.
         """
 
     def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:

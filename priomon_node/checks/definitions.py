@@ -207,7 +207,11 @@ def _require_printable(raw: RawValue) -> None:
 
 
 def _to_raw_value(value: object, is_item: bool = False) -> RawValue:
-    """Wrap a JSON value as if it came from a file. No key accepts a mapping or nested lists."""
+    """Convert a JSON value to the form in which the parser of settings files returns values.
+
+    Mappings and nested lists become empty mappings, which every check option rejects. `is_item` is
+    True for an element of a list.
+    """
     if isinstance(value, list | tuple) and not is_item:
         return RawValue([_to_raw_value(item, is_item=True) for item in value], "")
     return RawValue({} if isinstance(value, dict | list) else str(value), "")

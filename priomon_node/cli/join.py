@@ -51,7 +51,7 @@ RETRY_SECONDS = 0.5
 FULL_SIZE_ATTEMPTS = 4  # before falling back to a short request, and again before an MTU warning
 
 REPLACE_OPTION = click.Option(
-    ["--replace"], is_flag=True, help="Leave the cluster that this machine is in now."
+    ["--replace"], is_flag=True, help="Leave the current cluster to join the new one."
 )
 
 

@@ -92,7 +92,7 @@ class Request:
         )
 
     def decrypt_response(self, response: bytes) -> Document | None:
-        """Return the document in a response, or None if its sender does not know the code."""
+        """Return a response's content, or None if its sender lacks the invitation code."""
         header = response[: 1 + PUBLIC_LENGTH]
         public = header[1:]
         try:
