@@ -3,7 +3,7 @@
     inactive -> pending     when the condition holds
     pending  -> firing      when it has held for the rule's wait time
     firing   -> resolved    when it no longer holds
-    resolved -> inactive    after an hour
+    resolved -> inactive    after an hour, once its resolution has been sent
 
 An inactive alert takes no memory. While a condition cannot be evaluated, because the machine is
 down or this agent is restarting, a firing alert keeps firing. A pending alert survives a gap of
@@ -99,7 +99,8 @@ def advance_alerts(
         reason = end_reasons.get(incident)
         is_short_gap = now - alert.last_held <= MAX_GAP_NS
         if alert.state == "resolved":
-            if now - alert.ended_at < KEEP_RESOLVED_NS:
+            # The delay of an unsent resolution counts from `last_held`, so that must be kept.
+            if incident in reported or now - alert.ended_at < KEEP_RESOLVED_NS:
                 alerts[incident] = alert
         elif reason is None:
             if alert.state == "firing" or is_short_gap:

@@ -93,6 +93,22 @@ def test_cluster_wide_alert_is_sent_once_and_resolved_once_across_restarts(site)
     assert site.titles == [BROKEN, FIXED]
 
 
+@pytest.mark.verify
+def test_long_suspend_does_not_extend_the_resolve_delay_of_a_flapping_alert(site):
+    for clear_seconds in (75, 135, 20):  # the third resolution is due after 240 s
+        site.states[JOB] = "critical"
+        site.wait(8)
+        site.states[JOB] = "ok"
+        site.wait(clear_seconds)
+    assert site.titles == [BROKEN, FIXED, BROKEN, FIXED, BROKEN]
+    site.loop.now += 2 * 3600
+    site.states[JOB] = None  # the data from before the suspend is out of date
+    site.wait(30)
+    site.states[JOB] = "ok"
+    site.wait(90)
+    assert site.titles[5:] == [FIXED]
+
+
 def test_cluster_wide_alert_names_no_machine_in_messages_and_notices(site):
     site.states[JOB] = "critical"
     site.wait(8)
