@@ -197,7 +197,10 @@ def _format_number(number: float) -> str:
 
 @lru_cache(maxsize=1024)  # most nodes share a few descriptions, and so share their Metric objects
 def parse_description(text: str) -> Description:
-    """Parse a description. Raises `SettingError` if it is invalid or too long."""
+    """Parse the text that lists a node's metrics and tags.
+
+    Raises `SettingError` if the text is invalid or too long.
+    """
     size = len(text.encode())
     if size > MAX_DESCRIPTION_BYTES:
         raise SettingError(

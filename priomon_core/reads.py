@@ -245,7 +245,7 @@ class Read:
         return drawn
 
     def outcome(self, number: int, now: int) -> Outcome:
-        """Return the outcome of ending the read now."""
+        """Return the result of the read from the answers received so far."""
         answers = tuple(self.answers.values())
         met = self.missing <= 0
         result = max((self.own, *answers), key=lambda reading: reading.version)

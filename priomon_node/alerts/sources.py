@@ -195,7 +195,7 @@ class Sources:
         return rule_for(machine, candidates, incident.subject.name)
 
     def end_reason(self, incident: Incident, was_seen: bool) -> Reason | None:
-        """Return why an incident without a finding has ended, or None if that is unknown.
+        """Return why an incident that its source no longer reports has ended, or None if unknown.
 
         `was_seen` says whether this agent has itself seen the incident's condition hold.
         """

@@ -23,7 +23,7 @@ class LastRun(NamedTuple):
 
 
 class LastRunFile:
-    """The file history.json in `folder`. Its methods may block."""
+    """Reads and writes the file history.json in `folder`. Its methods may block on the disk."""
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / "history.json"

@@ -191,7 +191,7 @@ def test_agent_resumes_from_a_released_state_directory(release: Path, tmp_path: 
     assert [name for name in left if re.search("damaged|aside", name)] == []
 
 
-def test_released_datagrams_are_accepted_or_reported_as_too_old(
+def test_datagrams_of_earlier_releases_are_accepted_or_reported_as_too_old(
     release: Path, tmp_path: Path
 ) -> None:
     port = free_ports(2)

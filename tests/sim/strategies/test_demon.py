@@ -63,7 +63,7 @@ def test_exchange_makes_both_sides_equal(known: tuple[list[int], list[int]]) -> 
 
 
 @given(version_pairs())
-def test_message_sizes_match_their_records_counters_and_names(
+def test_message_size_is_the_sum_of_its_record_counter_and_name_sizes(
     known: tuple[list[int], list[int]],
 ) -> None:
     a, b = known

@@ -279,7 +279,7 @@ def test_grid_yields_each_combination_once(sizes: list[int]) -> None:
 
 
 @given(st.lists(st.integers(1, 4), min_size=1, max_size=4))
-def test_either_section_yields_the_points_of_each_set_in_order(sizes: list[int]) -> None:
+def test_sweep_key_either_concatenates_the_points_of_its_alternatives(sizes: list[int]) -> None:
     assert points_of({"either": [grid([size]) for size in sizes]}) == [
         (value,) for size in sizes for value in range(size)
     ]
