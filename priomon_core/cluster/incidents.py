@@ -154,7 +154,7 @@ class RecordState(StrEnum):
 
     @property
     def is_firing(self) -> bool:
-        """Whether the notification recipients were definitely told that the incident is firing."""
+        """Whether a notification that the incident is firing was definitely sent."""
         return self in (RecordState.FIRING, RecordState.UNOWNED)
 
 
@@ -207,7 +207,7 @@ def open_incidents(node: HasStores, now: int) -> dict[str, Entry]:
 
 
 class NotificationLog:
-    """A shared log of what one audience (group of recipients) was told about each incident.
+    """A shared log of the notifications sent to one audience (group of recipients).
 
     Methods identify incidents by their keys.
     """
@@ -227,7 +227,7 @@ class NotificationLog:
         }
 
     def get(self, incident: str, now: int) -> IncidentRecord:
-        """Return what the recipients were last told about an incident."""
+        """Return the record of the last notification about an incident."""
         return parse_record(self._record(incident, now))
 
     def record(

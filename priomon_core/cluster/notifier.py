@@ -22,7 +22,7 @@ subject of the whole cluster, a majority must confirm that it is not cut off its
 *Resolutions.* A resolution is sent after the condition has been clear for `RESOLVE_DELAY_NS`. The
 delay doubles each time the incident comes back, which limits flapping. Before it checks for a
 majority, the sender announces the resolution to the cluster. If the sender then disappears and the
-incident fires again, the others know that users may have been told it was resolved, and notify them
+incident fires again, the others know that users may have received a resolution, and notify them
 again.
 
 *Owners.* The node that sent a notification owns the incident and sends its resolution. This keeps

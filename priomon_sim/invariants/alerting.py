@@ -171,7 +171,7 @@ class Recipients:
         """Check a delivered notification against the real faults.
 
         `unrecorded` means that the sender is cut off from the majority of the nodes, and therefore
-        cannot tell them that the notification was sent.
+        cannot share the record that the notification was sent.
         """
         self.result.counts["messages"] += 1
         for incident, firing in changes:
