@@ -95,6 +95,8 @@ MASS_FAILURE = 10  # this many new or undecided incidents of one rule are a mass
 RESOLVE_DELAY_NS = 60 * SECOND
 MAX_DOUBLINGS = 5  # RESOLVE_DELAY_NS doubles at most this often, to 32 minutes
 RESOLVE_WINDOW_NS = 60 * SECOND  # resolutions that fall due within this time share a message
+# The delay of a resolution keeps running while the incident's state is unknown for up to this long.
+MAX_UNKNOWN_NS = 20 * SECOND
 
 # An incident is adopted this long after its owner disappeared. By then, a node that is cut off has
 # noticed it.
@@ -151,6 +153,7 @@ class Notifier:
         # When this node's evaluation began to differ from the record.
         self._differs_since: dict[Change, int] = {}
         self._ownerless_since: dict[str, int] = {}  # by incident
+        self._unknown_since: dict[str, int] = {}  # by incident, while its resolution is delayed
         self._adoptable_since: int | None = None
 
     def due_changes(
@@ -297,7 +300,7 @@ class Notifier:
             for incident, record in records.items()
             if record.writer not in alive
         }
-        differs_since: dict[Change, int] = {}
+        differs_since = self._interrupted_resolutions(evaluations, now)
         differences = []
         withdrawn = []
         for incident, firing in evaluations.items():
@@ -334,6 +337,25 @@ class Notifier:
         if withdrawn:
             self.log.withdraw(withdrawn, now)
         return differences
+
+    def _interrupted_resolutions(
+        self, evaluations: Mapping[str, bool | None], now: int
+    ) -> dict[Change, int]:
+        """Return the start times of the delayed resolutions whose state is briefly unknown.
+
+        The state of a check, for example, is unknown for seconds whenever a probing machine dies.
+        If each such gap restarted the delay, frequent gaps would hold the resolution back forever.
+        """
+        self._unknown_since = {
+            incident: self._unknown_since.get(incident, now)
+            for incident, firing in self._differs_since
+            if not firing and evaluations.get(incident, False) is None
+        }
+        return {
+            (incident, False): self._differs_since[incident, False]
+            for incident, since in self._unknown_since.items()
+            if now - since <= MAX_UNKNOWN_NS
+        }
 
     def _needs_reminder(
         self, incident: str, record: Entry | None, worse: Container[str], now: int

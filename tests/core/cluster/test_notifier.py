@@ -8,6 +8,7 @@ from priomon_core.cluster.incidents import CLUSTER, AlertDetails, NotificationLo
 from priomon_core.cluster.notifier import (
     LEASE_PREFIX,
     LEASE_TIME_NS,
+    MAX_UNKNOWN_NS,
     REMINDER_INTERVAL_NS,
     REMINDER_STARTUP_DELAY_NS,
     RESOLVE_DELAY_NS,
@@ -237,6 +238,34 @@ def test_nodes_that_disagree_on_a_rule_send_no_contradictory_notifications() -> 
 
 
 @pytest.mark.verify
+def evaluate_for(inbox, seconds, firing):
+    inbox.rules = lambda name: {"disk n1": firing}
+    inbox.run(seconds)
+
+
+def test_resolution_is_sent_although_the_state_is_often_briefly_unknown() -> None:
+    inbox = settled(3)
+    evaluate_for(inbox, 10, True)
+    for _ in range(2):
+        evaluate_for(inbox, 25, False)
+        evaluate_for(inbox, 3, None)
+    assert inbox.changes == [("disk n1", True)]
+    evaluate_for(inbox, 10, False)
+    assert inbox.changes == [("disk n1", True), ("disk n1", False)]
+
+
+@pytest.mark.parametrize(("seconds", "firing"), [(MAX_UNKNOWN_NS // SECOND + 5, None), (1, True)])
+def test_long_unknown_state_or_relapse_restarts_the_resolution_delay(seconds, firing) -> None:
+    inbox = settled(3)
+    evaluate_for(inbox, 10, True)
+    evaluate_for(inbox, 50, False)
+    evaluate_for(inbox, seconds, firing)
+    evaluate_for(inbox, 55, False)
+    assert inbox.changes == [("disk n1", True)]
+    evaluate_for(inbox, 10, False)
+    assert inbox.changes == [("disk n1", True), ("disk n1", False)]
+
+
 def test_flapping_incident_causes_few_notifications() -> None:
     inbox = settled(5)
     fires = False
