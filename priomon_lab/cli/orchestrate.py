@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
 DEFAULT_PORT = 4000
+DEFAULT_SCENARIOS = Path("scenarios")  # need not exist, unlike a directory that the user names
 
 
 @click.command(
@@ -72,9 +73,7 @@ Examples:
 @click.option(
     "--scenarios",
     type=click.Path(path_type=Path, exists=True, file_okay=False),
-    default="scenarios",
-    show_default=True,
-    help="Directory of scenarios to choose from.",
+    help=f"Directory of scenarios to choose from. [default: {DEFAULT_SCENARIOS}]",
 )
 @click.option(
     "--results",
@@ -91,7 +90,7 @@ def orchestrate(
     tls_certificate: Path | None,
     tls_key: Path | None,
     no_auth: bool,
-    scenarios: Path,
+    scenarios: Path | None,
     results: Path,
 ) -> None:
     """Serve a web UI for runs on real agents.
@@ -151,7 +150,8 @@ def orchestrate(
         stop, events = asyncio.Event(), EventSource()
         for signal_number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(signal_number, stop.set)
-        app = create_app(runs, scenarios, results, events, Tokens() if no_auth else tokens)
+        folder = scenarios or DEFAULT_SCENARIOS
+        app = create_app(runs, folder, results, events, Tokens() if no_auth else tokens)
         publisher = asyncio.create_task(publish_progress(runs, events))
 
         def announce(bound: object) -> None:

@@ -57,6 +57,17 @@ def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
         assert [(run.mode, run.status) for run in store.runs()] == [("live", "interrupted")]
 
 
+def test_server_starts_without_a_scenarios_folder(orchestrating, tmp_path):
+    with (
+        orchestrating(tmp_path) as process,
+        closing(HTTPConnection("127.0.0.1", process.port)) as client,
+    ):
+        client.request("GET", "/start", headers={"Accept": "text/html"})
+        assert b"There is no scenario in <code>scenarios</code>" in client.getresponse().read()
+        process.send_signal(signal.SIGTERM)
+        assert process.wait(WAIT_SECONDS) == 0
+
+
 def test_token_file_protects_the_api(orchestrating: Orchestrating, folder: Path) -> None:
     (folder / "token").write_text("s3cret")
     (folder / "token").chmod(0o600)
@@ -83,6 +94,7 @@ def test_token_file_protects_the_api(orchestrating: Orchestrating, folder: Path)
             2,
             "is reachable from other machines and needs a token",
         ),
+        (["--scenarios", "nowhere"], 2, "'nowhere' does not exist"),
         (["--http", "localhost:http"], 2, "expected host:port"),
         (["--agents", "a:b:c", "--token-file", "x"], 2, "expected host:port"),
         (["--token-file", "nowhere"], 1, "cannot read the token file nowhere"),
