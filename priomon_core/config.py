@@ -170,8 +170,9 @@ class GossipSettings:
     degree: int = setting(
         8,
         "links",
-        "tree only: maximum number of links per node, further limited to log2 of the cluster "
-        "size. Fewer links spread the load more evenly; more links shorten the lag.",
+        "tree only: maximum number of links per node. Small clusters use fewer: 3 below 32 nodes, "
+        "and one more for each doubling. Fewer links spread the load more evenly; more links "
+        "shorten the lag.",
     )
 
     def __post_init__(self) -> None:

@@ -9,8 +9,8 @@ notices:
 
 A reply never requests another reply.
 
-Legacy agents (0.1.0 and older) predate notices. They are recognised by the first byte of their
-datagrams.
+Legacy agents, which are the early builds of 0.1.0, predate notices. They are recognised by the
+first byte of their datagrams.
 """
 
 from __future__ import annotations

@@ -226,8 +226,8 @@ class Measure(Settings):
     after: OrAuto[Duration] = yaml_default("auto")
     """The length of the warm-up, rounded up to the next probe.
 
-    Rates and percentiles exclude it. auto: until traffic and lag have settled, but at most until
-    the first fault; 0 s: no warm-up. Default: auto.
+    Rates and percentiles exclude it. auto: until the cluster has converged and its traffic is
+    stable, but at most half of the time before the first fault; 0 s: no warm-up. Default: auto.
     """
     every: PositiveDuration = yaml_default("900 ms")
     """The interval between probes, which inspect all nodes.
