@@ -11,6 +11,12 @@ from typing import IO, Any
 import pytest
 from hypothesis import settings
 
+from tests.support.agent_process import NO_INSPECTION
+
+# No agent that inherits this environment inspects the test machine. A test of the health collectors
+# uses `FakeHost` or `start_inspecting_agent`, which inspect a directory instead.
+os.environ.update(NO_INSPECTION)
+
 # No deadline, so that slow machines pass. No randomness, so that results are reproducible.
 settings.register_profile("priomon", deadline=None, derandomize=True)
 settings.load_profile("priomon")

@@ -13,6 +13,7 @@ import pytest
 
 from priomon_core import __version__
 from tests.released.make import last_release
+from tests.support.agent_process import NO_INSPECTION
 from tests.support.waiting import WAIT_SECONDS
 
 pytestmark = pytest.mark.packages
@@ -131,7 +132,7 @@ def test_debian_packages_leave_nothing_behind(tmp_path: Path) -> None:
     trial = [*isolated, "bash", "-euc", TRIAL, str(tmp_path), package(f"_{architecture}.deb")]
     done = subprocess.run(
         trial,
-        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
+        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"} | NO_INSPECTION,
         capture_output=True,
         text=True,
         timeout=WAIT_SECONDS,

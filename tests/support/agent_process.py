@@ -25,10 +25,12 @@ os.setsid()
 fcntl.ioctl(0, termios.TIOCSCTTY, 0)
 os.execv(sys.executable, [sys.executable, *sys.argv[1:]])
 """
-# The current environment without any of PrioMon's variables.
-UNCOMMON = {name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")}
 # Keeps an agent from inspecting, and alerting on, the test machine's containers, units and disks.
 NO_INSPECTION = {"PRIOMON_DISABLE_HEALTH": "all"}
+# The environment for subprocesses: the current one, with no PrioMon setting but `NO_INSPECTION`.
+UNCOMMON = {
+    name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")
+} | NO_INSPECTION
 
 
 class Running:
@@ -56,7 +58,7 @@ class Running:
                 stdin=terminal,
                 stdout=log,
                 stderr=log,
-                env=UNCOMMON | NO_INSPECTION | (environment or {}),
+                env=UNCOMMON | (environment or {}),
             )
 
     @property

@@ -19,7 +19,7 @@ import pytest
 from priomon_node.network import invitations
 from priomon_node.network.handshake import SECRET_LENGTH, encode_code
 from priomon_node.state import replace_file
-from tests.support.agent_process import NO_INSPECTION, UNCOMMON
+from tests.support.agent_process import UNCOMMON
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
@@ -48,20 +48,16 @@ class Machine:
         self.url = f"http://127.0.0.1:{free_port()}"
         self.log: list[str] = []
         self.process: subprocess.Popen[str] | None = None
-        self.environment = (
-            UNCOMMON
-            | NO_INSPECTION
-            | {
-                "PYTHONPATH": str(ROOT),
-                "PYTHONDONTWRITEBYTECODE": "",  # compiling takes most of an emulated start
-                "CONFIGURATION_DIRECTORY": str(self.config),
-                "STATE_DIRECTORY": str(self.folder / "state"),
-                "PRIOMON_NAME": name,
-                "PRIOMON_BIND": self.address,
-                "PRIOMON_HTTP": self.url.removeprefix("http://"),
-                "no_proxy": "127.0.0.1",
-            }
-        )
+        self.environment = UNCOMMON | {
+            "PYTHONPATH": str(ROOT),
+            "PYTHONDONTWRITEBYTECODE": "",  # compiling takes most of an emulated start
+            "CONFIGURATION_DIRECTORY": str(self.config),
+            "STATE_DIRECTORY": str(self.folder / "state"),
+            "PRIOMON_NAME": name,
+            "PRIOMON_BIND": self.address,
+            "PRIOMON_HTTP": self.url.removeprefix("http://"),
+            "no_proxy": "127.0.0.1",
+        }
 
     def _start(self, *arguments: str) -> subprocess.Popen[str]:
         # Under Wine, Python cannot use a file as its standard output.

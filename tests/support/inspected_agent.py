@@ -22,12 +22,22 @@ if {is_quick}:
 """
 
 
-def start_inspecting_agent(root: Path, name: str, *options: str, is_quick: bool = False) -> Running:
+def start_inspecting_agent(
+    root: Path,
+    name: str,
+    *options: str,
+    is_quick: bool = False,
+    environment: dict[str, str] | None = None,
+) -> Running:
     """Start an agent that sees `root` as /. With `is_quick`, it inspects twice a second."""
     root.mkdir(exist_ok=True)
     (root / "sitecustomize.py").write_text(HOOK.format(root=str(root), is_quick=is_quick))
-    environment = {"PYTHONPATH": str(root), "PRIOMON_DISABLE_HEALTH": "none"}
-    return Running(root, name, *options, environment=environment)
+    defaults = {
+        "PYTHONPATH": str(root),
+        "PRIOMON_DISABLE_HEALTH": "none",
+        "DOCKER_HOST": "",  # an inherited value would name a socket outside `root`
+    }
+    return Running(root, name, *options, environment=defaults | (environment or {}))
 
 
 def report_as_root_service(root: Path, items, busiest=()) -> None:

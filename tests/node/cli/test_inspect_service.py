@@ -19,7 +19,7 @@ from priomon_node.cli.root_only import NotRootOnlyError
 from priomon_node.inspection import snapshot
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.root_service import READINGS_PATH
-from tests.support.agent_process import Running
+from tests.support.inspected_agent import start_inspecting_agent
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
@@ -171,11 +171,8 @@ def test_doctor_accepts_an_agent_that_reports_no_health(node):
 
 @pytest.mark.verify
 def test_doctor_names_a_source_that_a_real_agent_cannot_read(calls, tmp_path):
-    environment = {
-        "DOCKER_HOST": f"unix://{tmp_path}/missing.sock",
-        "PRIOMON_DISABLE_HEALTH": "unit,md,zfs,btrfs,disk",
-    }
-    agent = Running(tmp_path, "nas", environment=environment)
+    environment = {"DOCKER_HOST": f"unix://{tmp_path}/missing.sock"}
+    agent = start_inspecting_agent(tmp_path / "nas", "nas", is_quick=True, environment=environment)
     try:
         until(lambda: agent.nodes()["nas"]["health"])
         output = run("doctor", "--url", f"http://127.0.0.1:{agent.http}").output

@@ -9,7 +9,7 @@ import pytest
 from priomon_node.cli import up
 from priomon_node.cli.run import load_up_settings
 from priomon_node.settings.values import SettingWarning
-from tests.support.agent_process import NO_INSPECTION, UNCOMMON
+from tests.support.agent_process import UNCOMMON
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS, until
 
@@ -66,16 +66,12 @@ def test_damaged_file_is_reported_and_ignored(config, content):
 
 @pytest.mark.verify
 def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, tmp_path):
-    environment = (
-        UNCOMMON
-        | NO_INSPECTION
-        | {
-            "CONFIGURATION_DIRECTORY": str(config),
-            "STATE_DIRECTORY": str(tmp_path / "state"),
-            "PRIOMON_BIND": f"127.0.0.1:{free_port()}",
-            "PRIOMON_HTTP": f"127.0.0.1:{free_port()}",
-        }
-    )
+    environment = UNCOMMON | {
+        "CONFIGURATION_DIRECTORY": str(config),
+        "STATE_DIRECTORY": str(tmp_path / "state"),
+        "PRIOMON_BIND": f"127.0.0.1:{free_port()}",
+        "PRIOMON_HTTP": f"127.0.0.1:{free_port()}",
+    }
     program, log, agents = [sys.executable, "-m", "priomon_node"], tmp_path / "log", []
 
     def cli(*words):

@@ -18,6 +18,7 @@ from priomon_node.inspection.host import Host
 from priomon_node.inspection.runner import KINDS
 from tests.support.agent_process import Running
 from tests.support.docker_engine import docker, own_containers
+from tests.support.inspected_agent import start_inspecting_agent
 from tests.support.waiting import WAIT_SECONDS, until
 from tests.support.webhook_server import WebhookServer, serving
 
@@ -39,10 +40,13 @@ class WatchingAgent:
         cleanup.enter_context(serving(self._webhook))
         environment |= {
             "PRIOMON_NOTIFY": f"http://{self._webhook.address}/",
-            "PRIOMON_DISABLE_HEALTH": ",".join(set(KINDS) - {kind}),
+            "PRIOMON_DISABLE_HEALTH": ",".join({*KINDS, "process"} - {kind}),
             "PRIOMON_SCOPE": "machine",
         }
-        self._agent = Running(folder, "nas", environment=environment)
+        if kind == btrfs.KIND:  # the test's file system appears only in the real /sys
+            self._agent = Running(folder, "nas", environment=environment)
+        else:  # an empty root hides all engines except the one in DOCKER_HOST
+            self._agent = start_inspecting_agent(folder / "root", "nas", environment=environment)
         cleanup.callback(self._agent.end)
 
     def counts(self):
