@@ -40,7 +40,9 @@ class Network(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/self/net/dev")
-        self._rate_counter = RateCounter(MAX_BYTES_PER_SECOND)
+        # Each direction wraps separately if the counters have 32 bits, as they do on macOS.
+        self._received = RateCounter(MAX_BYTES_PER_SECOND)
+        self._sent = RateCounter(MAX_BYTES_PER_SECOND)
         self._all_names: Set[str] = set()
         self._selected: Set[str] = set()
         self._next_selection = 0
@@ -53,12 +55,15 @@ class Network(Collector):
             self._next_selection = now + SLOW_INTERVAL_NS
             self._all_names = totals.keys()
             self._selected = set(self._interfaces) or self._select_cards(totals)
-        selected = {name: total for name, total in totals.items() if name in self._selected}
-        if self._interfaces and not selected:
+        received, sent = {}, {}
+        for name in totals.keys() & self._selected:
+            received[name], sent[name] = totals[name]
+        if self._interfaces and not received:
             return {NETWORK.name: f"there is no interface {' or '.join(self._interfaces)}"}
-        return {NETWORK.name: self._rate_counter.rate(selected, now)}
+        return {NETWORK.name: self._received.rate(received, now) + self._sent.rate(sent, now)}
 
-    def _read_totals(self) -> dict[str, int]:
+    def _read_totals(self) -> dict[str, tuple[int, int]]:
+        """Return the bytes received and the bytes sent, by interface."""
         if not self._is_linux:
             return portable.interface_bytes()
         lines = self._file.read("utf-8", "surrogateescape").splitlines()[2:]
@@ -71,11 +76,11 @@ class Network(Collector):
         return select_interfaces(names, self._root / "sys/class/net", self._root / "proc/self/net")
 
 
-def _parse_interface(line: str) -> tuple[str, int]:
-    """Return the name and the total bytes received and sent from a line of /proc/net/dev."""
+def _parse_interface(line: str) -> tuple[str, tuple[int, int]]:
+    """Return the name, the bytes received and the bytes sent from a line of /proc/net/dev."""
     name, _, numbers = line.rpartition(":")
     columns = numbers.split()
-    return name.strip(), int(columns[0]) + int(columns[8])
+    return name.strip(), (int(columns[0]), int(columns[8]))
 
 
 def select_interfaces(interfaces: Iterable[str], sys: Path, proc: Path) -> Set[str]:

@@ -90,13 +90,13 @@ def swap_percent() -> float:
     return 100 * swap.used / size if size else math.nan
 
 
-def interface_bytes() -> dict[str, int]:
-    """Return the bytes that each network interface has received and sent."""
+def interface_bytes() -> dict[str, tuple[int, int]]:
+    """Return the bytes received and the bytes sent, by network interface."""
     import psutil
 
     # `RateCounter` handles counters that decrease. psutil would treat any decrease as a reset.
     counters = psutil.net_io_counters(pernic=True, nowrap=False)
-    return {name: nic.bytes_recv + nic.bytes_sent for name, nic in counters.items()}
+    return {name: (nic.bytes_recv, nic.bytes_sent) for name, nic in counters.items()}
 
 
 def select_cards(interfaces: Iterable[str]) -> Set[str]:

@@ -145,5 +145,16 @@ def test_32_bit_counter_loses_nothing_when_it_wraps() -> None:
     assert counters.rate({"eth0": 300}, 2 * SECOND) == 1000
 
 
+@pytest.mark.parametrize("sent", [10**9, 2**32 - 1000])
+def test_received_bytes_wrap_independently_of_sent_bytes(machine: WriteFiles, sent: int) -> None:
+    def write(received: int, sent: int) -> Path:
+        return machine({"proc/self/net/dev": f"\n\neth0:{received} 1 0 0 0 0 0 0 {sent} 1"})
+
+    network = Network(write(2**32 - 700, sent), interfaces=["eth0"])
+    network.read(SECOND)
+    write(300, sent + 50)
+    assert network.read(2 * SECOND) == {"network": 1050}
+
+
 def test_empty_list_of_interfaces_is_not_reported_as_zero_traffic(machine: WriteFiles) -> None:
     assert Network(machine(dev())).read(0) == {"network": "the kernel lists no network interfaces"}

@@ -115,7 +115,18 @@ def test_network_counters_agree_with_linux() -> None:
         own.bind(("127.0.0.1", 0))
         own.sendto(bytes(1000), own.getsockname())
     between = with_psutil._read_totals()["lo"]
-    assert before + 2000 <= between <= linux._read_totals()["lo"]
+    after = linux._read_totals()["lo"]
+    for direction in (0, 1):
+        assert before[direction] + 1000 <= between[direction] <= after[direction]
+
+
+def test_macos_network_counter_wraps_without_a_spike(monkeypatch: pytest.MonkeyPatch) -> None:
+    adapter = SimpleNamespace(bytes_recv=2**32 - 700, bytes_sent=GB)
+    monkeypatch.setattr(psutil, "net_io_counters", lambda **_: {"en0": adapter})
+    network = Network()
+    network.read(0)
+    adapter.bytes_recv, adapter.bytes_sent = 300, GB + 50
+    assert network.read(SECOND) == {"network": 1050}
 
 
 @on_linux
