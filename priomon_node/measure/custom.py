@@ -10,6 +10,7 @@ import asyncio
 import json
 import math
 import os
+from codecs import BOM_UTF8, BOM_UTF16_LE
 from typing import Any
 
 from priomon_node.concurrency import MAX_OUTPUT_BYTES, Worker, check_output_size, run_command
@@ -83,7 +84,10 @@ def _read_file(path: str) -> bytes:
 
 def _parse_first_word(output: bytes) -> float:
     """Return the first word of the output as a number. Raises `ValueError`."""
-    words = output.split(maxsplit=1)
+    # Windows PowerShell writes files in UTF-16, or in UTF-8 with a byte order mark.
+    if output.startswith(BOM_UTF16_LE):
+        output = output.decode("utf-16", "replace").encode()
+    words = output.removeprefix(BOM_UTF8).split(maxsplit=1)
     if not words:
         raise ValueError("expected a number, found nothing")
     try:

@@ -68,6 +68,13 @@ def test_non_numeric_command_output_is_reported_with_a_reason(script: str, why: 
     assert why in problem(shell(script))
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le"])
+def test_file_written_by_windows_powershell_is_read(tmp_path: Path, encoding: str) -> None:
+    file = tmp_path / "jobs"
+    file.write_bytes("\ufeff42\r\n".encode(encoding))
+    assert value(source_of("file", (str(file),), timeout=WAIT_SECONDS)) == 42
+
+
 def test_missing_program_is_reported() -> None:
     assert problem(command("/no/such/program")) == "/no/such/program: No such file or directory"
 
