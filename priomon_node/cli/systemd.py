@@ -104,12 +104,12 @@ def require_permanent_installation() -> None:
 
 
 def require_key_file(key_file: Path | None) -> Path:
-    """Return the key file, or exit with an error if the keys are in an environment variable."""
+    """Return the key file's absolute path. Exit with an error if a variable holds the keys."""
     if key_file is None:
         raise click.ClickException(
             "the service reads its key from a file; unset PRIOMON_KEY and PRIOMON_KEYS"
         )
-    return key_file
+    return key_file.absolute()
 
 
 def install_service(

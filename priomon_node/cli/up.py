@@ -133,10 +133,10 @@ def start_agent(
 def _start_service(
     settings: AgentSettings, file: Path | None, flags: SettingFlags, inspect: bool
 ) -> None:
-    arguments = [*systemd.service_arguments(file, flags)]
+    arguments = [*systemd.service_arguments(file, _with_absolute_paths(flags, settings))]
     if IS_WINDOWS:
-        if flags["key_file"]:
-            arguments.append(f"--key-file={Path(str(flags['key_file'])).absolute()}")
+        # The task does not inherit PRIOMON_KEY_FILE or PRIOMON_KEY, and would create a new key.
+        arguments.append(f"--key-file={systemd.require_key_file(settings.key_file)}")
         click.echo(describe_scheduled_task(arguments, settings.bind.port))
         return
     service = local_service()
@@ -154,6 +154,16 @@ def _start_service(
             break
         time.sleep(POLL_SECONDS)
     click.echo(greeting, err=True)
+
+
+def _with_absolute_paths(flags: SettingFlags, settings: AgentSettings) -> SettingFlags:
+    """Return the flags with absolute paths, because a service starts in another directory."""
+    converted = dict(flags)
+    for name, flag in flags.items():
+        value = getattr(settings, name, None)
+        if flag is not None and isinstance(value, Path):
+            converted[name] = str(value.absolute())
+    return converted
 
 
 def running_agent_greeting(settings: AgentSettings) -> str | None:

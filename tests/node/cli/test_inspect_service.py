@@ -19,8 +19,10 @@ from priomon_node.cli.root_only import NotRootOnlyError
 from priomon_node.inspection import snapshot
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.root_service import READINGS_PATH
+from priomon_node.network.keys import Key
 from tests.support.inspected_agent import start_inspecting_agent
 from tests.support.ports import free_port
+from tests.support.secret_files import write_secret
 from tests.support.waiting import until
 
 UNIT = "priomon-inspect.service"
@@ -87,6 +89,13 @@ def test_inspect_without_service_is_a_usage_error(calls):
     result = run("up", "--inspect")
     assert result.exit_code == 2
     assert "--inspect requires --service" in result.output
+
+
+def test_unit_has_the_absolute_path_of_a_relative_key_file(calls, tmp_path, monkeypatch):
+    key_file = write_secret(tmp_path, Key.generate().text, "office.key")
+    monkeypatch.chdir(tmp_path)
+    assert run("up", "--service", "--key-file", key_file.name).exit_code == 0
+    assert str(key_file) in systemd.UNIT_FILE.read_text()
 
 
 def test_import_path_that_python_would_split_is_refused(calls, monkeypatch):

@@ -10,7 +10,9 @@ import pytest
 from click.testing import CliRunner
 
 from priomon_node.cli import launchd, main, services, systemd, up
+from priomon_node.network.keys import Key
 from tests.support.ports import free_port
+from tests.support.secret_files import write_secret
 
 # Logs each call except `print`, and keeps the service's state in the file "loaded".
 LAUNCHCTL = """#!/bin/sh
@@ -52,6 +54,13 @@ def macos(home, monkeypatch):
     return home
 
 
+@pytest.fixture
+def windows(home, monkeypatch):
+    for module in (services, up):
+        monkeypatch.setattr(module, "IS_WINDOWS", True)
+    return home
+
+
 def run(*arguments):
     return CliRunner().invoke(main, arguments)
 
@@ -72,6 +81,13 @@ def test_launchd_service_runs_this_program_as_the_user(macos):
     assert key_file.exists()
     assert Path(plist["StandardErrorPath"]).parent.is_dir()
     assert launchd.is_service_active()
+
+
+def test_service_gets_absolute_paths(macos, monkeypatch):
+    monkeypatch.chdir(macos)
+    assert run("up", "--service", "--state-dir", "state").exit_code == 0
+    plist = plistlib.loads(launchd.PLIST_FILE.read_bytes())
+    assert plist["ProgramArguments"][-1] == f"--state-dir={macos / 'state'}"
 
 
 def test_launchd_service_is_replaced_by_up_and_removed_by_down(macos):
@@ -108,10 +124,22 @@ def test_launchd_service_is_refused_for_a_program_in_a_private_folder(macos, mon
     assert not launchd.PLIST_FILE.exists()
 
 
-def test_service_on_windows_prints_a_scheduled_task(home, monkeypatch):
-    for module in (services, up):
-        monkeypatch.setattr(module, "IS_WINDOWS", True)
+def test_service_on_windows_prints_a_scheduled_task(windows):
     result = run("up", "--service", "--cluster", "Ada's lab")
     assert result.exit_code == 0, result.output
-    assert """-Argument '-m priomon up "--cluster=Ada''s lab"'""" in result.output
+    assert """-Argument '-m priomon up "--cluster=Ada''s lab" --key-file=""" in result.output
     assert f"-LocalPort {os.environ['PRIOMON_BIND'].partition(':')[2]} " in result.output
+
+
+def test_scheduled_task_uses_the_key_file_from_the_environment(windows, monkeypatch):
+    key_file = write_secret(windows, Key.generate().text, "office.key")
+    monkeypatch.chdir(windows)
+    monkeypatch.setenv("PRIOMON_KEY_FILE", key_file.name)
+    assert f"--key-file={key_file}" in run("up", "--service").output
+
+
+def test_scheduled_task_is_refused_for_a_key_in_the_environment(windows, monkeypatch):
+    monkeypatch.setenv("PRIOMON_KEY", Key.generate().text)
+    result = run("up", "--service")
+    assert result.exit_code == 1
+    assert "the service reads its key from a file" in result.output
