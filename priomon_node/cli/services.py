@@ -7,6 +7,7 @@ commands that create a scheduled task.
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -18,6 +19,8 @@ import click
 from priomon_node.cli import systemd
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 
+# Priority 4 is that of ordinary programs. At the default of 7, the agent would get too little CPU
+# time on a busy machine, and its peers could declare it dead.
 SCHEDULED_TASK = """\
 Nothing was installed, because PrioMon has no Windows service. To start the agent now and at every
 boot, run this in PowerShell as an administrator:
@@ -26,7 +29,7 @@ boot, run this in PowerShell as an administrator:
   $trigger = New-ScheduledTaskTrigger -AtStartup
   $user = New-ScheduledTaskPrincipal -UserId {user} -LogonType S4U
   $settings = New-ScheduledTaskSettingsSet -ExecutionTimeLimit ([TimeSpan]::Zero) `
-    -AllowStartIfOnBatteries -DontStopIfGoingOnBatteries
+    -AllowStartIfOnBatteries -DontStopIfGoingOnBatteries -Priority 4
   Register-ScheduledTask PrioMon -Action $action -Trigger $trigger `
     -Principal $user -Settings $settings
   New-NetFirewallRule -DisplayName PrioMon -Protocol UDP -LocalPort {port} -Action Allow
@@ -99,4 +102,5 @@ def describe_scheduled_task(arguments: Sequence[str], gossip_port: int) -> str:
 
 
 def _quote_for_powershell(text: str) -> str:
-    return "'" + text.replace("'", "''") + "'"
+    # PowerShell also ends a string at a typographic single quote.
+    return "'" + re.sub("['\u2018-\u201b]", r"\g<0>\g<0>", text) + "'"

@@ -143,3 +143,13 @@ def test_scheduled_task_is_refused_for_a_key_in_the_environment(windows, monkeyp
     result = run("up", "--service")
     assert result.exit_code == 1
     assert "the service reads its key from a file" in result.output
+
+
+def test_scheduled_task_runs_at_normal_priority():
+    assert " -Priority 4\n" in services.describe_scheduled_task([], 7946)
+
+
+def test_scheduled_task_escapes_typographic_quotes(monkeypatch):
+    monkeypatch.setenv("USERDOMAIN", "PC")
+    monkeypatch.setenv("USERNAME", "O\u2019Neil")
+    assert "-UserId 'PC\\O\u2019\u2019Neil' " in services.describe_scheduled_task([], 7946)
