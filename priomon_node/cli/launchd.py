@@ -7,7 +7,6 @@ that this user can modify, such as Homebrew's. Only the calls that change the da
 
 from __future__ import annotations
 
-import getpass
 import os
 import plistlib
 import shlex
@@ -26,7 +25,7 @@ from priomon_node.cli.systemd import (
     require_key_file,
     require_permanent_installation,
 )
-from priomon_node.platform.processes import is_root
+from priomon_node.platform.processes import is_root, user_name
 
 LABEL = "local.priomon"
 TARGET = f"system/{LABEL}"
@@ -107,7 +106,7 @@ def render_plist(key_file: Path, arguments: Sequence[str]) -> bytes:
         {
             "Label": LABEL,
             "ProgramArguments": [sys.executable, "-m", "priomon", "up", *arguments],
-            "UserName": getpass.getuser(),
+            "UserName": user_name(),
             "EnvironmentVariables": environment,
             "RunAtLoad": True,
             "KeepAlive": {"SuccessfulExit": False},  # `priomon leave` must not cause a restart

@@ -118,6 +118,15 @@ def is_root() -> bool:
     return sys.platform != "win32" and os.geteuid() == 0
 
 
+def user_name() -> str:
+    """Return the name of this process's user. After `su`, LOGNAME may still name the old one."""
+    if sys.platform == "win32":
+        return os.getlogin()
+    import pwd
+
+    return pwd.getpwuid(os.geteuid()).pw_name
+
+
 def process_memory() -> tuple[int, int]:
     """Return the virtual and resident size of this process in bytes, or zeros if unknown."""
     if sys.platform == "linux":  # importing psutil would add 1 MB

@@ -2,8 +2,10 @@
 
 import os
 import plistlib
+import pwd
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import click
 import pytest
@@ -32,7 +34,7 @@ def home(tmp_path, monkeypatch):
     for name in ("SUDO_USER", "XDG_CONFIG_HOME", "XDG_STATE_HOME"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setenv("LOGNAME", "ada")
+    monkeypatch.setattr(pwd, "getpwuid", {501: SimpleNamespace(pw_name="ada")}.__getitem__)
     monkeypatch.setenv("PRIOMON_BIND", f"127.0.0.1:{free_port()}")
     monkeypatch.setenv("PRIOMON_HTTP", "off")
     monkeypatch.setenv("PRIOMON_URL", f"http://127.0.0.1:{free_port()}")
@@ -81,6 +83,12 @@ def test_launchd_service_runs_this_program_as_the_user(macos):
     assert key_file.exists()
     assert Path(plist["StandardErrorPath"]).parent.is_dir()
     assert launchd.is_service_active()
+
+
+def test_launchd_service_runs_as_the_current_user_after_su(macos, monkeypatch):
+    monkeypatch.setenv("LOGNAME", "admin")
+    assert run("up", "--service").exit_code == 0
+    assert plistlib.loads(launchd.PLIST_FILE.read_bytes())["UserName"] == "ada"
 
 
 def test_service_gets_absolute_paths(macos, monkeypatch):
