@@ -1,8 +1,11 @@
-"""The branches for Windows that also run on Linux. tests/platforms runs the rest under Wine."""
+"""The branches for Windows and macOS that can run on Linux. tests/platforms runs more in Wine."""
 
 import asyncio
+import errno
+import fcntl
 import threading
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -39,6 +42,22 @@ def test_mode_of_a_key_file_is_not_checked_on_windows(monkeypatch, tmp_path):
         read_secrets(file, "key", "")
     monkeypatch.setattr(files, "IS_WINDOWS", True)
     assert read_secrets(file, "key", "") == ([(f"{file}:1", "secret")], None)
+
+
+@pytest.mark.parametrize("is_supported", [True, False])
+def test_sync_flushes_the_drive_cache_on_macos(monkeypatch, tmp_path, is_supported):
+    commands = []
+
+    def record(descriptor, command):
+        commands.append(command)
+        if not is_supported:
+            raise OSError(errno.ENOTSUP, "Operation not supported")
+
+    monkeypatch.setattr(files, "sys", SimpleNamespace(platform="darwin"))
+    monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
+    monkeypatch.setattr(fcntl, "fcntl", record)
+    files.sync_folder(tmp_path)
+    assert commands == [fcntl.F_FULLFSYNC]
 
 
 @pytest.fixture
