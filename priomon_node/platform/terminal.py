@@ -55,7 +55,13 @@ if sys.platform == "win32":
 
         @contextmanager
         def handling_signals(self) -> Iterator[None]:
-            yield  # resizing sends no signal, so the new size is used from the next redraw on
+            # Ctrl-Break is a signal even in raw mode, and would end the process without cleanup.
+            # Resizing sends no signal, so the new size is used from the next redraw on.
+            previous = signal.signal(signal.SIGBREAK, _exit_on_signal)
+            try:
+                yield
+            finally:
+                signal.signal(signal.SIGBREAK, previous)
 
         def enter_raw_mode(self) -> None:
             _set_console_flag(self._input_fd, ENABLE_PROCESSED_INPUT, False)
