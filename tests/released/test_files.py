@@ -23,6 +23,7 @@ from priomon_results.store import Store
 from priomon_sim.cli.main import main
 from tests.released import offer
 from tests.released.make import DAY, HERE, ROOT, Release, facts, free_ports, released
+from tests.support.agent_process import NO_INSPECTION
 from tests.support.waiting import until
 
 RELEASES = released()
@@ -144,6 +145,10 @@ class Here(Release):
         for name in ("agent.yaml", "cluster.key"):
             shutil.copy(release / name, place)
         (place / "cluster.key").chmod(0o600)
+
+    @property
+    def environment(self) -> dict[str, str]:
+        return super().environment | NO_INSPECTION
 
 
 class AgentClient:
