@@ -6,6 +6,7 @@ Every client subcommand imports this module, so it delays imports that only some
 from __future__ import annotations
 
 import os
+import re
 import sys
 import time
 from collections.abc import Sequence
@@ -27,6 +28,10 @@ _unreaped_groups: set[int] = set()  # process groups of finished commands that m
 
 # Subprocesses
 
+SHELL_OPERATORS = frozenset({"|", "||", "&&"})
+# A word of a command line, with its quotes and backslashes still in place.
+_RAW_WORD = re.compile(r"""(?:[^\s'"\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")+""", re.DOTALL)
+
 
 def split_command(line: str) -> list[str]:
     """Split a command line into words. Raises `ValueError` for an unclosed quote.
@@ -41,6 +46,13 @@ def split_command(line: str) -> list[str]:
     if IS_WINDOWS:
         lexer.escape = ""
     return list(lexer)
+
+
+def needs_shell(line: str) -> bool:
+    """Return whether a command line has one of `SHELL_OPERATORS` as a word, outside quotes."""
+    if IS_WINDOWS:
+        line = line.replace("\\", "/")  # a backslash escapes nothing
+    return not SHELL_OPERATORS.isdisjoint(_RAW_WORD.findall(line))
 
 
 async def start_group(arguments: Sequence[str], **options: Any) -> Process:

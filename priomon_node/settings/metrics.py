@@ -32,7 +32,7 @@ from priomon_core.metrics import (
     Priority,
     Scale,
 )
-from priomon_node.platform.processes import SHELL, split_command
+from priomon_node.platform.processes import SHELL, needs_shell, split_command
 from priomon_node.probes.target import (
     DNS_PREFIX,
     PING_PREFIX,
@@ -62,9 +62,6 @@ SourceKind = Literal["command", "file", "http", "check"]
 MetricLookup = Callable[[str], Metric | None]  # finds a metric that agents can detect, by name
 
 _DEFAULT_HTTP_OPTIONS = HttpOptions()
-SHELL_OPERATORS = frozenset({"|", "||", "&&"})
-# A word of a command line, with its quotes and backslashes still in place.
-_RAW_WORD = re.compile(r"""(?:[^\s'"\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")+""", re.DOTALL)
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,9 +133,7 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
     if "://" in text.split()[0] and not text.startswith((DNS_PREFIX, TLS_PREFIX, PING_PREFIX)):
         return _parse_url(raw)
     arguments = _parse_command(raw)  # also rejects unbalanced quotes
-    if SHELL_OPERATORS.isdisjoint(_RAW_WORD.findall(text)):
-        return arguments
-    return _parse_shell(raw)
+    return _parse_shell(raw) if needs_shell(text) else arguments
 
 
 def _parse_statuses(raw: RawValue) -> tuple[int, ...]:

@@ -28,6 +28,14 @@ def test_backslash_in_a_command_escapes_except_on_windows(monkeypatch, is_window
     assert processes.split_command(line) == words
 
 
+@pytest.mark.parametrize("is_windows", [False, True])
+def test_pipe_after_a_path_that_ends_in_a_backslash_needs_a_shell_on_windows(
+    monkeypatch, is_windows
+):
+    monkeypatch.setattr(processes, "IS_WINDOWS", is_windows)
+    assert processes.needs_shell(r"dir C:\ | findstr backup") == is_windows
+
+
 def test_windows_folders_are_in_the_local_profile(monkeypatch):
     monkeypatch.setattr(files, "IS_WINDOWS", True)
     expected = (Path("/local/priomon/config"), Path("/local/priomon/state"))
