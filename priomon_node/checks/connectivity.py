@@ -26,7 +26,7 @@ from priomon_node.agent import Agent
 from priomon_node.checks.candidates import location_of
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.machines import Machine
-from priomon_node.probes.guard import parse_address
+from priomon_node.probes.guard import is_public, parse_address
 from priomon_node.probes.result import Cause, ProbeResult
 
 PING_WAIT_SECONDS = 0.5
@@ -64,7 +64,7 @@ def needs_test(result: ProbeResult) -> bool:
 
 def has_public_address(result: ProbeResult) -> bool:
     """Return whether a probe tried a public address."""
-    return any(parse_address(address).is_global for address in result.addresses)
+    return any(is_public(parse_address(address)) for address in result.addresses)
 
 
 def lacks_default_route(result: ProbeResult) -> bool:
@@ -73,7 +73,7 @@ def lacks_default_route(result: ProbeResult) -> bool:
     Many machines with a working internet connection have no IPv6.
     """
     addresses = map(parse_address, result.addresses)
-    has_public_ipv4 = any(address.version == 4 and address.is_global for address in addresses)
+    has_public_ipv4 = any(address.version == 4 and is_public(address) for address in addresses)
     return result.cause == Cause.NO_ROUTE and has_public_ipv4
 
 

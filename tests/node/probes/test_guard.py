@@ -1,8 +1,10 @@
 """Tests for the address guard as a pure function. Nothing here opens a connection."""
 
+from ipaddress import IPv4Address, IPv6Address
+
 import pytest
 
-from priomon_node.probes.guard import NetworkPolicy, PublicRedirectGuard, parse_address
+from priomon_node.probes.guard import NetworkPolicy, PublicRedirectGuard, is_public, parse_address
 from priomon_node.settings.agent import load
 from priomon_node.settings.values import SettingsError
 
@@ -65,7 +67,12 @@ def test_check_networks_decides_which_addresses_shared_checks_reach(setting, all
         "192.0.0.192",
         "fd00:ec2::254",
         "fd00:ec2::23",
+        "fd00:ec2:ffff::1",
         "fd20:ce::254",
+        "fd00:c1::a9fe:a9fe",
+        "fd00:100::100:200",
+        "fd00:a9fe:a9fe::1",
+        "fd00:42::42",
         "::ffff:168.63.129.16",
         "64:ff9b::6464:64c8",
     ],
@@ -75,6 +82,83 @@ def test_cloud_metadata_addresses_count_as_link_local(text):
     for policy in (NetworkPolicy(), NetworkPolicy(("0.0.0.0/0", "::/0"))):
         assert policy(address).endswith("does not include this link-local address")
     assert NetworkPolicy(("link-local",))(address) is None
+    assert "link-local" in redirect_from(PUBLIC, address)
+
+
+def redirect_from(first, address):
+    guard = PublicRedirectGuard()
+    assert guard(parse_address(str(first))) is None
+    return guard(address)
+
+
+# The letters a to d stand for the bytes of the IPv4 address.
+EMBEDDINGS = {
+    "mapped": "::ffff:{a}{b}:{c}{d}",
+    "compatible": "::{a}{b}:{c}{d}",
+    "translated": "::ffff:0:{a}{b}:{c}{d}",
+    "NAT64": "64:ff9b::{a}{b}:{c}{d}",
+    "local NAT64 /48": "64:ff9b:1:{a}{b}:{c}:{d}00::",
+    "local NAT64 /56": "64:ff9b:1:{a}:{b}:{c}{d}::",
+    "local NAT64 /64": "64:ff9b:1:0:{a}:{b}{c}:{d}00:0",
+    "local NAT64 /96": "64:ff9b:1::{a}{b}:{c}{d}",
+    "local NAT64 /48 with a suffix": "64:ff9b:1:{a}{b}:{c}:{d}00:b00:1",
+    "6to4": "2002:{a}{b}:{c}{d}::1",
+    "Teredo server": "2001:0:{a}{b}:{c}{d}::f4ff:fffe",
+    "ISATAP": "2600::5efe:{a}{b}:{c}{d}",
+    "ISATAP with the universal bit": "2600::200:5efe:{a}{b}:{c}{d}",
+    "ISATAP under 6to4": "2002:b00:1::5efe:{a}{b}:{c}{d}",
+}
+
+
+def embed(template, ipv4):
+    a, b, c, d = (f"{byte:02x}" for byte in IPv4Address(ipv4).packed)
+    return IPv6Address(template.format(a=a, b=b, c=c, d=d))
+
+
+@pytest.mark.parametrize("template", EMBEDDINGS.values(), ids=EMBEDDINGS)
+@pytest.mark.parametrize(
+    ("ipv4", "address_class"),
+    [("127.0.0.1", "loopback"), ("169.254.1.1", "link-local"), ("100.100.100.200", "link-local")],
+)
+def test_embedded_loopback_or_link_local_address_is_forbidden(template, ipv4, address_class):
+    address = embed(template, ipv4)
+    for policy in (NetworkPolicy(), NetworkPolicy(("0.0.0.0/0", "::/0"))):
+        assert policy(address).endswith(f"does not include this {address_class} address")
+    assert NetworkPolicy(("public", "private", address_class))(address) is None
+    assert redirect_from(PUBLIC, address) is not None
+
+
+@pytest.mark.parametrize("template", EMBEDDINGS.values(), ids=EMBEDDINGS)
+def test_embedded_public_and_private_addresses_keep_their_class(template):
+    public, private = embed(template, "11.12.13.14"), embed(template, "10.1.2.3")
+    assert is_public(public)
+    assert NetworkPolicy(("public",))(public) is None
+    assert NetworkPolicy(("public",))(private).endswith("this private address")
+    assert NetworkPolicy()(private) is None
+    assert redirect_from(public, parse_address("127.0.0.1")) is not None
+
+
+@pytest.mark.parametrize(
+    ("setting", "address", "is_allowed"),
+    [
+        ("public, private", "2001:0:b00:1::80ff:fffe", False),  # the Teredo client 127.0.0.1
+        ("public, private", "2002:e000:1::1", False),  # multicast
+        ("public, private", "64:ff9b:1::", False),
+        ("public, private", "64:ff9b:1::e000:1", False),
+        ("public, private", "fe80::5efe:b00:1", False),
+        ("public, private", "64:ff9b:1:fffe::b00:1", True),
+        ("public, private", "64:ff9b:1:be0:e0:100::", True),  # 11.224.224.1 under a /48
+        ("public, private", "fd00:ec3::254", True),
+        ("public", "fec0::1", False),
+        ("10.0.0.0/8", "64:ff9b:1::a01:203", True),
+        ("64:ff9b:1::/48", "64:ff9b:1::a01:203", True),
+        ("64:ff9b:1::/48", "64:ff9b:1::7f00:1", False),
+        ("2002:b00:1::/48", "2002:b00:1::5", True),
+    ],
+)
+def test_special_ipv6_addresses(setting, address, is_allowed):
+    policy = NetworkPolicy(tuple(setting.split(", ")))
+    assert (policy(parse_address(address)) is None) == is_allowed
 
 
 def test_invalid_network_is_rejected():
