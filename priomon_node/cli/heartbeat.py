@@ -22,6 +22,7 @@ from priomon_node.settings.values import is_loopback
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
 
+ADD_TIMEOUT_SECONDS = 40.0  # the agent may wait for `SYNC_TIMEOUT_SECONDS` before it answers
 NO_HEARTBEATS = "There are no heartbeats. Add one with `priomon heartbeat add NAME --every 1d`."
 
 
@@ -76,7 +77,7 @@ def add(agent: Client, as_json: bool, **fields: str | None) -> None:
         )
     if fields["cron"] is not None and fields["timezone"] is None:
         fields["timezone"] = _local_timezone()
-    response = agent.request("POST", "/v1/heartbeats", "heartbeat", fields)
+    response = agent.request("POST", "/v1/heartbeats", "heartbeat", fields, ADD_TIMEOUT_SECONDS)
     added = _with_url(agent, response["heartbeat"])
     name, url = added["name"], added["ping_url"]
     summary = f"{'Added' if response['is_new'] else 'Updated'} {name}: {added['schedule']}"

@@ -24,6 +24,7 @@ MAX_SECONDS = 366 * 86_400  # for the interval and the grace period
 DEFAULT_GRACE_SHARE = 0.1
 MIN_DEFAULT_GRACE_SECONDS = 60
 MAX_DEFAULT_GRACE_SECONDS = 3600
+SYNC_TIMEOUT_SECONDS = 30  # how long adding a heartbeat waits for the agent to be in sync
 REQUEST_KEYS = ("name", "every", "cron", "timezone", "grace")
 
 

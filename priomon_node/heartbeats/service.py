@@ -12,6 +12,7 @@ from typing import Any
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError, SettingError
 from priomon_node.agent import Agent
+from priomon_node.alerts.sources import WARM_UP_NS
 from priomon_node.checks.views import CheckView, check_view
 from priomon_node.encrypted_table import EncryptedTable
 from priomon_node.heartbeats.definitions import KIND, MAX_HEARTBEATS, Heartbeat, parse_heartbeat
@@ -54,6 +55,7 @@ class HeartbeatService:
         self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
         self._without_pings_since: dict[str, int] = {}  # ns, by id
         self._poll_at = 0
+        self._in_sync_at = agent.started_ns + WARM_UP_NS
 
     # Definitions
 
@@ -61,6 +63,19 @@ class HeartbeatService:
     def heartbeats(self) -> Mapping[str, Heartbeat]:
         """The heartbeats, sorted by name."""
         return self._table.read()
+
+    def is_in_sync(self) -> bool:
+        """Return whether this agent has had the chance to receive all heartbeats from its peers.
+
+        That takes `WARM_UP_NS` after a start or a partition, and longer if the agent finds its
+        peers late or has a long gossip period.
+        """
+        if self._agent.now_ns() < self._in_sync_at or not self.sees_majority():
+            return False
+        stores = self._agent.node.stores
+        if not stores.replicator.startup_comparisons:
+            return True
+        return not stores.peers.sample(stores.peers.groups.current, 1)  # no peer to compare with
 
     def is_stored(self, name: str) -> bool:
         """Return whether a heartbeat exists, even if this agent cannot read it."""
@@ -84,9 +99,19 @@ class HeartbeatService:
         return None
 
     def put(self, fields: Mapping[str, Any]) -> Heartbeat:
-        """Add a heartbeat, or change one while keeping its token. Raises `SettingError`."""
+        """Add a heartbeat, or change one while keeping its token. Raises `SettingError`.
+
+        Wait for `is_in_sync` first. If this agent has not received an existing heartbeat yet, the
+        new one replaces it, with another token.
+        """
         heartbeat = parse_heartbeat(fields, time.time())
         previous = self.heartbeats.get(heartbeat.name)
+        if previous is None and self.is_stored(heartbeat.name):
+            raise SettingError(
+                f"the heartbeat {heartbeat.name} exists, but this agent has not received all of it "
+                "or cannot decrypt it; try again or use another agent, or run "
+                f"`priomon heartbeat remove {heartbeat.name}` first to get a new URL"
+            )
         if previous is not None:
             heartbeat = replace(heartbeat, token=previous.token, paused=previous.paused)
         if heartbeat != previous:
@@ -98,7 +123,9 @@ class HeartbeatService:
 
     def remove(self, name: str) -> None:
         """Remove a heartbeat. Its URL stops working. Raises `UnknownHeartbeatError`."""
-        self._log.remove(self.get(name).id, self._agent.now_ns())
+        is_unreadable = self.is_stored(name) and name not in self.heartbeats
+        if not is_unreadable:
+            self._log.remove(self.get(name).id, self._agent.now_ns())
         self._table.remove(name)
 
     def set_paused(self, name: str, paused: bool) -> None:
@@ -119,6 +146,8 @@ class HeartbeatService:
         """Maintain the stored heartbeats. Call this about once a second."""
         self._table.poll(self.sees_majority())
         now = self._agent.now_ns()
+        if not self.sees_majority():
+            self._in_sync_at = now + WARM_UP_NS
         if now >= self._poll_at:
             self._poll_at = now + POLL_INTERVAL_NS
             self._replace_lost_pings(now)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+import time
 from typing import TYPE_CHECKING, Protocol
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
-from priomon_node.alerts.sources import WARM_UP_NS
-from priomon_node.heartbeats.definitions import Heartbeat
+from priomon_node.heartbeats.definitions import SYNC_TIMEOUT_SECONDS, Heartbeat, parse_heartbeat
 from priomon_node.heartbeats.pings import parse_event
 from priomon_node.heartbeats.service import PING_INTERVAL_SECONDS, TooManyPingsError
 from priomon_node.machines import Json
@@ -17,16 +18,16 @@ from priomon_node.web.access import PING_PREFIX
 from priomon_node.web.endpoints import endpoint, read_json_body
 
 if TYPE_CHECKING:
-    from priomon_node.agent import Agent
     from priomon_node.checks.service import CheckService
     from priomon_node.heartbeats.service import HeartbeatService
     from priomon_node.shared_state import SharedState
+
+SYNC_POLL_SECONDS = 0.2
 
 
 class Components(Protocol):
     """The parts of a running agent that these endpoints use."""
 
-    agent: Agent
     checks: CheckService
     heartbeats: HeartbeatService
     shared_state: SharedState
@@ -55,10 +56,12 @@ class HeartbeatsApi:
     async def put_heartbeat(self, request: Request) -> Json:
         """Add or change a heartbeat: {"name": "backup", "every": "1d"}.
 
-        "cron" and "timezone" can replace "every", and "grace" is optional.
+        "cron" and "timezone" can replace "every", and "grace" is optional. The request waits until
+        the agent is in sync, so that an existing heartbeat keeps its token.
         """
         fields = await read_json_body(request)
-        name = str(fields.get("name"))
+        name = parse_heartbeat(fields, time.time()).name  # report mistakes without waiting
+        await self._wait_until_in_sync()
         if name in self._program.checks.catalog.definitions:
             raise HTTPException(409, f"a check is named {name}; give the heartbeat another name")
         is_new = name not in self._service.heartbeats
@@ -99,11 +102,26 @@ class HeartbeatsApi:
         heartbeat = self._service.find_by_token(token)
         if heartbeat is not None:
             return await self._record(heartbeat, event)
-        agent = self._program.agent
-        if agent.now_ns() - agent.started_ns < WARM_UP_NS:
-            reason = "this agent has just started and may not know all heartbeats yet; try again"
+        if not self._service.is_in_sync():
+            reason = "this agent may not know all heartbeats yet; try again, or use another agent"
             raise HTTPException(503, reason)
         raise HTTPException(404, "no heartbeat has this URL; `priomon heartbeat list` shows them")
+
+    async def _wait_until_in_sync(self) -> None:
+        """Wait until the agent has had the chance to receive all heartbeats, or raise a 503."""
+        try:
+            async with asyncio.timeout(SYNC_TIMEOUT_SECONDS):
+                while not self._service.is_in_sync():
+                    await asyncio.sleep(SYNC_POLL_SECONDS)
+        except TimeoutError:
+            problem = "cannot reach most of the cluster"
+            if self._service.sees_majority():
+                problem = "is still synchronizing with the cluster"
+            raise HTTPException(
+                503,
+                f"nothing was changed: this agent {problem}, so it could replace the URL of a "
+                "heartbeat that it has not received; try again later, or use another agent",
+            ) from None
 
     async def _record(self, heartbeat: Heartbeat, event: str) -> Json:
         """Record a job's ping, send it to the other agents, and save it before responding."""

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from priomon_core.errors import SettingError
 from priomon_core.shared.store import StoreFullError
 from priomon_node.heartbeats import service as service_module
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
@@ -61,6 +62,10 @@ class HeartbeatSite(Site):
     def ping(self, suffix="", node="n0"):
         status, _ = self.request("GET", f"/ping/{self.job.token}{suffix}", node=node)
         return status
+
+    def post(self, node, every="2h"):
+        body = {"name": "job", "every": every}
+        return self.request("POST", "/v1/heartbeats", body, "admin", node)
 
     def isolate(self, name):
         address = self.agents[name].identity.address
@@ -216,6 +221,62 @@ def test_url_survives_a_new_schedule_and_a_key_rotation(site):
         site.keyrings = dict.fromkeys(site.keyrings, Keyring(keys))
     site.wait(2)
     assert [site.ping(node=name) for name in NAMES] == [200] * 3
+
+
+def assert_adding_keeps_the_url(site, node):
+    status, response = site.post(node)
+    assert (status, response["is_new"]) == (200, False)
+    site.wait(2)
+    assert site.ping() == 200
+
+
+def test_adding_on_an_agent_that_has_just_started_keeps_the_url(site):
+    site.add()
+    site.start("n3")
+    assert_adding_keeps_the_url(site, "n3")
+
+
+def test_adding_on_an_agent_that_has_just_found_its_peers_keeps_the_url(site):
+    site.add()
+    site.start("n3")
+    site.isolate("n3")
+    site.wait(12)
+    site.heal()
+    while not site.agents["n3"].node.stores.peers.groups.current:
+        site.wait(0.01)
+    assert not site.services["n3"].heartbeats
+    assert_adding_keeps_the_url(site, "n3")
+
+
+def test_adding_is_refused_during_a_partition_and_keeps_the_url_after_it(site):
+    site.isolate("n2")
+    site.add()
+    site.wait(20)
+    status, response = site.post("n2")
+    assert status == 503
+    assert "cannot reach most of the cluster" in response["error"]
+    assert not site.services["n2"].heartbeats
+    assert site.ping(node="n2") == 503
+    site.heal()
+    assert_adding_keeps_the_url(site, "n2")
+
+
+def test_agent_without_peers_accepts_a_heartbeat(virtual_loop):
+    site = HeartbeatSite(virtual_loop)
+    site.start("n0")
+    assert site.post("n0", every="1s")[0] == 400
+    assert not site.services["n0"].is_in_sync()  # the mistake was reported without waiting
+    assert site.post("n0")[0] == 200
+
+
+def test_unreadable_heartbeat_is_replaced_only_after_it_was_removed(site):
+    site.add()
+    site.keyrings["n1"] = Keyring((NEW_KEY,))
+    service, fields = site.services["n1"], {"name": "job", "every": "1d"}
+    with pytest.raises(SettingError, match="the heartbeat job exists"):
+        service.put(fields)
+    service.remove("job")
+    assert service.put(fields).token != site.job.token
 
 
 @pytest.mark.parametrize("has_started", [False, True])
