@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import re
-from collections import defaultdict
-from collections.abc import Collection, Mapping
-from fnmatch import translate
-from functools import cached_property
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from priomon_core.cluster.assignment import (
     LOCATION_TAG,
     Candidate,
-    CandidatePool,
     Tier,
     public_network_of,
     shortlist,
@@ -24,7 +19,7 @@ from priomon_core.nat_addresses import local_address_of
 from priomon_node.agent import Agent
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.machines import Machine
-from priomon_node.settings.rules import is_pattern
+from priomon_node.settings.rules import matches
 
 OLDER_RELEASES = ("0.1.", "0.2.")  # these have no shared checks
 DEPARTURE_GRACE_NS = 30 * SECOND  # long enough to restart an agent; see `Tier.DEPARTED`
@@ -51,7 +46,7 @@ def is_running(machine: Machine) -> bool:
 class Shortlists:
     """A cache of the machines that are best suited to probe each check that is not paused.
 
-    Ranking all machines for all checks is expensive in a cluster of thousands. A check's machines
+    Ranking all machines for all checks takes seconds in a cluster of thousands. A check's machines
     are therefore ranked from scratch only when the check or one of its listed machines has changed.
     """
 
@@ -75,8 +70,7 @@ class Shortlists:
         changed = self._update_members(machines, sees_majority)
         if not changed and checks is self._checks:
             return
-        everyone = _MemberIndex(self._members.values())
-        added = _MemberIndex([self._members[name] for name in changed if name in self._members])
+        added = [self._members[name] for name in changed if name in self._members]
         previous, self.by_check = self.by_check, {}
         for name, check in checks.items():
             if check.paused:
@@ -87,9 +81,9 @@ class Shortlists:
                 or self._checks[name].revision != check.revision
                 or any(candidate.name in changed for candidate in kept)
             ):
-                candidates = everyone.preselect(check)
+                candidates = list(_candidates_for(check, self._members.values()))
             else:
-                candidates = [*kept, *added.preselect(check)]
+                candidates = [*kept, *_candidates_for(check, added)]
             self.by_check[name] = shortlist(name, candidates, check.probes)
         self._checks = checks
 
@@ -118,16 +112,15 @@ class Shortlists:
 
     def _describe(self, machine: Machine, has_departed: bool) -> _Member:
         identity = self._agent.replica.latest.current(machine.name)
-        labels = machine.labels
         tier = Tier.PREFERRED
         if identity is not None and identity.budget:
             tier = Tier.METERED
         elif has_departed:
             tier = Tier.DEPARTED
-        elif GUEST_TAG in labels:
+        elif GUEST_TAG in machine.labels:
             tier = Tier.AVOIDED
         hosts = machine.name.lower(), local_address_of(machine.address).host
-        return _Member(Candidate(machine.name, location_of(machine), tier), labels, hosts)
+        return _Member(Candidate(machine.name, location_of(machine), tier), machine.labels, hosts)
 
 
 def _supports_checks(machine: Machine) -> bool:
@@ -136,45 +129,12 @@ def _supports_checks(machine: Machine) -> bool:
     return not machine.release.startswith(OLDER_RELEASES)
 
 
-class _MemberIndex:
-    """Finds the candidates for many checks among the same members. It is built on first use."""
-
-    def __init__(self, members: Collection[_Member]) -> None:
-        self._members = members
-        self._pools: dict[tuple[str, ...], tuple[set[Candidate], CandidatePool]] = {}  # by `nodes`
-
-    def preselect(self, check: CheckDefinition) -> list[Candidate]:
-        """Return a few candidates that have the same `shortlist` for a check as all members."""
-        if check.nodes not in self._pools:
-            matching = self._find_matching(check.nodes)
-            self._pools[check.nodes] = matching, CandidatePool(matching)
-        matching, pool = self._pools[check.nodes]
-        targets = matching.intersection(self._by_host.get(check.target.host.lower(), ()))
-        selected = pool.preselect(check.name, check.probes, spare=len(targets))
-        others = [each for each in selected if each not in targets]
-        return others + [each._replace(tier=max(each.tier, Tier.AVOIDED)) for each in targets]
-
-    def _find_matching(self, patterns: tuple[str, ...]) -> set[Candidate]:
-        """Return the members for which `rules.matches` is true, or all if there are no patterns."""
-        if not patterns:
-            return {member.candidate for member in self._members}
-        labels = list(patterns)
-        for pattern in filter(is_pattern, patterns):
-            labels += filter(re.compile(translate(pattern)).match, self._by_label)
-        return {candidate for label in labels for candidate in self._by_label.get(label, ())}
-
-    @cached_property
-    def _by_label(self) -> Mapping[str, list[Candidate]]:
-        index = defaultdict(list)
-        for member in self._members:
-            for label in member.labels:
-                index[label].append(member.candidate)
-        return index
-
-    @cached_property
-    def _by_host(self) -> Mapping[str, list[Candidate]]:
-        index = defaultdict(list)
-        for member in self._members:
-            for host in member.hosts:
-                index[host].append(member.candidate)
-        return index
+def _candidates_for(check: CheckDefinition, members: Iterable[_Member]) -> Iterator[Candidate]:
+    target = check.target.host.lower()
+    for candidate, labels, hosts in members:
+        if check.nodes and not matches(check.nodes, labels):
+            continue
+        if target in hosts:
+            yield candidate._replace(tier=max(candidate.tier, Tier.AVOIDED))
+        else:
+            yield candidate

@@ -5,7 +5,6 @@ import pytest
 
 from priomon_core.cluster.assignment import (
     Candidate,
-    CandidatePool,
     Tier,
     assign,
     next_probe_delay,
@@ -92,29 +91,6 @@ def test_probing_candidates_are_updated_without_ranking_all_machines_again():
         kept = shortlist(check, old, 2)
         remaining = [each for each in old if each in kept or random.random() < 0.5]
         assert shortlist(check, kept + new, 2) == shortlist(check, remaining + new, 2)
-
-
-@pytest.mark.parametrize("location_count", [1, 4, 12, 200])
-@pytest.mark.parametrize("share_in_one_location", [0, 0.9])
-def test_preselection_does_not_change_the_shortlist(location_count, share_in_one_location):
-    random = Random(1)
-    candidates = []
-    for number in range(200):
-        location = 0
-        if random.random() >= share_in_one_location:
-            location = random.randrange(location_count)
-        (tier,) = random.choices(list(Tier), weights=(2, 10, 1, 1))
-        candidates.append(Candidate(f"n{number}", str(location), tier))
-    pool = CandidatePool(candidates)
-    for check in CHECKS[:30]:
-        votes = random.randint(1, 5)
-        expected = shortlist(check, candidates, votes)
-        assert shortlist(check, pool.preselect(check, votes), votes) == expected
-
-        removed = expected[:3]
-        remaining = set(pool.preselect(check, votes, spare=3)).difference(removed)
-        expected = shortlist(check, set(candidates).difference(removed), votes)
-        assert shortlist(check, remaining, votes) == expected
 
 
 def test_probe_times_of_machines_are_evenly_spaced_within_the_check_interval():

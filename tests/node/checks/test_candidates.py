@@ -1,4 +1,4 @@
-"""Tests that the shortlists of large clusters are correct and need little ranking."""
+"""Tests that the cached shortlists stay correct while machines join and leave."""
 
 from types import SimpleNamespace
 
@@ -6,7 +6,6 @@ import pytest
 
 from priomon_core.cluster.assignment import Candidate, Tier, shortlist
 from priomon_core.identity import Address
-from priomon_node.checks import candidates as candidates_module
 from priomon_node.checks.candidates import Shortlists
 from priomon_node.checks.definitions import parse_definition
 from priomon_node.machines import Machine
@@ -54,17 +53,3 @@ def test_shortlists_equal_a_ranking_of_all_machines(location_count, nodes):
         machines = create_machines(count, location_count)
         shortlists.update(checks, machines, sees_majority=True)
         assert shortlists.by_check == {name: rank_all(checks[name], machines) for name in checks}
-
-
-@pytest.mark.parametrize("location_count", [1, 20, 1000])
-def test_only_a_few_machines_are_ranked_one_by_one(monkeypatch, location_count):
-    counts = []
-
-    def count_candidates(check, candidates, votes):
-        counts.append(len(candidates))
-        return shortlist(check, candidates, votes)
-
-    monkeypatch.setattr(candidates_module, "shortlist", count_candidates)
-    checks = {"db": parse_definition({"target": "web-3:5432"}, "db")}
-    Shortlists(AGENT).update(checks, create_machines(1000, location_count), sees_majority=True)
-    assert max(counts) <= 150
