@@ -51,10 +51,15 @@ def format_greeting(
     """Format the startup summary: the web page's URL, extra `rows`, and how to add a machine."""
     table: list[Row] = []
     if http is not None:
-        table.append(("Page", f"{scheme}://localhost:{http.port}", ""))
-        if not is_loopback(http.host):
-            remark = f"password {password}" if password else ""
+        local_row = ("Page", f"{scheme}://localhost:{http.port}", "")
+        remark = f"password {password}" if password else ""
+        if is_loopback(http.host):
+            table.append(local_row)
+        elif http.host in ("0.0.0.0", "::"):
+            table.append(local_row)
             table.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}", remark))
+        else:  # the agent listens at this one address, so localhost would not work
+            table.append(("Page", f"{scheme}://{http}", remark))
     if not invitation:
         table.append(INVITE_ROW)
     table += rows

@@ -88,3 +88,17 @@ def test_up_command_suggests_the_service_flag_only_if_systemd_is_present(
 ) -> None:
     monkeypatch.setattr(systemd, "has_systemd", lambda: managed)
     assert ("priomon up --service" in greet()) is managed
+
+
+@pytest.mark.parametrize(
+    ("host", "urls"),
+    [
+        ("0.0.0.0", ["http://localhost:7947", "http://10.0.0.1:7947"]),
+        ("127.0.0.1", ["http://localhost:7947"]),
+        ("100.64.0.7", ["http://100.64.0.7:7947"]),
+    ],
+)
+def test_greeting_shows_only_urls_at_which_the_agent_listens(host: str, urls: list[str]) -> None:
+    text = greeting.format_greeting("web-1 is up", "10.0.0.1", Address(host, 7947), "s3cret", [])
+    assert [word for word in text.split() if word.startswith("http://")] == urls
+    assert ("password s3cret" in text) == (host != "127.0.0.1")
