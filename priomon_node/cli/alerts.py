@@ -152,7 +152,11 @@ def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | No
             "nodes": fields.get("nodes", ""),
             "subjects": fields.get("subjects", ""),
         }
-    _show_rules(agent.request("POST", "/v1/alerts/rules", "rules", body)["rules"], as_json, name)
+    remaining = agent.request("POST", "/v1/alerts/rules", "rules", body)["rules"]
+    if as_json or any(each["rule"] == name for each in remaining):
+        _show_rules(remaining, as_json, name)
+    else:
+        click.echo(f"the rule {name} is removed")
 
 
 @alerts.command("rules", epilog=examples("priomon alerts rules"))

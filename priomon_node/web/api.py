@@ -491,7 +491,8 @@ class Api:
             available = ", ".join(map(str, dispatcher.channels))
             raise HTTPException(404, f"unknown channel {name!r}; available: {available}")
         await dispatcher.send_test(selected)
-        return {"channels": dispatcher.status(selected)}
+        entries = zip(dispatcher.channels, self._channels(), strict=True)
+        return {"channels": [entry for channel, entry in entries if channel in selected]}
 
     @endpoint("POST /v1/alerts/channels")
     async def change_channels(self, request: Request) -> Json:

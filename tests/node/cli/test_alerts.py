@@ -14,7 +14,7 @@ from priomon_core.config import SECOND
 from priomon_core.description import format_description
 from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
-from priomon_node.alerts.channel import SEND_TIMEOUT_SECONDS
+from priomon_node.alerts.channel import SEND_TIMEOUT_SECONDS, SubprocessTransport
 from priomon_node.cli.alerts import TEST_TIMEOUT_SECONDS
 from tests.support.agent_server import Service, run
 
@@ -144,6 +144,26 @@ def test_rule_command_adds_and_removes_cluster_rules(alerts: Callable[..., Resul
         "say what to change, such as `priomon alerts rule down off`"
         in alerts("rule", "down").output
     )
+
+
+def test_removing_a_custom_rule_is_confirmed(alerts: Callable[..., Result]) -> None:
+    alerts("rule", "busy", "--metric", "cpu", "--above", "90")
+    assert alerts("rule", "busy", "--remove").stdout == "the rule busy is removed\n"
+    alerts("rule", "busy", "--metric", "cpu", "--above", "90")
+    assert alerts("rule", "busy", "--remove", "--json").stdout == "[]\n"
+
+
+def test_test_subcommand_names_cluster_channels_as_the_list_does(
+    alerts: Callable[..., Result], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def send(*arguments: object) -> str:
+        return "200 OK"
+
+    monkeypatch.setattr(SubprocessTransport, "send", send)
+    alerts("notify", "http://127.0.0.1:1/a", "http://127.0.0.1:1/b")
+    tested = alerts("test", "http").stdout.splitlines()
+    assert [", on all machines: worked" in line for line in tested] == [True, True]
+    assert tested == alerts("notify").stdout.splitlines()[2:]
 
 
 def test_test_subcommand_reports_each_channels_result(alerts: Callable[..., Result]) -> None:
