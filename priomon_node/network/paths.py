@@ -121,6 +121,18 @@ class PeerPaths:
             return self.direct
         return self.current
 
+    def awaits_other_address(self, now: int) -> bool:
+        """Return whether an address besides the announced one may be about to answer a challenge.
+
+        An address that has left an earlier challenge unanswered does not count. Every ping to a
+        dead peer starts a validation, so its ICMP errors would otherwise never be believed.
+        """
+        return any(
+            path.unanswered_since is not None and path.silence(now) < RESPONSE_TIMEOUT_NS
+            for address, path in self.paths.items()
+            if address != self.direct
+        )
+
     def is_direct_confirmed(self, now: int) -> bool:
         """Return whether the announced address has answered a challenge and still works."""
         return (
@@ -254,11 +266,7 @@ class PathSelector:
         now = self._clock()
         peer = self._find(address)
         if peer is not None:
-            is_validating = (
-                peer.last_validation is not None
-                and now - peer.last_validation < RESPONSE_TIMEOUT_NS
-            )
-            if is_validating or self._update(address, peer, now) != address:
+            if peer.awaits_other_address(now) or self._update(address, peer, now) != address:
                 return None
         elif self._key_at(address) is None:
             for announced, current in self.alternatives().items():

@@ -206,14 +206,20 @@ def test_closed_port_status_of_a_peer_is_cleared_after_the_peer_restarts(
 
 
 @pytest.mark.verify
+@pytest.mark.parametrize("has_second_address", [False, True])
 def test_closed_port_status_of_a_dead_agent_lasts_while_its_machine_responds(
-    cluster: VirtualCluster,
+    cluster: VirtualCluster, has_second_address: bool
 ) -> None:
-    place = str(cluster.address_of("n3"))
+    address = cluster.address_of("n3")
+    place = str(address)
+    if has_second_address:
+        cluster.agents["n0"].routes.paths.record_source(address, address._replace(port=40_000))
     cluster.kill("n3")
     cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
-    cluster.wait(600)
-    assert all(agent.is_port_closed(place) for agent in cluster.agents.values())
+    cluster.wait(100)
+    for _ in range(500):
+        cluster.wait(1)
+        assert all(agent.is_port_closed(place) for agent in cluster.agents.values())
     cluster.closed.clear()
     cluster.until(
         lambda: not any(agent.is_port_closed(place) for agent in cluster.agents.values()), 200

@@ -186,6 +186,15 @@ def test_icmp_errors_count_only_for_the_path_in_use(node):
     assert (node.paths.peer_at(PEER), node.paths.peer_at(OTHER)) == (None, PEER)
 
 
+def test_icmp_error_during_a_validation_counts_if_the_other_address_is_known_to_be_down(node):
+    node.paths.record_source(PEER, OTHER)
+    node.now += 60 * SECOND
+    node.challenges.clear()
+    node.paths.record_ping(PEER, has_claims=True)
+    assert node.challenges.keys() == {PEER, OTHER}
+    assert node.paths.peer_at(PEER) == PEER
+
+
 def test_peer_behind_nat_is_challenged_only_at_unexpected_addresses(node):
     announced = nat_address("203.0.113.7", PEER)
     for port in (20_000, 20_001):
