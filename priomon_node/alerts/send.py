@@ -134,6 +134,12 @@ def post(url: str, document: Any) -> str:
     except URLError as error:
         reason = getattr(error.reason, "strerror", None) or str(error.reason)
         raise ChannelError(f"{parts.hostname}: {reason}", is_silent=True) from None
+    except TimeoutError:
+        # A server that hangs looks the same as a slow one. A duplicate is better than a lost alert.
+        raise OSError(
+            f"{parts.hostname} did not confirm the message within {TIMEOUT_SECONDS:g} s, "
+            "and may get it more than once"
+        ) from None
     except HTTPException as error:
         raise OSError(f"{parts.hostname} sent an invalid HTTP response: {error}") from None
 
@@ -156,7 +162,10 @@ def _describe_response(response: Any, url: str) -> str:
     Secrets are removed before the body is truncated, because a truncated secret would not be
     recognized.
     """
-    body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
+    try:
+        body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
+    except (OSError, HTTPException):
+        body = ""  # the status alone decides whether the message was delivered
     return " ".join([str(response.status), response.reason, *body[:MAX_ANSWER_LENGTH].split()])
 
 

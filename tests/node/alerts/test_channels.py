@@ -10,6 +10,7 @@ import subprocess
 import sys
 from base64 import b64encode
 from datetime import UTC, datetime, timedelta
+from http.client import HTTPConnection
 
 import pytest
 
@@ -256,6 +257,45 @@ def test_mail_sender_address_has_a_fully_qualified_domain(monkeypatch, user, hos
     with serving(server) as port:
         mail(f"smtp://{user}127.0.0.1:{port}/?to=bob@example.org", MESSAGE)
     assert f"mail FROM:<{sender}>" in server.transcript
+
+
+class StallingHandler(socketserver.StreamRequestHandler):
+    """A webhook that sends the server's `start_of_response`, and then nothing more."""
+
+    def handle(self):
+        self.rfile.readline()
+        self.wfile.write(self.server.start_of_response)
+        self.rfile.read()
+
+
+def post_to_stalling_webhook(start_of_response):
+    server = socketserver.TCPServer(("127.0.0.1", 0), StallingHandler)
+    server.start_of_response = start_of_response
+    with serving(server) as port:
+        return webhook(f"http://127.0.0.1:{port}/", MESSAGE)
+
+
+def time_out_after(monkeypatch, step):
+    """Shorten the timeout of an HTTP connection once the method `step` has succeeded."""
+    original = getattr(HTTPConnection, step)
+
+    def run_step(connection, *args, **options):
+        result = original(connection, *args, **options)
+        connection.sock.settimeout(0.01)
+        return result
+
+    monkeypatch.setattr(HTTPConnection, step, run_step)
+
+
+def test_webhook_counts_as_sent_if_only_the_body_of_its_response_times_out(monkeypatch):
+    time_out_after(monkeypatch, "getresponse")
+    assert post_to_stalling_webhook(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n") == "200 OK"
+
+
+def test_webhook_that_does_not_answer_fails_with_a_warning_about_duplicates(monkeypatch):
+    time_out_after(monkeypatch, "request")
+    with pytest.raises(OSError, match="did not confirm the message within 20 s.*more than once"):
+        post_to_stalling_webhook(b"")
 
 
 def test_mail_counts_as_sent_if_only_the_confirmation_times_out(monkeypatch):
