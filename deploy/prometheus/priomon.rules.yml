@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "No update from {{ $labels.node }} for {{ $value | humanizeDuration }}."
-          description: If the agents run without a failure detector, it may be down. A live node publishes cpu at least every 30 s.
+          description: If the agents run without a failure detector, it may be down. A live node publishes cpu at least every 60 s.
       - alert: PrioMonAgentCutOff
         expr: priomon_agent_cut_off == 1
         for: 2m

@@ -55,7 +55,8 @@ ADMIN_REQUIRED_ERROR = (
 )
 READ_ONLY_ERROR = (
     "this agent accepts no changes over HTTP, because it has no admin token "
-    "(http_command_token_file); to stop it, use Ctrl-C or `kill`"
+    "(http_command_token_file); pass the cluster's key (--key-file) on the agent's machine, "
+    "or use Ctrl-C or `kill` if you want to stop it"
 )
 SECURITY_HEADERS = {
     # Inline styles are not needed: the one that cytoscape would add is in the lab's style sheet.
