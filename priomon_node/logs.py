@@ -80,7 +80,7 @@ def event_fields(event: Event) -> dict[str, Any]:
 def describe_identity_change(
     previous: Identity, current: Identity, conflicting: Identity | None, reason: str
 ) -> tuple[str, dict[str, Any]]:
-    """Return the log event (name, fields) for a change of this node's address or generation.
+    """Return the log event (name, fields) for a change of this node's identity.
 
     `conflicting` is another node with the same name, if there is one.
     """

@@ -263,8 +263,8 @@ VIEWS = {
 class RunHeader:
     """The metadata of a run that is known before the run starts.
 
-    The field `parameters` is the whole scenario. `machine` describes the host, and `notes` are shown in the
-    report.
+    The field `parameters` is the whole scenario. `machine` describes the host, and `notes` are
+    shown in the report.
     """
 
     mode: Literal["sim", "live"]

@@ -235,8 +235,8 @@ class Outages:
     ) -> list[int]:
         """Return the keys of the nodes that count when computing a majority.
 
-        A member is left out if this node has never heard from the member, and other nodes have
-        reported the member as down or long missing.
+        Nodes that left cleanly or died long ago do not count. Nor does a member that this node has
+        not heard from since it started, if the member is recorded as down or long missing.
         """
         assert self._node.detection is not None
         seen = self._node.detection.membership.peer_states

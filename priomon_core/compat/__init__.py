@@ -87,7 +87,7 @@ class FallbackFinder:
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """See `importlib.abc.MetaPathFinder`. It is no base class here, as it imports slowly."""
+        """Implement `importlib.abc.MetaPathFinder`, which is too slow to import as a base."""
         if path is None or not _is_ours(fullname):
             return None
         spec = PathFinder.find_spec(fullname, path, target)

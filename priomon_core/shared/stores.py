@@ -243,7 +243,7 @@ class Stores(Receiver):
             self.merge(store, entries, now)
 
     def usage(self) -> list[Usage]:
-        """Return the fill level of each store that has a quota.
+        """Return the fill levels of the config, member, incident and status stores.
 
         For the status store, this is the use of the local machine's quota.
         """

@@ -187,7 +187,8 @@ class History:
         """Return the versions that nodes have published, and those that they have received.
 
         Agents take their snapshots at slightly different times, so a node can report a version that
-        was published just after the scheduled time. Such versions are lowered to match.
+        was published just after the scheduled time. Such a version counts as published if its
+        publisher reports it too. Otherwise it is lowered to the latest published version.
         """
         versions = probe.versions.astype(np.int64)
         own_versions = versions.diagonal()

@@ -227,7 +227,7 @@ class AlertEvaluator:
         """Return the keys of the incidents whose thresholds get hysteresis, to avoid flapping.
 
         These are the incidents that are pending or firing on this agent, and those that are open in
-        the cluster (`reported`).
+        the cluster (`reported`) unless this agent has already resolved them.
         """
         incidents = {
             incident_of(alert.rule, alert.subject).key

@@ -79,7 +79,7 @@ class AlertSource(Protocol):
         """Describe the end of an incident, for a reason that `end_reason` has returned."""
 
     def subjects(self) -> Iterable[Subject]:
-        """Return everything that this source can alert on, such as its checks or containers.
+        """Return the subjects whose names this source knows, such as checks or failed disks.
 
         The list is used to refuse a silence with a mistyped name.
         """
@@ -112,7 +112,7 @@ class Sources:
         self._sources.append(source)
 
     def subjects(self) -> list[Subject]:
-        """Return everything that any source can alert on, such as checks and containers."""
+        """Return the subjects whose names any source knows, such as checks or failed disks."""
         return [subject for source in self._sources for subject in source.subjects()]
 
     def evaluate(

@@ -172,6 +172,7 @@ def _describe_unknown_machine(name: str, machines: Sequence[Machine], others: Se
 def _part_names(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:
     """Return the names of the mount points, containers, checks and other parts of `machines`.
 
+    Healthy containers, units and disks are usually missing, because their names are not shared.
     A part that no longer exists is included if it still has an alert.
     """
     names = {machine.name for machine in machines}

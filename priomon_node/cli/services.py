@@ -75,7 +75,7 @@ def local_service() -> Service:
 
 
 def require_service_support(channels: object = ()) -> None:
-    """Exit with an error if this system cannot run a service with these notification channels."""
+    """Exit with an error if this process cannot use `--service`, or not with these `channels`."""
     if channels and (IS_MACOS or IS_WINDOWS):
         raise click.ClickException(
             "--notify cannot be combined with --service on this system, because other users could "

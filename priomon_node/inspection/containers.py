@@ -124,7 +124,7 @@ def judge_container(container: Container, now: float) -> Verdict:
 
 
 def find_engines(host: Host, expected: Collection[str] = ()) -> list[Engine]:
-    """Return the container engines to query: system-wide, rootless, and those in `expected`."""
+    """Return the system's container engines, this user's rootless ones, and any in `expected`."""
     docker_socket = host.root / "run/docker.sock"
     docker_host = host.environment.get("DOCKER_HOST", "")
     is_configured = docker_host.startswith("unix://")

@@ -101,7 +101,7 @@ def _walk_devices(parent: Mapping[str, Any]) -> Iterator[Device]:
 
 
 def judge_pool(pool: Pool, unread_cause: str = "zpool status does not report them") -> Verdict:
-    """Return the health of a pool. `unread_cause` says why `zpool status` failed, if it did."""
+    """Return the health of a pool. `unread_cause` says why its errors are unknown, if they are."""
     is_limited = pool.has_data_errors is None
     damage = sum(
         device.has_errors or device.state not in _HEALTHY_DEVICE_STATES for device in pool.devices

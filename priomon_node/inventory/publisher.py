@@ -100,7 +100,7 @@ class HealthPublisher:
         self._update([*items, *lost], unread_kinds | lost_kinds)
 
     def _give_up(self, cause: str) -> None:
-        """Publish the health of all items as unknown, because inspection failed with `cause`."""
+        """Publish each known data source as unreadable, because inspection failed with `cause`."""
         known_kinds = self._tracker.memory.known_kinds.intersection(self.kinds)
         self._update(_unreadable_sources(known_kinds, cause), self.kinds)
 

@@ -162,7 +162,7 @@ class PathSelector:
         self._challenges = BoundedDict[bytes, Challenge](MAX_OPEN_CHALLENGES)
 
     def record_source(self, announced: Address, source: Address) -> None:
-        """Record the source address of a peer's datagram, and test that address if necessary."""
+        """Record the source of a peer's authenticated datagram, and test the address if needed."""
         peer = self._find(announced)
         if peer is None:
             if source == announced:

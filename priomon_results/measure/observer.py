@@ -44,7 +44,7 @@ class ClusterSnapshot:
 
     - `versions[i, j]`: the version that node i has of node j's data. Both axes list the nodes
       in the same order, and no version exceeds `publications.newest`.
-    - `live[i]`: whether node i is running.
+    - `live[i]`: whether node i is running and not paused.
     - `instances[i]`: an ID that changes when node i restarts. None if no node ever restarts.
     - `believed_alive[i]`: how many nodes node i considers alive; None without a detector.
     """

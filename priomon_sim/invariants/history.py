@@ -129,7 +129,7 @@ class SentMessage:
 def member_states(
     known: NDArray[np.bool_], states: Iterable[tuple[int | None, int]]
 ) -> tuple[NDArray[np.int8], int]:
-    """Return one node's view of each member's state, and a count of members it has no data from.
+    """Return one node's view of each member's state, and its `TableSizes.unknown_members`.
 
     `known[i]` says whether the node has data from member i. `states` are the node's stored (member
     index or None, state) pairs. A known member without a stored state is alive.

@@ -325,7 +325,10 @@ def _components(adjacent: NDArray[np.bool_], running: NDArray[np.bool_]) -> NDAr
 
 
 class BytesCounted(Checker):
-    """Checks that a node's byte counter equals its datagrams' encoded size, ignoring TCP."""
+    """Checks that a node's byte counter equals the encoded size plus overhead of its datagrams.
+
+    Nodes that have sent over TCP are not checked.
+    """
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)

@@ -230,7 +230,10 @@ class Space(Settings):
         return size
 
     def points(self) -> Iterator[Values]:
-        """Yield every point (combination of settings), varying the last of `parts()` fastest."""
+        """Yield every point (combination of settings).
+
+        The points under `either` vary fastest, followed by the last list of `parts()`.
+        """
         parts = self.parts()
         if self.either:
             parts.append([point for space in self.either for point in space.points()])

@@ -64,9 +64,8 @@ class TimelineError(SettingError):
 class Timeline:
     """The schedule of a run's faults, expanded into actions such as stopping a node.
 
-    The attribute
-    `actions` has (time in ns, action) pairs in time order, and the attribute `generations` has the
-    number of times that each node starts.
+    The attribute `actions` has (time in ns, action) pairs in time order, and the attribute
+    `generations` has the number of times that each node starts.
     """
 
     def __init__(
