@@ -428,7 +428,7 @@ class Repair(Scuttlebutt):
         self.outbox.append((peer, summary))
 
     def exchange(self, peer: Peer) -> None:
-        """Send a full digest, without comparing hashes first, to a peer that knows other nodes."""
+        """Send a full digest, skipping the hashes, to a peer with a different set of nodes."""
         positional = self.replica.roster_size < self._transfer.portion
         digest = self._build_digest(0, self.replica.versions.length, positional)
         for part in self._split_digest(digest):

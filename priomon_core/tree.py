@@ -318,7 +318,7 @@ class Tree(Strategy):
     def _receive_comparison(
         self, message: Message, source: Peer, link: Link | None, now: int
     ) -> None:
-        """Handle an anti-entropy message, in which nodes compare versions and repair gaps."""
+        """Handle any message other than a `Push`: anti-entropy, or a peer's advertised root."""
         nearest = link or self._parent
         self._repair.is_shared = nearest is not None and self._shares_roster(nearest)
         self._repair.receive(message, source, now)
