@@ -38,6 +38,10 @@ def test_no_alert_is_lost_in_any_kind_of_event():
     assert_passed(long_run("--days", "9"), min_incidents=200)
 
 
+def test_no_alert_about_a_check_is_lost():
+    assert_passed(long_run("--checks", "--days", "3"), min_incidents=80)
+
+
 @pytest.mark.parametrize(
     ("fault", "finding"),
     [
