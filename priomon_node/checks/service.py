@@ -136,7 +136,7 @@ class CheckService:
         return [checks[name] for name in names]
 
     def _down_since(self, name: str) -> int | None:
-        """Return when a check's current outage began (ns), or None if it is not down.
+        """Return when a check's current outage began (ns), or None if it has no active alert.
 
         The time comes from the check's alert, which is preserved across restarts.
         """

@@ -85,7 +85,7 @@ def pool_size(datasets: Mapping[str, Space], listed: Space, earlier_free: int = 
     Return 0 if all `datasets` report less free space than the pool, which means that they all have
     quotas. `listed` can be a little older than `datasets`, and the pool may have filled up in
     between. To avoid mistaking that for a quota, the comparison also uses `earlier_free`, the most
-    free space that a dataset reported before.
+    free space that a dataset reported at the previous listing.
     """
     most_free = max(earlier_free, *(space.free for space in datasets.values()))
     if most_free < listed.free - _tolerance(listed.free, datasets):

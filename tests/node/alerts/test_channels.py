@@ -294,7 +294,7 @@ def test_webhook_counts_as_sent_if_only_the_body_of_its_response_times_out(monke
 
 def test_webhook_that_does_not_answer_fails_with_a_warning_about_duplicates(monkeypatch):
     time_out_after(monkeypatch, "request")
-    with pytest.raises(OSError, match="did not confirm the message within 20 s.*more than once"):
+    with pytest.raises(OSError, match=r"did not confirm the message within 20 s.*more than once"):
         post_to_stalling_webhook(b"")
 
 
