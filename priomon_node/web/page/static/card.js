@@ -8,6 +8,7 @@ import {
   formatQuantity,
   formatReading,
   formatUsage,
+  hasErrorBound,
   metricTitle,
 } from "./format.js";
 
@@ -72,10 +73,9 @@ export class MetricCard {
     } else if (filesystem) {
       this.#setTexts(formatPercent(filesystem.percent), formatUsage(filesystem));
     } else {
-      const [value, low] = reading;
-      const hasBound = low !== null && this.metric.unit !== "failing";
+      const hasBound = hasErrorBound(reading, this.metric);
       const caption = hasBound ? `${formatInterval(reading, this.metric)}, ${age}` : age;
-      this.#setTexts(formatReading(value, this.metric), caption);
+      this.#setTexts(formatReading(reading[0], this.metric), caption);
     }
   }
 

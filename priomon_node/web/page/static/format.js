@@ -2,12 +2,14 @@
 
 const BYTE_PREFIXES = [[1e12, "T"], [1e9, "G"], [1e6, "M"], [1e3, "k"], [1, ""]];
 const MAX_SYMBOL_LENGTH = 3; // a longer unit is a word, such as "jobs"
+const CHECK_UNIT = "failing";
 const DAY_SECONDS = 86400;
 const WEEK_SECONDS = 7 * DAY_SECONDS;
 
 // Format a size or a rate. Without `digits`, it is rounded to suit a value that keeps changing.
 export function formatBytes(bytes, unit = "B", digits = 0) {
-  const [factor, prefix] = BYTE_PREFIXES.find(([factor]) => bytes >= factor) ?? [1, ""];
+  const fits = ([factor]) => bytes >= factor * 0.9995; // 999.5 kB is rounded to 1 MB
+  const [factor, prefix] = BYTE_PREFIXES.find(fits) ?? [1, ""];
   const scaled = bytes / factor;
   if (digits) return `${Number(scaled.toPrecision(digits))} ${prefix}${unit}`;
   const rounded = scaled < 10 ? Math.round(scaled * 10) / 10 : Math.round(scaled);
@@ -51,10 +53,13 @@ export function formatUsage({ used_bytes: used, size_bytes: size }) {
 }
 
 // Format a value like `formatQuantity`, but the result of a check as a word.
-export function formatReading(value, metric) {
-  if (metric.unit === "failing") return value ? "failing" : "ok";
-  return formatQuantity(value, metric);
+export function formatReading(value, metric, compact = false) {
+  if (metric.unit === CHECK_UNIT) return value ? "failing" : "ok";
+  return formatQuantity(value, metric, compact);
 }
+
+// Return whether a [value, low, high] has an error bound. The result of a check is exact.
+export const hasErrorBound = ([, low], metric) => low !== null && metric.unit !== CHECK_UNIT;
 
 // Format the error bound of a [value, low, high], such as "between 1.2 and 1.8 MB/s".
 export function formatInterval([, low, high], metric) {

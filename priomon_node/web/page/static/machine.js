@@ -8,6 +8,7 @@ import { loadChartLibrary } from "./charts.js";
 import { make } from "./elements.js";
 import { formatBytes, formatDuration, formatPercent, formatTime, formatUsage } from "./format.js";
 import { HealthCard } from "./health.js";
+import { metricSeverities } from "./notices.js";
 
 const REFRESH_MS = 10000;
 const CAPACITY_DIGITS = 3; // as in the list of facts
@@ -53,7 +54,8 @@ export class MachineView {
   #name = "";
   #key = ""; // the machine's name and the time span
   #lastRefresh = 0;
-  #historySeconds = 0; // how much history exists; Infinity until that is known
+  #historyStart = -Infinity; // of the oldest value, in ms on the browser's clock, once it is known
+  #metrics = []; // in the order of the cards and of a node's values
   #cards = [];
   #filesystems = [];
   #facts = null;
@@ -88,7 +90,7 @@ export class MachineView {
   // Show `node`, with the last `span` seconds of its history.
   show(node, { metrics, notices, has_history: hasHistory }, span) {
     const key = `${node.name} ${span}`;
-    if (key !== this.#key) this.#open(key, metrics, hasHistory);
+    if (key !== this.#key || metrics !== this.#metrics) this.#open(key, metrics, hasHistory);
     if (node.name !== this.#name) {
       // Hide the previous machine's cards until they are filled again.
       this.#name = node.name;
@@ -97,17 +99,15 @@ export class MachineView {
 
     const now = performance.now();
     const age = node.sampledAt === null ? "" : `${formatDuration((now - node.sampledAt) / 1000)} ago`;
-    const severities = new Map();
-    for (const notice of notices) {
-      if (notice.node === node.name) severities.set(notice.metric, notice.severity);
-    }
+    const severities = metricSeverities(notices);
     this.#cards.forEach((card, index) => {
       const { name } = card.metric;
       const reading = node.values[index];
       card.element.hidden = reading === null && !this.#metricsWithHistory.has(name);
       const filesystem = filesystemOf(name, this.#filesystems);
       const capacity = capacityOf(name, this.#facts);
-      card.show(reading, age, severities.get(name) ?? "", filesystem, capacity);
+      const severity = severities.get(`${name} ${node.name}`) ?? "";
+      card.show(reading, age, severity, filesystem, capacity);
     });
 
     if (now - this.#lastRefresh < REFRESH_MS) return;
@@ -120,7 +120,8 @@ export class MachineView {
     this.close();
     this.#key = key;
     this.#lastRefresh = -Infinity;
-    this.#historySeconds = Infinity;
+    this.#historyStart = -Infinity;
+    this.#metrics = metrics;
     this.#filesystems = [];
     this.#facts = null;
     this.#metricsWithHistory = new Set();
@@ -134,7 +135,8 @@ export class MachineView {
   async #refresh(name, hasHistory, span) {
     const key = this.#key;
     const segment = pathSegment(name);
-    const seconds = Math.ceil(Math.min(this.#historySeconds, span));
+    const historySeconds = (Date.now() - this.#historyStart) / 1000;
+    const seconds = Math.ceil(historySeconds > 0 ? Math.min(historySeconds, span) : span);
     const [history, why, details] = await Promise.all([
       hasHistory ? get(`v1/history/${segment}?seconds=${seconds}&points=${CHART_POINTS}`) : null,
       get(`v1/why/${segment}`),
@@ -176,8 +178,12 @@ export class MachineView {
     if (first === Infinity) return;
 
     // If most of the first response was empty, fetch the shorter span at once for more detail.
-    if (this.#historySeconds === Infinity && first > times.length / 2) this.#lastRefresh = -Infinity;
-    this.#historySeconds = Date.now() / 1000 - times[first] + (2 * REFRESH_MS) / 1000;
+    if (this.#historyStart === -Infinity && first > times.length / 2) this.#lastRefresh = -Infinity;
+    // Use only differences between the agent's times, because its clock may differ from the
+    // browser's. One step at each end covers the values before the first and after the last time.
+    const step = times.length > 1 ? times[1] - times[0] : 0;
+    const historySeconds = times.at(-1) - times[first] + 2 * step;
+    this.#historyStart = Date.now() - historySeconds * 1000 - REFRESH_MS;
 
     for (const card of this.#cards) {
       const history = metrics[card.metric.name];

@@ -3,6 +3,7 @@
 
 import { make } from "./elements.js";
 import { formatTags, metricTitle } from "./format.js";
+import { metricSeverities } from "./notices.js";
 import { Row } from "./row.js";
 import { Trends } from "./trends.js";
 
@@ -40,8 +41,10 @@ export class MachineTable {
     this.table = table;
     this.body = table.tBodies[0];
     this.headings = table.tHead.rows[0];
-    table.addEventListener("pointerover", ({ target }) => {
-      target.closest("tbody tr")?.row.setTooltip(target.closest("td"));
+    // A machine's link covers its whole row, so the event's target is never a cell.
+    this.body.addEventListener("pointermove", ({ target, clientX, clientY }) => {
+      const cell = document.elementsFromPoint(clientX, clientY).find((each) => each.matches("td"));
+      target.closest("tr")?.row.setTooltip(cell);
     });
   }
 
@@ -50,17 +53,16 @@ export class MachineTable {
     if (metrics !== this.#metrics) this.#setColumns(metrics, hasHistory);
     const now = performance.now();
     this.#context.now = now;
-    this.#context.severities = new Map(
-      notices.map(({ metric, node, severity }) => [`${metric} ${node}`, severity]),
-    );
+    this.#context.severities = metricSeverities(notices);
 
+    let hasNewOrder = false;
     for (const [name, { element }] of this.#rows) {
       if (nodes.has(name)) continue;
       this.#viewport.unobserve(element);
       element.remove();
       this.#rows.delete(name);
+      hasNewOrder = true; // the number of matches may have changed
     }
-    let hasNewOrder = false;
     for (const [name, node] of nodes) {
       const row = this.#rows.get(name);
       if (row?.node.severity !== node.severity) hasNewOrder = true;
@@ -102,6 +104,7 @@ export class MachineTable {
     this.#context.trends = hasTrend ? new Trends(trendMetric.name) : null;
     this.table.classList.toggle("no-trend", !hasTrend);
 
+    this.#viewport.disconnect();
     for (const { element } of this.#rows.values()) element.remove();
     this.#rows.clear();
     this.headings.replaceChildren(sortHeading("Machine", "name"));

@@ -19,6 +19,16 @@ export function noticeHash({ check, node }) {
   return node ? machineHash(node) : "";
 }
 
+// Return a Map from "METRIC MACHINE" to the worst severity among the notices about that value.
+export function metricSeverities(notices) {
+  const severities = new Map();
+  for (const { metric, node, severity } of notices) {
+    const key = `${metric} ${node}`;
+    if (severities.get(key) !== "bad") severities.set(key, severity);
+  }
+  return severities;
+}
+
 // Point the icon's <link> at the symbol for the worst severity among the notices.
 export function showIcon(link, notices) {
   const occurs = (severity) => notices.some((notice) => notice.severity === severity);

@@ -2,7 +2,7 @@
 
 import { machineLink } from "./controls.js";
 import { fillBar, make, setText } from "./elements.js";
-import { formatDuration, formatInterval, formatQuantity } from "./format.js";
+import { formatDuration, formatInterval, formatReading, hasErrorBound } from "./format.js";
 
 const STATE_LABELS = { suspect: "not responding", dead: "down", left: "away" }; // for screen readers
 
@@ -34,11 +34,12 @@ export class Row {
     );
   }
 
-  // Put a value's error bound in the tooltip of its cell.
+  // Put the error bound of the value in `cell`, if it has one, in the row's tooltip.
   setTooltip(cell) {
     const metric = this.meters.find((meter) => meter.cell === cell)?.metric;
     const reading = metric && this.node.values[metric.index];
-    if (reading && reading[1] !== null) cell.title = formatInterval(reading, metric);
+    const hasBound = reading && hasErrorBound(reading, metric);
+    this.element.title = hasBound ? formatInterval(reading, metric) : "";
   }
 
   // Update the row. `severities` maps "METRIC MACHINE" to the severity of an alert on that value.
@@ -54,7 +55,7 @@ export class Row {
       const severity = severities.get(`${metric.name} ${node.name}`) ?? "";
       if (cell.dataset.severity !== severity) cell.dataset.severity = severity;
       bar.hidden = reading === null || metric.unit !== "%";
-      setText(text, reading === null ? "–" : formatQuantity(reading[0], metric, true));
+      setText(text, reading === null ? "–" : formatReading(reading[0], metric, true));
       if (reading !== null) fillBar(bar, reading);
     }
     setText(this.age, node.sampledAt === null ? "" : formatDuration((now - node.sampledAt) / 1000));
