@@ -13,7 +13,7 @@ import { metricSeverities } from "./notices.js";
 const REFRESH_MS = 10000;
 const CAPACITY_DIGITS = 3; // as in the list of facts
 const CHART_POINTS = 240;
-const SPAN_SECONDS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 };
+export const SPAN_SECONDS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 };
 
 // Return the file system that a metric measures, if any. "storage" follows the fullest one.
 function filesystemOf(metricName, filesystems) {

@@ -12,11 +12,11 @@ const BUILT_IN_METRICS = 4;
 const MAX_COLUMNS = 6; // of metrics; the view of one machine shows all
 const SEVERITIES = ["bad", "warn", "fine", "gone"];
 
-const SORT_KEYS = {
-  worst: (node) => SEVERITIES.indexOf(node.severity),
-  name: () => 0, // every order falls back to the name
-  age: (node) => node.sampledAt ?? 0,
-};
+const SORT_KEYS = new Map([
+  ["worst", (node) => SEVERITIES.indexOf(node.severity)],
+  ["name", () => 0], // every order falls back to the name
+  ["age", (node) => node.sampledAt ?? 0],
+]);
 
 const compareNames = new Intl.Collator(undefined, { numeric: true }).compare;
 
@@ -127,7 +127,7 @@ export class MachineTable {
     this.search = search;
     this.matchCount = 0;
 
-    const key = SORT_KEYS[sort] ?? ((node) => -(node.values[sort]?.[0] ?? -1));
+    const key = SORT_KEYS.get(sort) ?? ((node) => -(node.values[sort]?.[0] ?? -1));
     const rows = [...this.#rows.values()];
     rows.sort((a, b) => key(a.node) - key(b.node) || compareNames(a.node.name, b.node.name));
 

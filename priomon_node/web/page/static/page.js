@@ -12,7 +12,7 @@ import { Connection } from "./connection.js";
 import { checkHash } from "./controls.js";
 import { setText } from "./elements.js";
 import { formatBytes, formatDuration, formatTags } from "./format.js";
-import { MachineView } from "./machine.js";
+import { MachineView, SPAN_SECONDS } from "./machine.js";
 import { MachineTable } from "./machines.js";
 import { NoticeList, noticeHash, showIcon } from "./notices.js";
 import { RemoveSection } from "./remove.js";
@@ -26,7 +26,6 @@ const STATE_LABELS = { alive: "Alive", suspect: "Not responding", dead: "Down", 
 
 const $ = (id) => document.getElementById(id);
 const viewParameters = () => new URLSearchParams(location.hash.slice(1));
-const option = (name) => viewParameters().get(name) ?? DEFAULT_OPTIONS[name];
 const opensDetails = () => viewParameters().has("machine") || viewParameters().has("check");
 const hostOf = (address) => address.slice(0, address.lastIndexOf(":"));
 const isDown = (node) => node.state === "dead" || node.state === "left";
@@ -54,6 +53,13 @@ new AddCheckSection($("add-check"), (check) => {
   storeChecks([check], cluster.checks); // the next update may not have arrived yet
   location.hash = checkHash(check);
 });
+
+// Return an option from the URL fragment, or its default if it is missing or invalid.
+function option(name) {
+  const value = viewParameters().get(name);
+  const isInvalid = name === "span" && !Object.values(SPAN_SECONDS).includes(Number(value));
+  return value === null || isInvalid ? DEFAULT_OPTIONS[name] : value;
+}
 
 // Turn an age into a time, so that it keeps growing for entries that are not sent again.
 function toTime(secondsAgo) {
@@ -126,27 +132,30 @@ function render() {
   // A cluster of one has no table of machines: its only machine is open on the front page.
   const isAlone = cluster.nodes.size === 1;
   const selected = isAlone ? undefined : cluster.nodes.get(parameters.get("machine"));
-  const opened = isAlone && !check ? [...cluster.nodes.values()][0] : selected;
-  const title = check ? checkTitle(check) : selected?.name;
+  const missing = findMissing(parameters.get("machine"), wantedCheck);
+  const opened = isAlone && !check && !missing ? [...cluster.nodes.values()][0] : selected;
+  const title = check ? checkTitle(check) : (selected?.name ?? missing?.name);
   const isFrontPage = title === undefined;
 
   document.title = isFrontPage ? cluster.headline : `${cluster.headline} · ${title}`;
   showIcon($("icon"), cluster.notices);
   setText($("headline"), title ?? cluster.headline);
   setText($("back"), cluster.headline);
+  $("back").ariaLabel = `Back to the overview: ${cluster.headline}`;
   $("back").href = tableHash || "#";
 
   $("back").hidden = isFrontPage;
   $("alone").hidden = !(isFrontPage && isAlone);
   $("tools").hidden = cluster.nodes.size <= MAX_MACHINES_WITHOUT_TOOLBAR && !tableHash;
-  $("lead").hidden = !opened && !check;
+  $("lead").hidden = isFrontPage && !opened;
   $("one").hidden = !opened;
   $("check").hidden = !check;
   $("checks").hidden = !isFrontPage || cluster.checks.size === 0;
   for (const id of ["all", "exact"]) $(id).hidden = !isFrontPage || isAlone;
   for (const id of ["alerting", "invite", "add-check"]) $(id).hidden = !isFrontPage;
 
-  renderNotices(check, selected, opened);
+  renderNotices(check, opened, isFrontPage);
+  if (missing) setText($("lead"), `There is no such ${missing.kind}. It may have been removed.`);
   removal.show(opened && isDown(opened) ? opened.name : "");
   if (isFrontPage) {
     alerting.show();
@@ -172,20 +181,27 @@ function render() {
   renderFooter();
 }
 
+// Return the { kind, name } of the machine or check in the URL if the cluster does not have it.
+function findMissing(machineName, check) {
+  if (cluster.nodes.has(machineName) || cluster.checks.has(checkKey(check))) return null;
+  if (check.name !== null) return { kind: "check", name: checkTitle(check) };
+  return machineName === null ? null : { kind: "machine", name: machineName };
+}
+
 function noticesAbout(check) {
   const key = checkKey(check);
   return cluster.notices.filter((notice) => notice.check && checkKey(notice.check) === key);
 }
 
 // Show the notices and silences of the open check or machine. The front page has all notices.
-function renderNotices(check, selected, opened) {
+function renderNotices(check, opened, isFrontPage) {
   if (check) {
     noticeList.show(noticesAbout(check));
     silence.show(check.name, []);
     return;
   }
   const notices = cluster.notices.filter(({ node }) => node === opened?.name);
-  noticeList.show(selected ? notices : cluster.notices);
+  noticeList.show(isFrontPage ? cluster.notices : notices);
   silence.show(opened?.name ?? "", notices);
 }
 
