@@ -108,7 +108,17 @@ function onConnectionLost(seconds, reason) {
   const age = cluster.headline ? ` The values shown are ${formatDuration(seconds)} old.` : "";
   document.body.classList.add("lost");
   $("connection").hidden = false;
-  setText($("connection"), `${reason}.${age}`);
+  setText($("connection-reason"), `${reason}.`);
+  setText($("connection-age"), age); // outside the live region, because it changes every second
+  renderTab();
+}
+
+// Set the tab's title and icon. They are all that the user sees of a tab in the background.
+function renderTab(viewTitle) {
+  const isLost = document.body.classList.contains("lost");
+  const status = isLost ? "No connection · PrioMon" : cluster.headline;
+  document.title = viewTitle && !isLost ? `${status} · ${viewTitle}` : status;
+  showIcon($("icon"), isLost ? [{ severity: "bad" }] : cluster.notices);
 }
 
 function otherRunningNodes() {
@@ -137,8 +147,7 @@ function render() {
   const title = check ? checkTitle(check) : (selected?.name ?? missing?.name);
   const isFrontPage = title === undefined;
 
-  document.title = isFrontPage ? cluster.headline : `${cluster.headline} · ${title}`;
-  showIcon($("icon"), cluster.notices);
+  renderTab(title);
   setText($("headline"), title ?? cluster.headline);
   setText($("back"), cluster.headline);
   $("back").ariaLabel = `Back to the overview: ${cluster.headline}`;

@@ -4,11 +4,11 @@
 
 const RETRY_MS = 2000;
 
-function reloadWhenAvailable(url) {
-  fetch(url, { cache: "no-store" }).then(
-    () => location.reload(),
-    () => setTimeout(reloadWhenAvailable, RETRY_MS, url),
-  );
+async function reloadWhenAvailable(url) {
+  const response = await fetch(url, { cache: "no-store" }).catch(() => null);
+  // A proxy responds with a status from 502 to 504 while the agent is down.
+  if (response && response.status < 500) location.reload();
+  else setTimeout(reloadWhenAvailable, RETRY_MS, url);
 }
 
 function onLoadError({ target }) {
