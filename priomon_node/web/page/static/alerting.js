@@ -3,7 +3,7 @@
 
 import { get, send } from "./api.js";
 import { button, readOnlyAlternative } from "./controls.js";
-import { make, setText } from "./elements.js";
+import { make, setText, withCodeSpans } from "./elements.js";
 import { formatDuration } from "./format.js";
 import { RuleForm } from "./ruleform.js";
 
@@ -32,14 +32,28 @@ function describeChannel({ id, arrived, answer, seconds }) {
   return id ? text : `${text} (from this machine's settings)`;
 }
 
-function listItem(name, text, buttons) {
+// Return the rules that are in effect. Of several with the same name and scope, the first applies.
+function effectiveRules(rules) {
+  const identities = rules.map(({ rule, nodes, subjects = [] }) =>
+    JSON.stringify([rule, [...nodes].sort(), [...subjects].sort()]),
+  );
+  return rules.filter((_, index) => identities.indexOf(identities[index]) === index);
+}
+
+// Return an item of a list. Screen readers get `fullName` with each button, to tell them apart.
+function listItem(name, description, buttons, fullName = name) {
+  for (const each of buttons) each.ariaLabel = `${each.textContent} ${fullName}`;
   const label = make("b", { textContent: name });
-  return make("li", {}, label, make("span", { textContent: text }), ...buttons);
+  return make("li", {}, label, make("span", {}, ...description), ...buttons);
 }
 
 export class AlertingSection {
   #nextRefresh = 0;
   #isAdmin = null;
+  // The lists are redrawn only when these change, so that their buttons keep the focus.
+  #drawnChannels = "";
+  #drawnRules = "";
+  #formOpener = null; // the button that opened the rule form
 
   constructor(element) {
     this.element = element;
@@ -49,7 +63,11 @@ export class AlertingSection {
     this.rules = make("ul");
     this.ruleActions = make("form");
     this.ruleError = make("p", { role: "alert" });
-    this.ruleForm = new RuleForm((rule) => this.#changeRules(rule));
+    this.addRule = button("Add rule", ({ target }) => this.#openRuleForm(target));
+    this.ruleForm = new RuleForm(
+      (rule) => this.#changeRules(rule),
+      () => this.#onRuleFormClosed(),
+    );
     element.append(
       make("summary", { textContent: "Notifications and alert rules" }),
       make("h2", { textContent: "Notifications" }),
@@ -73,13 +91,31 @@ export class AlertingSection {
     if (!response) return;
     const { channels, rules, may_change: isAdmin } = response;
     if (isAdmin !== this.#isAdmin) this.#drawForms(isAdmin);
-    this.channels.replaceChildren(...channels.map((channel) => this.#channelItem(channel)));
-    if (!channels.length) this.channels.append(make("li", { textContent: NO_CHANNELS }));
+    this.#drawChannels(channels);
+    this.#drawRules(effectiveRules(rules));
+  }
+
+  #drawChannels(channels) {
+    const state = JSON.stringify([this.#isAdmin, channels.map(({ id, label }) => [id, label])]);
+    if (state !== this.#drawnChannels) {
+      this.#drawnChannels = state;
+      this.channels.replaceChildren(...channels.map((channel) => this.#channelItem(channel)));
+      if (!channels.length) this.channels.append(make("li", { textContent: NO_CHANNELS }));
+    }
+    this.channels.querySelectorAll("span").forEach((status, index) => {
+      setText(status, describeChannel(channels[index]));
+    });
+  }
+
+  #drawRules(rules) {
+    const state = JSON.stringify([this.#isAdmin, rules]);
+    if (state === this.#drawnRules) return;
+    this.#drawnRules = state;
     this.rules.replaceChildren(...rules.map((rule) => this.#ruleItem(rule)));
   }
 
   #channelItem(channel) {
-    const label = channel.label ?? channel.channel;
+    const { label } = channel;
     const buttons = [];
     if (this.#isAdmin) {
       const test = () => this.#change("v1/alerts/test", { channel: label }, this.channelError);
@@ -87,17 +123,30 @@ export class AlertingSection {
       buttons.push(button("Test", test));
       if (channel.id) buttons.push(button("Remove", remove));
     }
-    return listItem(label, describeChannel(channel), buttons);
+    return listItem(label, [], buttons);
   }
 
   #ruleItem(rule) {
     const removal = { remove: rule.rule, nodes: rule.nodes, subjects: rule.subjects };
     const buttons = [];
     if (this.#isAdmin) {
-      buttons.push(button("Edit", () => this.ruleForm.open(rule)));
+      buttons.push(button("Edit", ({ target }) => this.#openRuleForm(target, rule)));
       if (rule.shared) buttons.push(button("Remove", () => this.#changeRules(removal)));
     }
-    return listItem(rule.rule, describeRule(rule), buttons);
+    const fullName = [rule.rule, ...rule.nodes, ...rule.subjects].join(" ");
+    return listItem(rule.rule, withCodeSpans(describeRule(rule)), buttons, fullName);
+  }
+
+  #openRuleForm(opener, rule) {
+    this.#formOpener = opener;
+    setText(this.ruleError, "");
+    this.ruleForm.open(rule);
+  }
+
+  #onRuleFormClosed() {
+    setText(this.ruleError, "");
+    const target = this.#formOpener.isConnected ? this.#formOpener : this.addRule;
+    target.focus();
   }
 
   #drawForms(isAdmin) {
@@ -125,7 +174,7 @@ export class AlertingSection {
       event.preventDefault();
       if (await this.#changeChannels({ add: address.value.trim() })) this.channelForm.reset();
     };
-    this.ruleActions.replaceChildren(button("Add rule", () => this.ruleForm.open()));
+    this.ruleActions.replaceChildren(this.addRule);
   }
 
   #changeChannels(body) {
@@ -140,6 +189,7 @@ export class AlertingSection {
   async #change(path, body, errorLine) {
     const { error } = await send(path, body);
     setText(errorLine, error ?? "");
+    if (error) errorLine.scrollIntoView({ block: "nearest" }); // it is below a long list
     this.#nextRefresh = 0;
     await this.show();
     return !error;
