@@ -139,8 +139,11 @@ def error_response(request: Request, status: int, reason: str) -> Response:
         return JSONResponse({"error": reason}, status, headers)
     if status == 401:
         return HTMLResponse(_render(request, "login"), status, headers)
-    sentence = f"{reason[:1].upper()}{reason[1:]}.".translate(HTML_ESCAPES)
-    return HTMLResponse(_render(request, "message").replace("{reason}", sentence), status)
+    sentence = reason[:1].upper() + reason[1:]
+    if not sentence.endswith((".", "?")):
+        sentence += "."
+    page = _render(request, "message").replace("{reason}", sentence.translate(HTML_ESCAPES))
+    return HTMLResponse(page, status)
 
 
 def _render(request: Request, name: str) -> str:

@@ -23,11 +23,10 @@ export async function setUpAdmin(inviteSection, sessionSection) {
     const { result, error } = await send("v1/invitations", INVITATION);
     setText(errorLine, error ?? "");
     if (error) return;
-    actions.replaceChildren(
-      make("span", { textContent: INVITATION_HELP }),
-      ...copyableCommand(result.invitation.line),
-      button("Create another", invite),
-    );
+    const [command, copyButton] = copyableCommand(result.invitation.line);
+    const help = make("span", { textContent: INVITATION_HELP });
+    actions.replaceChildren(help, command, copyButton, button("Create another", invite));
+    copyButton.focus(); // the button that had the focus is gone
   }
   actions.append(button("Create invitation", invite));
 

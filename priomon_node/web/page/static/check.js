@@ -19,7 +19,7 @@ import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./u
 const REFRESH_MS = 30000;
 const HISTORY_SECONDS = 86400;
 const CHART_POINTS = 240;
-const PING_HELP = "Let the job run this when it has succeeded:";
+const PING_HELP = "Run this at the end of the job, if it succeeds:";
 const RESPONSE_TIME = { name: "response_time", unit: "ms", bound: 1 };
 
 // Describe a check in the line below its name. With `hasNotice`, a notice gives the reason.
@@ -83,8 +83,11 @@ class CheckActions {
   }
 
   show(check) {
+    const wasPaused = this.#check?.paused;
     this.#check = check;
     setText(this.pause, check.paused ? "Resume" : "Pause");
+    // A read-only user sees the command that pauses or resumes the check.
+    if (this.#isAdmin === false && check.paused !== wasPaused) this.#drawControls();
   }
 
   #drawControls() {

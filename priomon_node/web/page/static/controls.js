@@ -27,8 +27,8 @@ export function copyableCommand(text) {
   const code = make("code", { textContent: text });
   const copy = button("Copy", () => {
     getSelection().selectAllChildren(code);
-    document.execCommand("copy"); // navigator.clipboard needs TLS or localhost
-    setText(copy, "Copied");
+    const isCopied = document.execCommand("copy"); // navigator.clipboard needs TLS or localhost
+    setText(copy, isCopied ? "Copied" : "Could not copy");
   });
   return [code, copy];
 }

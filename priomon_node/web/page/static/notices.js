@@ -76,6 +76,8 @@ export class NoticeList {
 
     silenceButton.hidden = !hash || NOT_ALERTS.includes(notice.rule);
     silenceButton.onclick = () => this.onSilence(notice);
-    setText(silenceButton, notice.silenced ? "Silenced" : "Silence");
+    const label = notice.silenced ? "Silenced" : "Silence";
+    setText(silenceButton, label);
+    silenceButton.ariaLabel = `${label}: ${firstSentence}`;
   }
 }

@@ -57,10 +57,12 @@ export class Timeline {
 
   #draw() {
     const shown = this.#isExpanded ? this.#events : this.#events.slice(0, COLLAPSED_EVENTS);
-    this.list.replaceChildren(...shown.map(eventItem));
-    if (!shown.length) this.list.append(make("li", { textContent: "No events." }));
+    const list = make("ul", {}, ...shown.map(eventItem));
+    if (!shown.length) list.append(make("li", { textContent: "No events." }));
+    // Leave an unchanged list alone, so that its links keep the focus.
+    if (!list.isEqualNode(this.list)) this.list.replaceChildren(...list.children);
     this.toggle.hidden = this.#events.length <= COLLAPSED_EVENTS;
-    this.toggle.textContent = this.#isExpanded ? "Show less" : `Show all ${this.#events.length}`;
+    this.toggle.textContent = this.#isExpanded ? "Show fewer" : `Show all ${this.#events.length}`;
     this.element.hidden = false;
   }
 }
