@@ -15,11 +15,12 @@ const NO_CHANNELS = "No channels yet, so alerts are not sent anywhere.";
 const ADD_CHANNEL_COMMAND = "priomon alerts notify ntfy:my-secret-topic";
 const EDIT_RULE_COMMAND = "priomon alerts rule memory_full --above 90 --for 10m";
 
-function describeRule({ severity, condition, for_seconds: delay, nodes, subjects = [] }) {
+function describeRule({ severity, condition, for_seconds: delay, nodes, subjects, unmatched }) {
   const scope = [...nodes, ...subjects].join(", ");
   let text = `${severity}: ${condition}`;
   if (delay) text += `, for ${formatDuration(delay)}`;
   if (scope) text += ` (${scope})`;
+  if (unmatched.length) text += `. No machine matches ${unmatched.join(", ")}.`;
   return text;
 }
 
@@ -34,7 +35,7 @@ function describeChannel({ id, arrived, answer, seconds }) {
 
 // Return the rules that are in effect. Of several with the same name and scope, the first applies.
 function effectiveRules(rules) {
-  const identities = rules.map(({ rule, nodes, subjects = [] }) =>
+  const identities = rules.map(({ rule, nodes, subjects }) =>
     JSON.stringify([rule, [...nodes].sort(), [...subjects].sort()]),
   );
   return rules.filter((_, index) => identities.indexOf(identities[index]) === index);

@@ -10,8 +10,8 @@ const FIELDS = [
   ["above", "Alert above", ""],
   ["below", "Alert below", ""],
   ["for", "For at least", "10m"],
-  ["nodes", "Machines", "all, or db-*"],
-  ["subjects", "Subjects", "all, /boot or nginx"],
+  ["nodes", "Only on machines", "db-*"],
+  ["subjects", "Only for subjects", "/boot, nginx"],
   ["advice", "Advice in the message", ""],
 ];
 const SEVERITIES = ["warning", "critical", "off"];
