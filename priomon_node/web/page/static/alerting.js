@@ -20,7 +20,7 @@ function describeRule({ severity, condition, for_seconds: delay, nodes, subjects
   let text = `${severity}: ${condition}`;
   if (delay) text += `, for ${formatDuration(delay)}`;
   if (scope) text += ` (${scope})`;
-  if (unmatched.length) text += `. No machine matches ${unmatched.join(", ")}.`;
+  if (unmatched.length) text += `. No machine matches "${unmatched.join(", ")}".`;
   return text;
 }
 
