@@ -179,6 +179,12 @@ def test_browsers_get_errors_as_html(site: Callable[[Tokens], App]) -> None:
     assert ask(app, "/", accept="*/*")[1]["content-type"] == "application/json"
 
 
+def test_error_page_adds_no_full_stop_to_a_question(site: Callable[[Tokens], App]) -> None:
+    app = site(known(reader=Permission.READ))
+    _, _, page = ask(app, "/v1/nodes/webb", authorization="Bearer reader")
+    assert "did you mean &#x27;web&#x27;?</p>" in page
+
+
 def test_non_browser_clients_get_the_machine_table_as_plain_text(
     site: Callable[[Tokens], App],
 ) -> None:

@@ -1,0 +1,257 @@
+"""The page's reaction to changing data, stale links and lost connections, in a real browser."""
+
+import pytest
+from selenium.webdriver import ActionChains
+from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
+
+from priomon_node.network.keys import Key, write_key
+from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.ports import free_port
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.browser
+
+# Makes the page poll for complete updates, and records its requests in `requests`. A test can
+# replace responses: `window.edits` maps the end of a URL to a function that changes the JSON.
+INTERCEPT_SCRIPT = """{
+  window.EventSource = class {
+    constructor() { setTimeout(() => this.onerror()); }
+    addEventListener() {}
+    close() {}
+  };
+  window.edits = {};
+  window.requests = [];
+  const originalFetch = fetch;
+  window.fetch = async (url, options) => {
+    requests.push({ url, body: JSON.parse(options?.body ?? null) });
+    const response = await originalFetch(url, options);
+    const edit = Object.entries(edits).find(([ending]) => url.endsWith(ending))?.[1];
+    if (!edit) return response;
+    const json = await response.json();
+    edit(json);
+    return Response.json(json);
+  };
+}"""
+# Advances the page's monotonic clock by a minute, so that every periodic refresh is due.
+SKIP_AHEAD_SCRIPT = """
+const now = performance.now.bind(performance);
+performance.now = () => now() + 60000;
+"""
+
+
+def run_before_page(visitor, source):
+    visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
+
+
+def edit_responses(visitor, url_ending, code):
+    """Run JavaScript on the variable `json` of each later response from a URL."""
+    visitor.driver.execute_script(f"edits[arguments[0]] = (json) => {{ {code} }}", url_ending)
+
+
+def requests_to(visitor, path):
+    requests = visitor.driver.execute_script("return requests")
+    return [request for request in requests if path in request["url"]]
+
+
+def wait_for_refresh(visitor, path):
+    """Wait until the page has requested `path` twice more, and so has drawn one response."""
+    for _ in range(2):
+        count = len(requests_to(visitor, path))
+        visitor.driver.execute_script(SKIP_AHEAD_SCRIPT)
+        until(lambda count=count: len(requests_to(visitor, path)) > count)
+
+
+def find(visitor, selector):
+    return visitor.driver.find_element(By.CSS_SELECTOR, selector)
+
+
+def focused(visitor):
+    return visitor.driver.switch_to.active_element
+
+
+@pytest.fixture
+def key(tmp_path):
+    """Return a cluster key, which is also in the file `key`."""
+    key = Key.generate()
+    write_key(tmp_path / "key", key)
+    return key
+
+
+@pytest.fixture
+def demo(visitor, start, key, tmp_path):
+    """Start a demo cluster of six machines for `visitor`, and return its process."""
+    port = free_port()
+    process = start(
+        *("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}"),
+        *("--key-file", str(tmp_path / "key"), "--checks", "up"),
+    )
+    visitor.site = f"http://127.0.0.1:{port}"
+    run_before_page(visitor, INTERCEPT_SCRIPT)
+    until(lambda: is_listening("127.0.0.1", port))
+    return process
+
+
+def test_values_stay_under_their_headings_when_metrics_change(visitor, demo):
+    visitor.open("/#machine=web-1")
+    visitor.until("#metrics", "CPU")
+    edit_responses(
+        visitor,
+        "?once",
+        """json.metrics.unshift({ name: "blog", unit: "failing", bound: 1, listed: true });
+        for (const node of json.nodes) node.values.unshift([1, 0, 2]);""",
+    )
+    visitor.until("#metrics", "Blog\nfailing")
+    find(visitor, "#back").click()
+    until(lambda: "failing" in visitor.read("#machines tbody"))
+
+
+def test_value_has_the_colour_of_its_worst_alert(visitor, demo):
+    visitor.open("/")
+    visitor.until("#notices", "web-3 is down.")
+    edit_responses(
+        visitor,
+        "?once",
+        """json.notices = ["bad", "warn"].map((severity) => (
+          { node: "web-1", metric: "storage", severity, text: "Full.", since_seconds: 1 }));""",
+    )
+    visitor.until("#notices", "Full.")
+    until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, ".meter[data-severity=bad]"))
+    visitor.press("Full.")
+    visitor.until(".card[data-severity=bad]", "Storage")
+
+
+def test_pointing_at_a_value_shows_its_error_bound(visitor, demo):
+    visitor.open("/#find=gateway")
+    visitor.until("#found", "1 found")
+    row = find(visitor, "#machines tbody tr:not([hidden])")
+    ActionChains(visitor.driver).move_to_element(row.find_element(By.TAG_NAME, "td")).perform()
+    until(lambda: row.get_attribute("title").startswith("between "))
+
+
+def test_sizes_are_rounded_up_to_the_next_prefix(visitor, demo):
+    visitor.open("/")
+    script = """const { formatBytes } = await import("./static/format.js");
+        return arguments[0].map((bytes) => formatBytes(bytes));"""
+    assert visitor.driver.execute_script(script, [0, 999_400, 999_600]) == ["0 B", "999 kB", "1 MB"]
+
+
+def test_charts_keep_their_span_if_the_browsers_clock_is_slow(visitor, demo):
+    run_before_page(visitor, "{ const now = Date.now; Date.now = () => now() - 7200e3; }")
+    visitor.open("/#machine=web-1")
+    until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, ".chart canvas"))
+    wait_for_refresh(visitor, "v1/history/")
+    assert "seconds=3600&" in requests_to(visitor, "v1/history/")[-1]["url"]
+
+
+def test_links_with_unknown_names_or_invalid_options(visitor, demo):
+    for kind in ("machine", "check"):
+        visitor.open(f"/#{kind}=gone")
+        visitor.until("#lead", f"There is no such {kind}.")
+        assert visitor.read("#headline") == "gone"
+    find(visitor, "#back").click()
+    until(lambda: "machines" in visitor.read("#headline"))
+
+    visitor.open("/#machine=web-1&span=soon")
+    visitor.until("#one [aria-pressed=true]", "Hour")
+    visitor.open("/#sort=__proto__&find=web")
+    visitor.until("#found", "4 found")
+
+
+def test_tab_title_and_icon_show_a_lost_connection(visitor, demo):
+    visitor.open("/")
+    visitor.until("#notices", "web-3 is down.")
+    edit_responses(visitor, "?once", "json.notices = [];")
+    until(lambda: not visitor.read("#notices"))
+    fine_icon = find(visitor, "#icon").get_attribute("href")
+    demo.kill()
+    visitor.until("#connection", "No machine is responding")
+    assert visitor.driver.title == "No connection · PrioMon"
+    assert find(visitor, "#icon").get_attribute("href") != fine_icon
+
+
+def test_page_does_not_reload_while_a_proxy_responds_with_502(visitor, demo):
+    run_before_page(
+        visitor,
+        """window.attempts = 0;
+        window.fetch = async () => (attempts++, new Response("", { status: 502 }));""",
+    )
+    visitor.driver.execute_cdp_cmd("Network.enable", {})
+    visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/format.js"]})
+    visitor.open("/")
+    until(lambda: visitor.driver.execute_script("return attempts") >= 2)  # a reload resets it
+
+
+def test_read_only_commands_follow_the_check_and_report_a_failed_copy(visitor, demo):
+    visitor.open("/#check=blog")
+    visitor.until("#check code", "priomon check pause blog")
+    edit_responses(visitor, "?once", "for (const check of json.checks) check.paused = true;")
+    visitor.until("#check code", "priomon check resume blog")
+    visitor.driver.execute_script("document.execCommand = () => false")
+    find(visitor, "#check .actions button").click()
+    visitor.until("#check .actions button", "Could not copy")
+
+
+def test_refreshes_keep_the_focus_and_typed_text(visitor, demo, key):
+    log_in_as_admin(visitor, key)
+    visitor.until("#notices", "web-3 is down.")
+    assert find(visitor, "#notices button").accessible_name == "Silence: web-3 is down."
+    find(visitor, "#alerting summary").click()
+    visitor.until("#alerting ul", "No channels yet")
+    find(visitor, "[name=add]").send_keys(f"http://127.0.0.1:{free_port()}/\n")
+    visitor.until("#alerting ul", "http 127.0.0.1")
+    find(visitor, "[name=add]").send_keys("unfinished")
+
+    for selector in ("#alerting ul button", "#alerting ul:last-of-type button"):
+        visitor.driver.execute_script("document.querySelector(arguments[0]).focus()", selector)
+        wait_for_refresh(visitor, "v1/alerts")
+        assert focused(visitor) == find(visitor, selector)
+    assert find(visitor, "[name=add]").get_property("value") == "unfinished"
+
+    events = "[{ unix_seconds: 1, nodes: ['web-1'], text: 'was edited' }]"
+    edit_responses(visitor, "v1/happened", f"json.events = {events};")
+    wait_for_refresh(visitor, "v1/happened")
+    until(lambda: "was edited" in visitor.read("#day"))
+    visitor.driver.execute_script("document.querySelector('#day a').focus()")
+    wait_for_refresh(visitor, "v1/happened")
+    assert focused(visitor) == find(visitor, "#day a")
+
+    # The demo agent is on loopback and refuses to invite, so the response is replaced.
+    edit_responses(visitor, "v1/invitations", "json.invitation = { line: 'priomon join' };")
+    find(visitor, "#invite summary").click()
+    visitor.press("Create invitation")
+    visitor.until("#invite code", "priomon join")
+    assert focused(visitor).text == "Copy"
+
+
+def test_editing_a_rule_changes_only_the_edited_fields(visitor, demo, key):
+    def edit(rule):
+        visitor.driver.find_element(By.XPATH, f"//li[b='{rule}']/button[.='Edit']").click()
+
+    def type_into(name, text):
+        find(visitor, f"[name={name}]").send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.DELETE, text)
+
+    log_in_as_admin(visitor, key)
+    visitor.until("#alerting", "Notifications")
+    find(visitor, "#alerting summary").click()
+    visitor.until("#alerting ul", "No channels yet")
+
+    edit("away")
+    type_into("for", "30m\n")
+    until(lambda: "has not come back, for 30 min" in visitor.read("#alerting"))
+    assert requests_to(visitor, "v1/alerts/rules")[-1]["body"] == {"rule": "away", "for": "30m"}
+    assert visitor.read("#alerting").count("has not come back") == 1  # the default is overridden
+
+    edit("disk_filling")
+    type_into("for", "soon\n")
+    visitor.until("#alerting > :last-child", "That did not work")
+    visitor.press("Cancel")
+    assert not visitor.read("#alerting > :last-child")
+    assert focused(visitor).accessible_name == "Edit disk_filling"
+
+    edit("disk_filling")
+    type_into("rule", "filling_too")
+    type_into("nodes", "all")
+    visitor.press("Save as new rule")
+    expected = 'within 12 h at its current rate (all). No machine matches "all".'
+    until(lambda: expected in visitor.read("#alerting"))
