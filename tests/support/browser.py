@@ -23,6 +23,9 @@ from tests.support.waiting import WAIT_SECONDS, until
 OPTIONS = [  # the second group turns off Chromium's own network requests
     *("headless=new", "disable-gpu", "no-first-run", "window-size=1280,900"),
     *("disable-quic", "disable-background-networking", "disable-component-update", "disable-sync"),
+    # When updates stop, the page looks for another agent. The demo cluster's peers have made-up
+    # addresses, which may belong to real hosts, so the browser may connect only to loopback.
+    "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost",
 ]
 NOT_FOUND = "Failed to load resource: the server responded with a status of 404 (Not Found)"
 PHONE = {"width": 375, "height": 740, "deviceScaleFactor": 2, "mobile": True}

@@ -10,26 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.browser import Visitor
 from tests.support.page_browser import Start
-
-# When updates stop, the page looks for another agent. The demo cluster's peers have made-up
-# addresses, which may belong to real hosts on the local network.
-LOOPBACK_ONLY_SCRIPT = """{
-  const originalFetch = fetch;
-  window.fetch = async (url, options) => {
-    if (!new URL(url, location).hostname.startsWith("127.")) throw new TypeError("not loopback");
-    return originalFetch(url, options);
-  };
-}"""
-
-
-@pytest.fixture
-def visitor(visitor: Visitor) -> Visitor:
-    """Return a browser whose pages can fetch only from loopback addresses."""
-    source = {"source": LOOPBACK_ONLY_SCRIPT}
-    visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", source)
-    return visitor
 
 
 @pytest.fixture
