@@ -484,8 +484,12 @@ def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_p
     )
     visitor.keep("alerting-phone")
     visitor.press("Remove")
+    visitor.press("Cancel")
+    visitor.press("Remove")
+    visitor.keep("alerting-remove-phone")
+    visitor.press("Remove for all machines")
     visitor.until("#alerting ul", "No channels yet")
-    log_in("reader")  # who sees commands in the place of forms
+    log_in("reader")  # a read-only user sees commands instead of forms
     assert (
         visitor.driver.execute_script("return document.documentElement.scrollWidth")
         == PHONE["width"]

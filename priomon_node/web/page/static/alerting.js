@@ -120,11 +120,26 @@ export class AlertingSection {
     const buttons = [];
     if (this.#isAdmin) {
       const test = () => this.#change("v1/alerts/test", { channel: label }, this.channelError);
-      const remove = () => this.#changeChannels({ remove: channel.id });
+      const remove = ({ target }) => this.#askToRemove(channel, target.parentElement);
       buttons.push(button("Test", test));
       if (channel.id) buttons.push(button("Remove", remove));
     }
     return listItem(label, [], buttons);
+  }
+
+  // The page never shows a channel's full address, so a removal cannot be undone from here.
+  #askToRemove({ id, label }, item) {
+    const buttons = [...item.querySelectorAll("button")];
+    const confirm = button("Remove for all machines", () => this.#changeChannels({ remove: id }));
+    confirm.ariaLabel = `${confirm.textContent}: ${label}`;
+    const cancel = button("Cancel", () => {
+      confirm.remove();
+      cancel.replaceWith(...buttons);
+      buttons.at(-1).focus();
+    });
+    for (const each of buttons) each.remove();
+    item.append(confirm, cancel);
+    cancel.focus();
   }
 
   #ruleItem(rule) {
