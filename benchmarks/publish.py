@@ -182,9 +182,7 @@ def publish(name: str, command: list[str], findings: Findings) -> None:
         f"    python -m priomon_sim {shlex.join(command)}"
     )
     notes = " ".join(section.note for section in findings.sections)
-    summary = fill(
-        " ".join(sentence for sentence in findings.sentences if sentence not in notes), LINE_WIDTH
-    )
+    summary = wrap(" ".join(sentence for sentence in findings.sentences if sentence not in notes))
     text = "\n\n".join(filter(None, [heading, summary, *map(table, findings.sections)]))
     page, count = re.subn(
         rf"(<!-- {name} -->\n).*?(\n<!-- end -->)",
@@ -205,7 +203,14 @@ def table(section: Section) -> str:
     ][:MAX_COLUMNS]
     rows = [section.headings, ["---"] * len(section.headings), *section.rows]
     lines = ["| " + " | ".join(row[i] for i in columns) + " |" for row in rows]
-    return "\n".join([fill(f"**{section.title}.** {section.note}".strip(), LINE_WIDTH), "", *lines])
+    # The note may describe columns that were left out.
+    note = section.note if len(columns) == len(section.headings) else ""
+    return "\n".join([wrap(f"**{section.title}.** {note}".strip()), "", *lines])
+
+
+def wrap(paragraph: str) -> str:
+    """Wrap a paragraph at spaces only, because Markdown renders a line break as a space."""
+    return fill(paragraph, LINE_WIDTH, break_on_hyphens=False)
 
 
 PARTS: dict[str, Callable[[], None]] = {
