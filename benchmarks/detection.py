@@ -372,7 +372,16 @@ def _table_sizes(members: Sequence[CoreMember]) -> dict[str, int]:
 
 # Detectors side by side
 
-MEASURES = ("99 % hold it dead", "false deaths", "bytes per node")
+MEASURES = {  # the name in the sweep's database, and the axis label
+    "99 % hold it dead": "detected by 99% after (s)",
+    "false deaths": "false deaths",
+    "bytes per node": "traffic per node (B/s)",
+}
+SETTING_LABELS = {
+    "network.loss": "packet loss",
+    "nodes": "nodes",
+    "faults.1.nodes": "share of starved nodes",
+}
 BASELINE = {"network.loss": 0.1, "nodes": 50, "faults.1.nodes": 0.0}
 
 
@@ -381,7 +390,7 @@ def detectors() -> None:
     with Store(SWEEP, readonly=True) as store:
         table = read_table(store)
     panels = []
-    for measure in MEASURES:
+    for measure, label in MEASURES.items():
         for path in BASELINE:
             others = {
                 other: value_at_baseline
@@ -396,7 +405,10 @@ def detectors() -> None:
                     for other, value_at_baseline in others.items()
                 )
             ]
-            panels.append(line_panel(table, rows, path, "detection.detector"))
+            panel = line_panel(table, rows, path, "detection.detector")
+            panel.x = replace(panel.x, label=SETTING_LABELS[path])
+            panel.y = replace(panel.y, label=label)
+            panels.append(panel)
     note = (
         "50 nodes, 10% loss, no starved nodes, unless the axis says otherwise; medians of the seeds"
     )
