@@ -56,17 +56,25 @@ class Path:
     """The state of the network path to one of a peer's addresses.
 
     `unanswered_since` is the time of the oldest challenge (a test datagram) that was sent since the
-    address last responded.
+    address last responded. `last_seen` is when a datagram last came from the address as a
+    candidate.
     """
 
     validated: bool = False
     unanswered_since: int | None = None
+    last_seen: int | None = None
 
     def silence(self, now: int) -> int:
         """Return how long a test datagram on this path has gone unanswered, in ns."""
         if self.unanswered_since is None:
             return 0
         return now - self.unanswered_since
+
+    def may_respond(self, now: int) -> bool:
+        """Return whether the address has missed no challenge, or has just sent another datagram."""
+        if self.last_seen is not None and now - self.last_seen < CHALLENGE_LIFETIME_NS:
+            return True
+        return self.silence(now) < RESPONSE_TIMEOUT_NS
 
     def works(self, now: int) -> bool:
         """Return whether datagrams can be sent on this path."""
@@ -95,9 +103,10 @@ class PeerPaths:
         self.last_ping: int | None = None
         self.backoff = MIN_INTERVAL_NS
 
-    def add(self, source: Address) -> None:
+    def add(self, source: Address, now: int) -> None:
         """Add a candidate address. If there are too many, drop the least recently seen one."""
         self.paths[source] = self.paths.pop(source, Path())
+        self.paths[source].last_seen = now
         candidates = [
             address for address in self.paths if address not in (self.direct, self.current)
         ]
@@ -124,13 +133,13 @@ class PeerPaths:
     def awaits_other_address(self, now: int) -> bool:
         """Return whether an address besides the announced one may be about to answer a challenge.
 
-        An address that has left an earlier challenge unanswered does not count. Every ping to a
+        An address that has been silent since an earlier challenge does not count. Every ping to a
         dead peer starts a validation, so its ICMP errors would otherwise never be believed.
         """
+        if self.last_validation is None or now - self.last_validation >= RESPONSE_TIMEOUT_NS:
+            return False
         return any(
-            path.unanswered_since is not None and path.silence(now) < RESPONSE_TIMEOUT_NS
-            for address, path in self.paths.items()
-            if address != self.direct
+            path.may_respond(now) for address, path in self.paths.items() if address != self.direct
         )
 
     def is_direct_confirmed(self, now: int) -> bool:
@@ -196,7 +205,7 @@ class PathSelector:
             interval = peer.backoff
         else:
             interval = MIN_INTERVAL_NS
-        peer.add(source)
+        peer.add(source, now)
         self._validate(announced, peer, interval, now)
 
     def record_ping(self, announced: Address, has_claims: bool) -> None:

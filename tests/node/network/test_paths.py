@@ -195,6 +195,13 @@ def test_icmp_error_during_a_validation_counts_if_the_other_address_is_known_to_
     assert node.paths.peer_at(PEER) == PEER
 
 
+def test_icmp_error_is_ignored_while_a_peer_that_missed_a_challenge_is_challenged_again(node):
+    node.paths.record_source(PEER, OTHER)
+    node.now += 5 * SECOND
+    node.paths.record_source(PEER, OTHER)
+    assert node.paths.peer_at(PEER) is None
+
+
 def test_peer_behind_nat_is_challenged_only_at_unexpected_addresses(node):
     announced = nat_address("203.0.113.7", PEER)
     for port in (20_000, 20_001):
