@@ -487,6 +487,15 @@ def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_p
     visitor.press("Cancel")
     visitor.press("Remove")
     visitor.keep("alerting-remove-phone")
+    second_click = """
+        const [original, requests] = [fetch, []];
+        window.fetch = (url) => requests.push(url);
+        const confirm = document.querySelector("#alerting [aria-label^='Remove for all']");
+        confirm.dispatchEvent(new MouseEvent("click", { detail: 2 }));
+        window.fetch = original;
+        return requests;
+    """
+    assert visitor.driver.execute_script(second_click) == []  # a double click does not confirm
     visitor.press("Remove for all machines")
     visitor.until("#alerting ul", "No channels yet")
     log_in("reader")  # a read-only user sees commands instead of forms

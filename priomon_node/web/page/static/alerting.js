@@ -130,7 +130,10 @@ export class AlertingSection {
   // The page never shows a channel's full address, so a removal cannot be undone from here.
   #askToRemove({ id, label }, item) {
     const buttons = [...item.querySelectorAll("button")];
-    const confirm = button("Remove for all machines", () => this.#changeChannels({ remove: id }));
+    const confirm = button("Remove for all machines", ({ detail: clickCount }) => {
+      // This button may appear under the pointer, between the two clicks of a double click.
+      if (clickCount < 2) this.#changeChannels({ remove: id });
+    });
     confirm.ariaLabel = `${confirm.textContent}: ${label}`;
     const cancel = button("Cancel", () => {
       confirm.remove();
