@@ -26,7 +26,7 @@ from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, derive_token, find_local_token, find_token
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.settings.values import is_loopback, parse_address
+from priomon_node.settings.values import parse_address
 
 if TYPE_CHECKING:
     from priomon_node.client import Client
@@ -53,7 +53,7 @@ def format_greeting(
     if http is not None:
         local_row = ("Page", f"{scheme}://localhost:{http.port}", "")
         remark = f"password {password}" if password else ""
-        if is_loopback(http.host):
+        if http.host in ("127.0.0.1", "::1", "localhost"):
             table.append(local_row)
         elif http.host in ("0.0.0.0", "::"):
             table.append(local_row)

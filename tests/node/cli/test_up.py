@@ -95,6 +95,7 @@ def test_up_command_suggests_the_service_flag_only_if_systemd_is_present(
     [
         ("0.0.0.0", ["http://localhost:7947", "http://10.0.0.1:7947"]),
         ("127.0.0.1", ["http://localhost:7947"]),
+        ("127.0.0.2", ["http://127.0.0.2:7947"]),
         ("100.64.0.7", ["http://100.64.0.7:7947"]),
     ],
 )
