@@ -237,7 +237,6 @@ def test_nodes_that_disagree_on_a_rule_send_no_contradictory_notifications() -> 
     assert inbox.changes == [("disk n1", True), ("disk n1", False)]
 
 
-@pytest.mark.verify
 def evaluate_for(inbox, seconds, firing):
     inbox.rules = lambda name: {"disk n1": firing}
     inbox.run(seconds)
@@ -266,6 +265,7 @@ def test_long_unknown_state_or_relapse_restarts_the_resolution_delay(seconds, fi
     assert inbox.changes == [("disk n1", True), ("disk n1", False)]
 
 
+@pytest.mark.verify
 def test_flapping_incident_causes_few_notifications() -> None:
     inbox = settled(5)
     fires = False
