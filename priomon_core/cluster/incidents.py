@@ -260,17 +260,21 @@ class NotificationLog:
         self._store.put(resolved_texts, now, RESOLVED_TTL_NS)
         self._store.put(open_texts, now, None)
 
-    def take_over(self, incidents: Iterable[str], state: RecordState, now: int) -> None:
+    def take_over(
+        self, incidents: Iterable[str], state: RecordState, now: int, min_age: int = 0
+    ) -> None:
         """Set the logged state of some incidents, and make this node the writer of their records.
 
-        The records keep their age, because no notification was sent.
+        The records keep their age, because no notification was sent. Younger ones are backdated to
+        `min_age` seconds.
         """
         texts_by_age: dict[int, dict[str, str]] = {}
         for incident in incidents:
             entry = self._record(incident, now)
             if entry is not None:
                 _, _, rest = entry.text.partition(" ")
-                texts_by_age.setdefault(entry.age, {})[entry.key] = f"{state} {rest}".rstrip()
+                age = max(entry.age, min_age)
+                texts_by_age.setdefault(age, {})[entry.key] = f"{state} {rest}".rstrip()
         lifetime = RESOLVED_TTL_NS if state == RecordState.RESOLVED else None
         for seconds, texts in texts_by_age.items():
             self._store.put(texts, now, lifetime, age=seconds)

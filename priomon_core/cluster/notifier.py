@@ -79,6 +79,8 @@ LEASE_TIME_NS = 4 * SECOND
 LEASE_RENEWAL_SECONDS = 2  # a lease is renewed this long before it expires
 SETTLE_TIME_NS = SECOND // 2  # a lease and a change must be this old before sending
 PING_TIME_NS = 3 * SETTLE_TIME_NS  # how long a node must ignore pings before it is reported as down
+# How long new incidents wait after a failed roll call, so that all nodes can answer two more pings.
+RECONNECT_TIME_NS = 5 * SETTLE_TIME_NS
 PING_TIMEOUT_NS = 6 * SECOND  # how long resolutions wait for all returned nodes to answer
 SEND_TIMEOUT_NS = 60 * SECOND
 RETRY_DELAY_NS = 30 * SECOND  # how long this node waits after it failed to send
@@ -131,9 +133,11 @@ class RuleState:
         self.held_back_at = 0  # when resolutions were last delayed to form a batch
         self.leased_at = 0
         self.announced_at = 0  # when this node last announced a resolution
+        self.roll_call_failed_at = -RECONNECT_TIME_NS
         self.failed_at = -RETRY_DELAY_NS
         self.sending_since = 0
         self.sending: dict[str, bool] = {}
+        self.uncertain: set[str] = set()  # those in `sending` that another node may have sent
 
 
 class Notifier:
@@ -213,13 +217,17 @@ class Notifier:
     def mark_failed(self, changes: Collection[Change], now: int) -> None:
         """Record that these changes could not be sent, and let another node try."""
         self._finish(changes, now)
+        uncertain = {key for key, _ in changes if key in self._rules[rule_of(key)].uncertain}
+        # These stay uncertain. They are backdated so that no node waits for this one to finish.
+        self.log.take_over(uncertain, RecordState.UNCERTAIN, now, SEND_TIMEOUT_NS // SECOND + 1)
+        certain = [(incident, firing) for incident, firing in changes if incident not in uncertain]
         reminders = {
-            incident for incident, firing in changes if firing and self._was_sent(incident, now)
+            incident for incident, firing in certain if firing and self._was_sent(incident, now)
         }
         self.log.take_over(reminders, RecordState.UNOWNED, now)
         others = {
             incident: RecordState.RESOLVED if firing else RecordState.UNOWNED
-            for incident, firing in changes
+            for incident, firing in certain
             if incident not in reminders
         }
         self.log.record(others, now)
@@ -427,6 +435,12 @@ class Notifier:
         if only_resolutions and len(changes) < len(due) and may_still_answer:
             return []
 
+        state.uncertain = {
+            incident
+            for incident, firing in changes.items()
+            if self.log.get(incident, now).state == RecordState.UNCERTAIN
+            or (firing and self.log.announcer_of(incident, now) is not None)
+        }
         except_reminders = [
             incident
             for incident, firing in changes.items()
@@ -483,6 +497,12 @@ class Notifier:
         roll_call_began = max(state.leased_at, state.announced_at, last_in_batch)
         needs_roll_call = rule == DOWN or Incident.parse(due[0].incident).subject.is_cluster_wide
         if needs_roll_call and not self._outages.confirm_majority(roll_call_began, now):
+            if now - roll_call_began >= SETTLE_TIME_NS:  # the nodes have had time to answer
+                state.roll_call_failed_at = now
+            return False
+        # If a partition has only just healed, the nodes that seem down may not have answered yet.
+        may_be_reconnecting = now < state.roll_call_failed_at + RECONNECT_TIME_NS
+        if may_be_reconnecting and any(each.firing for each in due):
             return False
         pings_done_at = min(last + PING_TIME_NS, first + BATCH_WAIT_NS)
         return now >= max(pings_done_at, state.leased_at + SETTLE_TIME_NS)

@@ -160,6 +160,46 @@ def test_recurring_incident_is_notified_even_if_its_resolution_was_never_confirm
     )
 
 
+@pytest.mark.parametrize("was_firing", [False, True])
+def test_failed_retry_keeps_the_doubt_whether_a_dead_sender_delivered(was_firing) -> None:
+    """A sender dies after delivering a change, the next attempt fails, and the change reverts."""
+    inbox = settled(5)
+    evaluate_for(inbox, 10, was_firing)
+    attempts: list[str] = []
+
+    def channel(name: str) -> bool | None:
+        attempts.append(name)
+        if len(attempts) == 1:
+            inbox.cluster.run(2)  # the other nodes learn of the attempt
+            inbox.cluster.crash(name)
+            return None
+        return len(attempts) > 2
+
+    inbox.channel = channel
+    ignore_outages = {f"down {name}": None for name in inbox.cluster.members}
+    inbox.rules = lambda name: ignore_outages | {"disk n1": not was_firing}
+    for _ in range(200):
+        if len(attempts) < 2:
+            inbox.run(1)
+    assert len(attempts) == 2
+    inbox.received.clear()
+    inbox.rules = lambda name: ignore_outages | {"disk n1": was_firing}
+    inbox.run(20 if was_firing else 80)
+    assert inbox.changes == [("disk n1", was_firing)]
+
+
+def test_node_whose_roll_call_was_failing_waits_for_late_answers(monkeypatch) -> None:
+    inbox = settled(3)
+    monkeypatch.setattr(Outages, "confirm_majority", lambda *_: False)
+    inbox.rules = lambda name: {"down web": True}
+    inbox.run(10)
+    monkeypatch.undo()
+    inbox.run(2)
+    assert not inbox.changes
+    inbox.run(3)
+    assert inbox.changes == [("down web", True)]
+
+
 def test_incident_that_fires_again_before_its_resolution_is_sent_stays_open() -> None:
     inbox = settled(5)
     inbox.rules = lambda name: {"disk n1": True}
