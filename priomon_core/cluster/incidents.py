@@ -145,7 +145,8 @@ class RecordState(StrEnum):
     FIRING = "firing"  # it fires, and the writer of the record will send the resolution
     UNOWNED = "handed-on"  # it fires, and any node may send the resolution
     RESOLVED = "over"  # it was resolved, or never sent
-    # The writer of the record is sending a notification, or died while doing so.
+    # A notification may or may not have arrived: it is being sent, or its sender disappeared and no
+    # later attempt has succeeded.
     UNCERTAIN = "unsure"
 
     @classmethod

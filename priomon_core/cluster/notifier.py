@@ -16,8 +16,9 @@ one if that fails. No step depends on a node having seen the change happen.
    the sender is alive, other nodes do not send these notifications, even if they missed its lease.
 
 So a notification is sent twice only if its sender dies or is cut off after sending and before
-another node has the record. Before a node reports that nodes are down or back, or reports on a
-subject of the whole cluster, a majority must confirm that it is not cut off itself (outages.py).
+another node has the record, or if a channel delivers it without confirming that. Before a node
+reports that nodes are down or back, or reports on a subject of the whole cluster, a majority must
+confirm that it is not cut off itself (outages.py).
 
 *Resolutions.* A resolution is sent after the condition has been clear for `RESOLVE_DELAY_NS`. The
 delay doubles each time the incident comes back, which limits flapping. Before it checks for a
@@ -218,7 +219,8 @@ class Notifier:
         """Record that these changes could not be sent, and let another node try."""
         self._finish(changes, now)
         uncertain = {key for key, _ in changes if key in self._rules[rule_of(key)].uncertain}
-        # These stay uncertain. They are backdated so that no node waits for this one to finish.
+        # An earlier sender may have delivered these, and this failure does not change that. The
+        # records are backdated, so that other nodes do not take this node to be still sending.
         self.log.take_over(uncertain, RecordState.UNCERTAIN, now, SEND_TIMEOUT_NS // SECOND + 1)
         certain = [(incident, firing) for incident, firing in changes if incident not in uncertain]
         reminders = {
