@@ -121,7 +121,7 @@ def test_unit_gives_the_service_the_directories_that_it_writes_to():
     assert inspect_service.UNIT_NAME == snapshot.SERVICE_NAME
     assert f"RuntimeDirectory={Path(snapshot.SNAPSHOT_PATH).parent.relative_to('run')}" in unit
     assert f"StateDirectory={Path(READINGS_PATH).parent.relative_to('var/lib')}" in unit
-    assert f"Environment=PYTHONPATH={systemd.IMPORT_ROOT}" in unit
+    assert "Environment=" + systemd.quote(f"PYTHONPATH={systemd.IMPORT_ROOT}") in unit
 
 
 @pytest.mark.verify
