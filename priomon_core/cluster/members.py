@@ -19,6 +19,7 @@ expire by then.
 *Missing or down.* After a power cut, machines come back one by one. So a member that has not been
 seen since this node started is only suspect at first. It counts as down after
 `RETURN_TIMEOUT_SECONDS`, or earlier if other nodes have missed it for that long or reported it.
+A member that left cleanly gets the same time, because the whole cluster may have been shut down.
 
 Timestamps are in Unix seconds, so they stay valid after a restart. Clocks may differ by minutes.
 """
@@ -285,10 +286,13 @@ class MemberRegistry:
         """Return the state of an absent member: left, dead, or suspect if it may still return."""
         if member.away:
             return State.LEFT
-        waited = 0 if self._started_at is None else now - self._started_at
-        if waited >= RETURN_TIMEOUT_SECONDS * SECOND or self.is_missed(member.name, now):
-            return State.DEAD
-        return State.SUSPECT
+        if self.others_may_be_booting(now) and not self.is_missed(member.name, now):
+            return State.SUSPECT
+        return State.DEAD
+
+    def others_may_be_booting(self, now: int) -> bool:
+        """Return whether this node started less than `RETURN_TIMEOUT_SECONDS` ago."""
+        return self._started_at is None or now - self._started_at < RETURN_TIMEOUT_SECONDS * SECOND
 
     def is_missed(self, name: str, now: int) -> bool:
         """Return whether a member was reported as down, or has long been recorded as missing."""

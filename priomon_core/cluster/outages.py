@@ -94,8 +94,10 @@ class Outages:
         missing = self._missing(now)
         self._settled &= missing.keys()
         results: dict[str, bool | None] = {}
+        is_early = self._registry is not None and self._registry.others_may_be_booting(now)
         for name, state, since in missing.values():
-            is_down = state == State.DEAD or (state == State.LEFT and now - since >= MAX_AWAY_NS)
+            is_overdue = state == State.LEFT and now - since >= MAX_AWAY_NS and not is_early
+            is_down = state == State.DEAD or is_overdue
             results[f"{DOWN} {name}"] = True if is_down else None
         reported = {key for key in open_incidents(self._node, now) if rule_of(key) == DOWN}
         alive = live_keys(self._node) if missing or reported else []

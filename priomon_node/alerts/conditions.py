@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from priomon_core.cluster.incidents import DOWN, MACHINE, Incident, Subject
+from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
 from priomon_core.config import SECOND
 from priomon_core.description import abbreviate_metric
 from priomon_core.messages import State
@@ -65,6 +66,7 @@ class Finding(NamedTuple):
     value: float = 0.0  # the file system's usage in percent
     is_check: bool = False  # whether the metric is a health check
     title: str = ""  # see `Statement.title`
+    not_before: int | None = None  # the alert stays pending at least until this time (ns)
 
     @property
     def subject(self) -> Subject:
@@ -103,6 +105,7 @@ class Conditions:
     holding: Container[str]  # the incidents to which hysteresis applies
     live_machines: Container[str]
     now: int  # ns
+    started: int = 0  # when this agent started (ns)
     # A cache for `rules_of`, by a machine's name and tags.
     rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = field(default_factory=dict)
 
@@ -143,7 +146,12 @@ class Conditions:
             if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
                 rule = replace(rule, severity="warning")
             since = machine.state_since_ns or 0
-            yield Finding.from_statement(rule, machine.name, since, statement, reason)
+            finding = Finding.from_statement(rule, machine.name, since, statement, reason)
+            if state == State.LEFT and since < self.started:
+                # The whole cluster may have been shut down, so the machine gets time to boot.
+                boot_deadline = self.started + RETURN_TIMEOUT_SECONDS * SECOND
+                finding = finding._replace(not_before=boot_deadline)
+            yield finding
 
     def _filesystem_findings(self, machine: Machine) -> Iterator[Finding]:
         for candidates in self.rules.values():

@@ -220,6 +220,7 @@ class AlertEvaluator:
             holding=self._incidents_with_hysteresis(reported),
             live_machines={name for name, machine in visible.items() if machine.is_live},
             now=now,
+            started=self._agent.started_ns,
             rules_by_machine=self._rules_by_machine,
         )
 

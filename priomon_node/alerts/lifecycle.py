@@ -45,6 +45,7 @@ class Alert:
     observed: int | None = None  # None if it equals `since`; see `observed_since`
     ended: int | None = None  # None if it equals `last_held`; see `ended_at`
     title: str = ""  # see `Statement.title`
+    not_before: int | None = None  # see `Finding.not_before`
 
     @property
     def subject(self) -> Subject:
@@ -73,6 +74,8 @@ class Alert:
         Only then may the agent send a notification. An alert can be firing while this is False, if
         it fired before a gap in observation or if another agent has reported it.
         """
+        if self.not_before is not None and self.last_held < self.not_before:
+            return False
         return self.last_held - self.observed_since >= self.rule.wait * SECOND
 
 
@@ -121,21 +124,23 @@ def _alert_for(finding: Finding, previous: Alert | None, is_reported: bool, now:
             observed = previous.observed_since
         elif was_firing:
             since = previous.since
-    is_firing = was_firing or is_reported or now - observed >= finding.rule.wait * SECOND
-    return Alert(
+    alert = Alert(
         rule=finding.rule,
         node=finding.node,
         text=finding.text,
         since=since,
         last_held=now,
-        state="firing" if is_firing else "pending",
+        state="firing",
         summary=finding.summary,
         reason=finding.reason,
         part=finding.part,
         is_check=finding.is_check,
         observed=None if observed == since else observed,
         title=finding.title,
+        not_before=finding.not_before,
     )
+    is_firing = was_firing or is_reported or alert.has_waited
+    return alert if is_firing else replace(alert, state="pending")
 
 
 class SavedAlerts(NamedTuple):

@@ -59,9 +59,9 @@ def print_verdict(scenario):
 @click.command(help=__doc__)
 @click.option(
     "--days",
-    default=9,
+    default=10,
     show_default=True,
-    help="Eventful days. 9 cover every kind of event, and 180 are the full size.",
+    help="Eventful days. 10 cover every kind of event, and 190 are the full size.",
 )
 @click.option("--seed", default=1, show_default=True)
 @click.option(

@@ -212,6 +212,13 @@ class Truth:
         start, end = self.last_pause
         return end if start <= changed <= end else changed
 
+    def may_be_booting(self, alert):
+        """Return whether an alert is about a machine that went off in the current power cut."""
+        machine = self.machines.get(alert.machine)
+        if alert.rule != "down" or machine is None:
+            return False
+        return machine.since >= self.obstacles.get("power cut", math.inf)
+
     def can_observe(self, alert, time):
         """Return whether the cluster can know the state of an alert.
 
@@ -345,6 +352,8 @@ class Judge:
 
         if self.truth.is_silenced(alert, time, margin=TICK_SECONDS):
             self.report(time, "false", alert, f"{what} during a silence")
+        elif notification.firing and self.truth.may_be_booting(alert):
+            self.report(time, "false", alert, f"{what}, before the machine had time to boot")
         elif notification.firing and time - track.last_firing > stale_seconds:
             self.report(
                 time, "false", alert, f"{what}, but the condition has not held for long enough"

@@ -248,20 +248,31 @@ class Scenario:
             await asyncio.sleep(self.random.uniform(1, 8))
 
     async def power_cut(self):
-        """Crash all servers at once.
-
-        They come back one by one, with empty memory and with some disks cleaned up.
-        """
+        """Crash all servers at once."""
         with self.blocked("power cut"):
             for host in self.servers:
                 await self.crash(host)
             await asyncio.sleep(self.random.uniform(30, 3600))
-            for host in self.random.sample(self.servers, SERVERS):
-                self.set_level(host, "", LEVELS[0])
-                self.set_level(host, self.random.choice(MOUNT_POINTS), LEVELS[0])
-                await self.start(host)
-                await asyncio.sleep(self.random.uniform(0, 15))
+            await self.boot_servers()
         await asyncio.sleep(SETTLE_SECONDS)
+
+    async def cluster_shutdown(self):
+        """Shut all servers down cleanly, as a UPS does, and keep them off for a long time."""
+        with self.blocked("power cut"):
+            for host in self.random.sample(self.servers, SERVERS):
+                await self.stop(host)
+                await asyncio.sleep(self.random.uniform(0, 5))
+            await asyncio.sleep(self.random.uniform(AWAY_AFTER, 3600))
+            await self.boot_servers()
+        await asyncio.sleep(SETTLE_SECONDS)
+
+    async def boot_servers(self):
+        """Start the servers one by one, with empty memory and with some disks cleaned up."""
+        for host in self.random.sample(self.servers, SERVERS):
+            self.set_level(host, "", LEVELS[0])
+            self.set_level(host, self.random.choice(MOUNT_POINTS), LEVELS[0])
+            await self.start(host)
+            await asyncio.sleep(self.random.uniform(0, 15))
 
     async def partition(self):
         minority = self.random.sample(self.servers, self.random.choice((1, 2)))
@@ -341,6 +352,7 @@ class Scenario:
 EVENTS = {
     "rolling_restart": Scenario.rolling_restart,
     "power_cut": Scenario.power_cut,
+    "cluster_shutdown": Scenario.cluster_shutdown,
     "partition": Scenario.partition,
     "server_crash": Scenario.server_crash,
     "long_shutdown": Scenario.long_shutdown,
@@ -351,4 +363,4 @@ EVENTS = {
 }
 # No workers or guests die during these events, because the servers would lose their majority and
 # then owe no alerts.
-RISK_THE_MAJORITY = {"rolling_restart", "power_cut", "partition"}
+RISK_THE_MAJORITY = {"rolling_restart", "power_cut", "cluster_shutdown", "partition"}

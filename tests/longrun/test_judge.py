@@ -94,6 +94,16 @@ CASES = {
         [fired(170)],
         ["lost"],
     ),
+    "machine reported while the others boot": (
+        [Fact(99, "blocked", "power cut"), *CRASH, Fact(600, "unblocked", "power cut")],
+        [fired(550, DOWN)],
+        ["false"],
+    ),
+    "machine reported after the others have booted": (
+        [Fact(99, "blocked", "power cut"), *CRASH, Fact(600, "unblocked", "power cut")],
+        [fired(790, DOWN)],
+        [],
+    ),
     "removed machine never resolved": (
         [*CRASH, Fact(300, "removed", "nas")],
         [fired(110, DOWN)],

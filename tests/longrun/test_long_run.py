@@ -35,7 +35,7 @@ def test_two_runs_of_one_seed_send_the_same_traffic():
 
 
 def test_no_alert_is_lost_in_any_kind_of_event():
-    assert_passed(long_run("--days", "9"), min_incidents=200)
+    assert_passed(long_run("--days", "10"), min_incidents=200)
 
 
 def test_no_alert_about_a_check_is_lost():

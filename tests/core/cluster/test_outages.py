@@ -161,6 +161,22 @@ def test_machine_missing_after_a_power_cut_is_notified_once() -> None:
     assert harness.inbox.changes == [("down n3", True), ("down n3", False)]
 
 
+def test_machines_get_time_to_boot_after_the_whole_cluster_was_shut_down() -> None:
+    harness = NotifyingMemberCluster(3)
+    harness.run(20)
+    for name in ("n2", "n1", "n0"):
+        harness.cluster.leave(name)
+        harness.run(5)
+    harness.cluster.run(3600)
+    harness.start("n0", generation=2)
+    harness.run(90)
+    harness.start("n1", generation=2)
+    harness.run(RETURN_TIMEOUT_SECONDS - 95)
+    assert harness.inbox.changes == []
+    harness.run(30)
+    assert harness.inbox.changes == [("down n2", True)]
+
+
 def test_no_reminder_is_sent_for_a_machine_removed_just_before_a_power_cut() -> None:
     harness = NotifyingMemberCluster(5)
     harness.run(20)

@@ -243,6 +243,20 @@ def test_alert_for_a_member_missing_since_startup_fires_until_the_member_is_remo
     assert observer.notice_texts() == []
 
 
+def test_machine_stopped_before_the_agent_started_gets_time_to_boot(observer: Observer) -> None:
+    observer.agent.registry.members["nas"] = Member(
+        "nas", 1, "10.0.0.7:7946", (), NOON, NOON - 3600, away=True
+    )
+    states = []
+    for seconds in (0, RETURN_TIMEOUT_SECONDS - 1, RETURN_TIMEOUT_SECONDS):
+        observer.agent.now = seconds * SECOND
+        observer.agent.registry.update(observer.agent.now, NOON + seconds)
+        observer.alerts.evaluate()
+        states.append((observer.state("down nas"), observer.alerts.incident_states()["down nas"]))
+    assert states == [("pending", None), ("pending", None), ("firing", True)]
+    assert observer.alerts.alerts["down nas"].observed_since == -3600 * SECOND
+
+
 def test_alerts_of_a_dead_machine_stay_open_until_it_is_back(observer: Observer) -> None:
     observer.publish("db-1", storage=99.0)
     observer.wait(6)
