@@ -298,6 +298,7 @@ class Agent(asyncio.DatagramProtocol):
     def leave(self) -> None:
         """Announce to the cluster that this node is leaving, and stop."""
         if self._transport is not None:
+            self.registry.leave(self.now_ns())
             self.node.leave()
             self.flush()
             self.connection_lost(None)

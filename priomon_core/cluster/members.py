@@ -13,8 +13,8 @@ year. An outdated member list therefore cannot add the machine again, but restar
 A live node that finds its own removal deletes it.
 
 *Guests* are ephemeral members, with the tag `guest=yes`. Their membership ends when they leave or
-have been absent for an hour. Every node applies this rule by itself, and entries about guests
-expire by then.
+have been absent for an hour. Every node applies this rule by itself. A guest that leaves also
+records its removal, for the nodes that are off at that time. Entries about guests last an hour.
 
 *Missing or down.* After a power cut, machines come back one by one. So a member that has not been
 seen since this node started is only suspect at first. It counts as down after
@@ -27,6 +27,7 @@ Timestamps are in Unix seconds, so they stay valid after a restart. Clocks may d
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
@@ -37,7 +38,7 @@ from priomon_core.identity import Address, Identity
 from priomon_core.messages import State
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
-from priomon_core.shared.store import PIECE_BYTES, Change
+from priomon_core.shared.store import PIECE_BYTES, Change, StoreFullError
 from priomon_core.shared.stores import MISSING, REMOVED
 
 GUEST_TAG = "guest=yes"
@@ -192,7 +193,7 @@ class MemberRegistry:
             )
 
     def _apply_store(self, now: int) -> None:
-        """Drop the members that were removed, and add missing ones that only other nodes know."""
+        """Drop the members that were removed, and learn what other nodes know of missing ones."""
         store = self._node.stores.members
         own_name = self._node.stores.status.own_name()
         obsolete = []
@@ -213,12 +214,16 @@ class MemberRegistry:
 
         for entry in store.find(MISSING, now):
             name = entry.key.removeprefix(MISSING)
-            if name in self.members:
+            known = self.members.get(name)
+            if known is not None and (known.away or name in self._states):
                 continue
             member = Member.from_text(name, entry.text)
             if member is None:
                 continue
-            if member.generation > removed.get(name, -1):
+            if known is not None:
+                if member.away and member.generation >= known.generation:
+                    self.members[name] = member  # it left cleanly while this node was off
+            elif member.generation > removed.get(name, -1):
                 self.members[name] = member
             else:  # written by a node that had not heard of the removal
                 obsolete.append(entry.key)
@@ -272,6 +277,13 @@ class MemberRegistry:
         store.write([removal, *store.tombstones([MISSING + name], now)], now)
         del self.members[name]
 
+    def leave(self, now: int) -> None:
+        """Call this before the local node leaves. If it is a guest, this records its removal."""
+        member = self.members.get(self._node.stores.status.own_name())
+        if member is not None and GUEST_TAG in member.tags:
+            with suppress(StoreFullError):  # the running nodes drop the guest anyway
+                self.remove(member.name, now)
+
     # Queries
 
     def is_present(self, name: str) -> bool:
@@ -301,7 +313,10 @@ class MemberRegistry:
             if record.state == RecordState.FIRING:
                 return True
         entry = self._node.stores.members.get(MISSING + name, now)
-        return entry is not None and entry.age >= RETURN_TIMEOUT_SECONDS
+        if entry is None or entry.age < RETURN_TIMEOUT_SECONDS:
+            return False
+        member = Member.from_text(name, entry.text)
+        return member is not None and not member.away
 
     def last_seen(self, member: Member) -> int:
         """Return when an absent member was last seen, on the node's clock. It may be negative."""

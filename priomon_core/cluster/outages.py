@@ -5,6 +5,10 @@ as down; any other node reports that it is cut off. Nodes that left cleanly do n
 majority. A dead node counts for `SETTLED_PERIODS`, and longer while this node sees no majority. A
 cluster can therefore lose more than half of its nodes one after the other.
 
+A node without a majority also stops counting the deaths that have been reported since, because a
+majority confirmed them. Otherwise a node that noticed a death late could report that it is cut off,
+while the nodes around it have a majority.
+
 Suspected nodes count as not seen. But a node that has just been cut off declares some nodes dead
 before it suspects all the others, so the failure detector alone is not enough: in 1 of 40 simulated
 clusters the minority raised an alert. Before a notification is sent, a majority has to answer a
@@ -33,9 +37,12 @@ from priomon_core.cluster.incidents import (
     CUT_OFF,
     DOWN,
     Incident,
+    RecordState,
     is_missed,
     live_keys,
     open_incidents,
+    parse_record,
+    record_age,
     rule_of,
 )
 from priomon_core.cluster.members import MemberRegistry
@@ -43,6 +50,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import KEY_BITS, origin_key
 from priomon_core.messages import State
 from priomon_core.node import GossipNode
+from priomon_core.shared.entry import Entry
 
 MAX_QUIET_PERIODS = 10  # the longest pause in reporting after a node regains a majority
 CUT_OFF_PERIODS = 15  # a node reports that it is cut off after this long without a majority
@@ -99,13 +107,17 @@ class Outages:
             is_overdue = state == State.LEFT and now - since >= MAX_AWAY_NS and not is_early
             is_down = state == State.DEAD or is_overdue
             results[f"{DOWN} {name}"] = True if is_down else None
-        reported = {key for key in open_incidents(self._node, now) if rule_of(key) == DOWN}
+        records = open_incidents(self._node, now)
+        reported = {key for key in records if rule_of(key) == DOWN}
         alive = live_keys(self._node) if missing or reported else []
         if not results.keys() >= reported:
             back = {f"{DOWN} {membership.name(key)}" for key in alive}
             results |= dict.fromkeys(reported & back, False)
 
         has_majority = not missing or _is_majority(alive, self._counted(alive, missing, now))
+        if not has_majority:
+            self._settled |= _confirmed_deaths(missing, records, now)
+            has_majority = _is_majority(alive, self._counted(alive, missing, now))
         self._track_majority(has_majority, membership.period, now)
         if not has_majority or now < self._quiet_until:
             others_may_be_booting = any(
@@ -120,7 +132,7 @@ class Outages:
         self._settled = {
             key
             for key, each in missing.items()
-            if each.state == State.DEAD and each.since <= settled_before
+            if each.state == State.DEAD and (each.since <= settled_before or key in self._settled)
         }
         if self._registry is not None:
             for incident in reported:
@@ -253,6 +265,20 @@ class Outages:
             ):
                 counted.append(key)
         return counted
+
+
+def _confirmed_deaths(
+    missing: Mapping[int, Missing], records: Mapping[str, Entry], now: int
+) -> set[int]:
+    """Return the keys of the dead nodes that have been reported as down since their death."""
+    return {
+        key
+        for key, each in missing.items()
+        if each.state == State.DEAD
+        and (record := records.get(f"{DOWN} {each.name}")) is not None
+        and parse_record(record).state == RecordState.FIRING
+        and now - record_age(record) >= each.since
+    }
 
 
 def _is_majority(seen: Collection[int], counted: Collection[int]) -> bool:

@@ -105,6 +105,16 @@ def test_survivors_report_being_cut_off_when_most_nodes_die_at_once() -> None:
     assert inbox.changes == [("cut-off", True)]
 
 
+def test_deaths_that_were_reported_do_not_count_towards_the_majority() -> None:
+    inbox = settled(5)
+    inbox.cluster.crash("n3", "n4")
+    inbox.run(14)
+    assert sorted(inbox.changes) == [("down n3", True), ("down n4", True)]
+    inbox.cluster.crash("n2")
+    inbox.run(60)
+    assert inbox.changes[2:] == [("down n2", True)]
+
+
 class NotifyingMemberCluster(MemberCluster):
     """A cluster whose nodes keep member registries and send notifications."""
 
@@ -175,6 +185,19 @@ def test_machines_get_time_to_boot_after_the_whole_cluster_was_shut_down() -> No
     assert harness.inbox.changes == []
     harness.run(30)
     assert harness.inbox.changes == [("down n2", True)]
+
+
+def test_restarted_node_learns_that_a_member_left_cleanly_while_it_was_off() -> None:
+    harness = NotifyingMemberCluster(3)
+    harness.run(20)
+    for name in ("n0", "n1"):
+        harness.cluster.leave(name)
+        harness.run(5)
+    harness.run(300)
+    harness.start("n0", generation=2)
+    harness.run(RETURN_TIMEOUT_SECONDS + 30)
+    assert harness.registries["n0"].members["n1"].away
+    assert harness.inbox.changes == []
 
 
 def test_no_reminder_is_sent_for_a_machine_removed_just_before_a_power_cut() -> None:
