@@ -89,7 +89,8 @@ class SharedState:
                 )
             )
         # Before the first sample, keep what the previous run published.
-        if filesystems or self._publish_at:
+        replica = self._agent.replica
+        if filesystems or self._publish_at or replica.versions[replica.own]:
             publish_filesystems(status, filesystems, now)
             self._publish_at = now + PUBLISH_INTERVAL_NS
 

@@ -300,16 +300,18 @@ class Conditions:
         if incident.rule in (NOT_MEASURED, SAME_NAME):
             return Reason.RECOVERED
 
+        reading = machine.readings.get(rule.metric)
+        is_measured = reading is not None and reading.level < ABSENT
         if incident.subject.kind != MACHINE:
             if not rule.is_per_filesystem:
                 return Reason.RULE_OFF
-            if not filesystems:  # the machine's list of file systems has not arrived yet
-                return None
+            if not filesystems:
+                # If the machine measures storage, its list of file systems has not arrived yet.
+                return None if is_measured else Reason.NOT_MEASURED
             if filesystem is None:
                 return Reason.UNMOUNTED
         else:
-            reading = machine.readings.get(rule.metric)
-            if reading is None or reading.level >= ABSENT:
+            if reading is None or not is_measured:
                 return Reason.NOT_MEASURED
             if not rule.has_threshold and reading.metric.alarm is None:
                 return Reason.RULE_OFF

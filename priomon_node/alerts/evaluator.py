@@ -450,8 +450,8 @@ class AlertEvaluator:
         elif rule == CUT_OFF:
             subject = Subject(self._agent.identity.name)
         rule_names = {rule}
-        if rule == DOWN:
-            rule_names.add(AWAY)
+        if rule == DOWN and (key not in self.alerts or self.alerts[key].rule.name == AWAY):
+            rule_names.add(AWAY)  # a silence for `away` does not cover a crash
         elif rule.endswith(alarm_name("")):
             rule_names.add(ALARM)
         machine = self.machines.get(subject.node)

@@ -13,7 +13,15 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Container, Coroutine, Iterable, Iterator, Mapping, Sequence
+from collections.abc import (
+    Callable,
+    Collection,
+    Container,
+    Coroutine,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, lru_cache, partial
@@ -163,12 +171,14 @@ class Machine:
         except Exception:  # `read` reports the reason
             return ()
 
-    def read(self, now: int, wanted: Iterable[str], quick: bool | None = None) -> None:
+    def read(self, now: int, wanted: Collection[str], quick: bool | None = None) -> None:
         """Update the readings of the collectors that provide a `wanted` metric.
 
         `quick` selects only the quick collectors (True), only the slow ones (False), or all (None).
         Slow collectors may block for seconds.
         """
+        if not quick and STORAGE.name not in wanted:
+            self.storage.filesystems = ()  # they would never be updated again
         for cls, collector in list(self._collectors.items()):
             if quick in (None, cls.is_quick) and not cls.names().isdisjoint(wanted):
                 self._readings[cls] = self._read_collector(collector, now)

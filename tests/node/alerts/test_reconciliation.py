@@ -15,7 +15,9 @@ from priomon_node.alerts.channel_sender import BACKOFF_NS
 from priomon_node.alerts.message import make_test_part
 from priomon_node.alerts.silences import start_silence
 from priomon_node.machines import build_overview
-from tests.support.alerting import FakeChannel
+from priomon_node.shared_state import SharedState
+from priomon_node.state import StateDirectory
+from tests.support.alerting import FakeChannel, quiet_log
 from tests.support.alerting_site import NAMES, Site
 
 
@@ -153,6 +155,49 @@ def test_one_file_system_can_be_excluded_or_silenced(site):
     site.set_disks(boot=100, films=99, photos=96)
     site.wait(30)
     assert site.titles == ["/photos on n1 is 96% full"]
+
+
+@pytest.mark.parametrize(("stops_cleanly", "titles"), [(True, []), (False, ["n1 is down"])])
+def test_silence_for_the_rule_away_does_not_cover_a_crash(site, stops_cleanly, titles):
+    site.use_rules({"away": {"for": "5s"}})
+    agent = site.agents["n0"]
+    start_silence(agent.node, "n1", 3600, "", agent.now_ns(), rule="away")
+    if stops_cleanly:
+        site.agents["n1"].leave()
+    site.crash("n1")
+    site.wait(30)
+    assert site.alerting["n0"].evaluator.alerts["down n1"].state == "firing"
+    assert site.titles == titles
+
+
+@pytest.mark.verify
+def test_guest_that_stops_while_an_agent_is_off_is_not_reported_as_missing(site):
+    site.start("n3", tags={"guest": "yes"})
+    site.wait(10)
+    site.agents["n2"].leave()
+    site.crash("n2")
+    site.wait(10)
+    site.agents["n3"].leave()
+    site.crash("n3")
+    site.wait(50)
+    site.start("n2")
+    site.wait(240)
+    assert site.titles == []
+    assert "n3" not in site.agents["n2"].registry.members
+
+
+@pytest.mark.verify
+def test_disk_alert_ends_when_its_machine_no_longer_measures_storage(site):
+    site.set_disks(films=99)
+    site.wait(20)
+    site.crash("n1")
+    site.values["n1"] = (12.0, 40.0, 2e5, float("nan"))
+    site.start("n1")
+    site.wait(2)
+    SharedState(site.agents["n1"], StateDirectory(None, quiet_log())).publish([], ())
+    site.wait(400)
+    (alert,) = site.channels[0].last_alerts
+    assert (alert["state"], alert["reason"]) == ("resolved", "not_measured")
 
 
 @pytest.mark.verify

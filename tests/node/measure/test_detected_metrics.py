@@ -237,3 +237,6 @@ def test_a_disabled_file_system_does_not_count_towards_storage(
     log: Any = SimpleNamespace()
     Sampler(add_detected_metrics(load({"disable": "storage_boot"}, {})[0]), log)
     assert (server.values["storage"], [disk.path for disk in server.disks]) == (26.0, ["/"])
+
+    Sampler(add_detected_metrics(load({"disable": "storage"}, {})[0]), log)
+    assert not server.disks
