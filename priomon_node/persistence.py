@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
+from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.shared.store import Store
 from priomon_node.agent import Agent
@@ -28,6 +29,46 @@ MEMBERS_REFRESH_SECONDS = 300
 STATUS_SAVE_SECONDS = 300
 # An unchanged store is saved this often, so that its file shows how long the agent was down.
 STORE_REFRESH_SECONDS = 24 * 3600
+# A smaller change of the wall clock, relative to the agent's clock, does not count as a step.
+MIN_CLOCK_STEP_SECONDS = 5
+# A step this soon after the start means that the clock was wrong at the start. A later step is as
+# likely to be an error itself, so it leaves the entries unchanged.
+CLOCK_SYNC_WINDOW_NS = 3600 * SECOND
+
+
+class ClockStepMonitor:
+    """Corrects the restored entries and the state files when the wall clock is stepped.
+
+    A machine without a real-time clock boots with the time of its last shutdown, and NTP may step
+    the clock only after the agent has calculated its downtime. `downtimes` has the result of that
+    calculation for each restored store, in seconds. It is negative if the clock went back.
+    """
+
+    def __init__(self, agent: Agent, state: StateDirectory, downtimes: dict[Store, int]) -> None:
+        self._agent = agent
+        self._state = state
+        self._downtimes = downtimes
+        self._offset = self._read_offset()
+
+    def poll(self) -> None:
+        """Detect and handle a step of the wall clock. Call this about once a second."""
+        step = round(self._read_offset() - self._offset)
+        if abs(step) < MIN_CLOCK_STEP_SECONDS:
+            return
+        self._offset += step
+        # The next start would compare the old clock's timestamps in the files with the new clock.
+        self._state.invalidate()
+        now = self._agent.now_ns()
+        if now - self._agent.started_ns > CLOCK_SYNC_WINDOW_NS:
+            return
+        for store, downtime in self._downtimes.items():
+            self._downtimes[store] = downtime + step
+            if extra_seconds := max(0, downtime + step) - max(0, downtime):
+                self._agent.node.stores.correct_downtime(store, extra_seconds, now)
+
+    def _read_offset(self) -> float:
+        # Both clocks count the time in suspend, so a suspend does not change the offset.
+        return time.time() - self._agent.now_ns() / SECOND
 
 
 def agent_files(agent: Agent) -> list[SavedFile]:
@@ -71,23 +112,25 @@ def store_file(agent: Agent, store: Store) -> SavedFile:
     return SavedFile(STORES[store.name], content, throttled_marker if is_status else marker)
 
 
-async def restore_stores(agent: Agent, state: StateDirectory) -> None:
-    """Load the shared stores from the state directory.
+async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonitor:
+    """Load the shared stores from the state directory, and return a monitor for the caller to poll.
 
     Also import the legacy file notes.json, unless every store was saved more recently.
     """
     saved = {name: await state.read(stored) for name, stored in STORES.items()}
-    for name, file in saved.items():
-        if file is not None:
-            downtime = max(0, int(time.time() - file.unix_seconds))
-            agent.node.stores.restore({name: file.entries}, agent.now_ns(), downtime)
     notes = await state.read(NOTES)
-    if notes is None:
-        return
-    notes_time, _ = notes
-    files = [file for name, file in saved.items() if name not in ("status", "pings")]
-    if any(file is None or file.unix_seconds < notes_time for file in files):
-        restore_notes(agent, notes)
+    stores = agent.node.stores
+    downtimes = {}
+    for store in stores.persistent:
+        if (file := saved[store.name]) is not None:
+            downtimes[store] = int(time.time() - file.unix_seconds)
+            stores.restore({store.name: file.entries}, agent.now_ns(), max(0, downtimes[store]))
+    if notes is not None:
+        notes_time, _ = notes
+        files = [file for name, file in saved.items() if name not in ("status", "pings")]
+        if any(file is None or file.unix_seconds < notes_time for file in files):
+            restore_notes(agent, notes)
+    return ClockStepMonitor(agent, state, downtimes)
 
 
 def restore_notes(agent: Agent, saved: SavedNotes | None) -> None:

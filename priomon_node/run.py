@@ -240,7 +240,7 @@ class Program:
             await self.state.read(invitations.FILE),
         )
         agent.answer_join_request = self.invitations.answer_request
-        await restore_stores(agent, self.state)
+        self.clock_steps = await restore_stores(agent, self.state)
         restore_members(agent, await self.state.read(MEMBERS))
         self.previous_name = agent.identity.name
 
@@ -366,6 +366,7 @@ class Program:
     def periodic_checks(self) -> dict[str, Callable[[], object]]:
         """Return the housekeeping functions that the supervisor calls once a second, by name."""
         return {
+            "clock steps": self.clock_steps.poll,
             "members": self._update_members,
             "file systems": self._publish_filesystems,
             "health checks": lambda: self.shared_state.publish_checks(self.samples.checks),

@@ -74,6 +74,7 @@ class StateDirectory:
         self.failure: str | None = None
         """The reason why the last file operation failed, or None if it succeeded."""
         self._saved_markers: dict[str, object] = {}  # by file name
+        self._invalidations = 0  # part of every marker
         self._replaceable: set[str] = set()  # files that this process has parsed or written
         self._newer_files: dict[str, str] = {}  # error messages by file name
 
@@ -112,7 +113,7 @@ class StateDirectory:
     async def save(self, files: Sequence[SavedFile], force: bool = False) -> None:
         """Save the files that changed since their last successful save, or all if `force`."""
         for stored, get_content, get_marker in files:
-            marker = (get_marker or get_content)()
+            marker = self._invalidations, (get_marker or get_content)()
             if not force and marker == self._saved_markers.get(stored.name):
                 continue
             content = get_content()
@@ -120,6 +121,10 @@ class StateDirectory:
                 await self.write(stored, content)
             if self.failure is None:
                 self._saved_markers[stored.name] = marker
+
+    def invalidate(self) -> None:
+        """Make the next save of each file write it, even if it has not changed."""
+        self._invalidations += 1
 
     async def commit(self, files: Sequence[SavedFile]) -> str | None:
         """Save changed files. Return None once they are on disk, or else an error message."""

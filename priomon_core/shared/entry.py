@@ -41,6 +41,13 @@ class Entry(NamedTuple):
         text = f"{self.key} {self.counter} {self.writer}"
         return int.from_bytes(blake2b(text.encode(), digest_size=8).digest(), "big")
 
+    def aged(self, seconds: int) -> Entry:
+        """Return the entry as it is `seconds` later. Its life is 0 or less if it has expired."""
+        life = FOREVER
+        if self.life != FOREVER:
+            life = min(self.life - seconds, MAX_LIFE_SECONDS)
+        return self._replace(life=life, age=max(0, self.age + seconds))
+
 
 def validation_error(entry: Entry) -> str | None:
     """Return why an entry is invalid, or None.

@@ -117,6 +117,7 @@ class Store:
         self._records: dict[str, _Record] = {}
         self._sorted_keys: list[str] = []
         self._highest_counter = 0
+        self._restored_keys: set[str] = set()  # entries from a file that have not been replaced
         # Two heaps. An item whose entry was replaced stays until it reaches the top, or until
         # `_compact_heaps` runs.
         self._by_expiry: list[tuple[int, str]] = []
@@ -309,6 +310,23 @@ class Store:
             if record is not None and record.expires <= now:
                 self._drop(key)
 
+    def mark_restored(self, entries: Iterable[Entry]) -> None:
+        """Record that these entries were loaded from a file, for `age_restored`."""
+        self._restored_keys.update(entry.key for entry in entries if entry.key in self._records)
+
+    def age_restored(self, seconds: int, now: int) -> None:
+        """Make the entries that came from a file older, or younger if `seconds` is negative."""
+        self.expire(now)
+        for key in sorted(self._restored_keys):
+            entry = self.get_raw(key, now)
+            assert entry is not None
+            corrected = entry.aged(seconds)
+            if corrected.life > 0:
+                self._insert(corrected, now)
+                self._restored_keys.add(key)
+            else:
+                self._drop(key)
+
     def _is_full_for(self, entry: Entry) -> bool:
         """Return whether adding a key requires evicting another entry."""
         return len(self._records) >= self.capacity
@@ -356,6 +374,7 @@ class Store:
         record = self._records.pop(key)
         del self._sorted_keys[bisect_left(self._sorted_keys, key)]
         self.index.remove(record.fingerprint)
+        self._restored_keys.discard(key)
         if not self.can_evict(record.entry):
             self.pinned -= 1
         self.changes += 1

@@ -238,9 +238,16 @@ class Stores(Receiver):
                 # open.
                 continue
             entries = (
-                _aged(Entry(*entry), downtime_seconds) for entry in snapshot.get(store.name, ())
+                Entry(*entry).aged(downtime_seconds) for entry in snapshot.get(store.name, ())
             )
-            self.merge(store, entries, now)
+            store.mark_restored(self.merge(store, entries, now))
+
+    def correct_downtime(self, store: Store, extra_seconds: int, now: int) -> None:
+        """Correct the entries of `store` if `restore` was given a wrong downtime.
+
+        `extra_seconds` is the true downtime minus the one that was given.
+        """
+        store.age_restored(extra_seconds, now)
 
     def usage(self) -> list[Usage]:
         """Return the fill levels of the config, member, incident and status stores.
@@ -260,9 +267,3 @@ class Stores(Receiver):
         self.replicator.push(store, entries)
         for listener in self.write_listeners:
             listener(store, entries, now)
-
-
-def _aged(entry: Entry, seconds: int) -> Entry:
-    """Return an entry aged by some seconds. The result is invalid if it has expired."""
-    life = FOREVER if entry.life == FOREVER else entry.life - seconds
-    return entry._replace(life=life, age=entry.age + seconds)

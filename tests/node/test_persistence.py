@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -13,6 +14,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_node import persistence, state
 from priomon_node.persistence import (
+    CLOCK_SYNC_WINDOW_NS,
     MEMBERS_REFRESH_SECONDS,
     agent_files,
     restore_members,
@@ -22,6 +24,7 @@ from priomon_node.state import MEMBERS, SAVE_INTERVAL_SECONDS, StateDirectory
 from tests.support.fake_agent import FakeAgent
 
 NOON = 1_800_000_000
+HOUR = 3600
 
 
 class Disk(StateDirectory):
@@ -114,3 +117,104 @@ def test_entry_saved_with_a_future_timestamp_keeps_its_ttl() -> None:
     agent: Any = FakeAgent()
     restore_notes(agent, (1e12, [Note("key", "text", 1, 1, 60)]))
     assert [note.life for note in agent.notes.find("", 0)] == [60]
+
+
+class Machine:
+    """An agent with a state directory, and a wall clock that is off by `clock_error` seconds."""
+
+    def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.folder = folder
+        self.true_time = NOON
+        self.clock_error = 0
+        clock = SimpleNamespace(time=lambda: self.true_time + self.clock_error)
+        monkeypatch.setattr(persistence, "time", clock)
+        self.boot()
+
+    def boot(self, downtime: int = 0, clock_error: int = 0) -> None:
+        self.true_time += downtime
+        self.clock_error = clock_error
+        self.agent: Any = FakeAgent()
+        self.stores = self.agent.stores
+        self.state = StateDirectory(self.folder, SimpleNamespace())  # type: ignore[arg-type]
+        self.monitor = asyncio.run(persistence.restore_stores(self.agent, self.state))
+
+    def save(self) -> None:
+        files = [persistence.store_file(self.agent, store) for store in self.stores.persistent]
+        asyncio.run(self.state.save(files))
+
+    def wait(self, seconds: int) -> None:
+        self.true_time += seconds
+        self.agent.now += seconds * SECOND
+        self.monitor.poll()
+
+    def step_clock(self, clock_error: int) -> None:
+        self.clock_error = clock_error
+        self.monitor.poll()
+
+    def ping(self, job: str) -> None:
+        self.stores.pings.put({job: "ok"}, self.agent.now, None)
+
+    def ping_age(self, job: str) -> int:
+        return self.stores.pings.get(job, self.agent.now).age
+
+
+@pytest.fixture
+def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
+    return Machine(tmp_path, monkeypatch)
+
+
+@pytest.mark.parametrize("clock_error", [-3 * HOUR, -4 * HOUR, -NOON, 2 * HOUR])
+def test_clock_step_after_boot_corrects_restored_entries(
+    machine: Machine, clock_error: int
+) -> None:
+    machine.ping("job")
+    machine.stores.config.put({"silence *": " "}, 0, 8 * HOUR * SECOND)
+    machine.save()
+    machine.boot(3 * HOUR, clock_error)
+    machine.wait(20)
+    machine.step_clock(0)
+    assert machine.ping_age("job") == 3 * HOUR + 20
+    assert machine.stores.config.get("silence *", machine.agent.now).life == 5 * HOUR - 20
+
+
+def test_clock_step_does_not_age_entries_written_since_boot(machine: Machine) -> None:
+    machine.ping("job")
+    machine.save()
+    machine.boot(3 * HOUR, -3 * HOUR)
+    machine.ping("job")
+    machine.wait(20)
+    machine.step_clock(0)
+    assert machine.ping_age("job") == 20
+
+
+def test_second_clock_step_undoes_a_wrong_one(machine: Machine) -> None:
+    machine.ping("job")
+    machine.save()
+    machine.boot(60)
+    for clock_error in (5 * HOUR, -5 * HOUR, 0):
+        machine.step_clock(clock_error)
+    assert machine.ping_age("job") == 60
+
+
+@pytest.mark.parametrize(
+    ("uptime", "clock_error"), [(600, 0), (CLOCK_SYNC_WINDOW_NS // SECOND + 1, 5 * HOUR)]
+)
+def test_suspend_or_late_clock_step_leaves_ages_correct(
+    machine: Machine, uptime: int, clock_error: int
+) -> None:
+    machine.ping("job")
+    machine.save()
+    machine.boot()
+    machine.wait(uptime)
+    machine.step_clock(clock_error)
+    assert machine.ping_age("job") == uptime
+
+
+def test_unchanged_store_is_saved_again_after_a_clock_step(machine: Machine) -> None:
+    machine.boot(clock_error=-3 * HOUR)
+    machine.ping("job")
+    machine.save()
+    machine.step_clock(0)
+    machine.save()
+    machine.boot(10)
+    assert machine.ping_age("job") == 10
