@@ -314,9 +314,13 @@ class Store:
         """Record that these entries were loaded from a file, for `age_restored`."""
         self._restored_keys.update(entry.key for entry in entries if entry.key in self._records)
 
-    def age_restored(self, seconds: int, now: int) -> None:
-        """Make the entries that came from a file older, or younger if `seconds` is negative."""
+    def age_restored(self, seconds: int, now: int) -> list[Entry]:
+        """Make the entries that came from a file older, or younger if `seconds` is negative.
+
+        Return the entries that expire as a result, as they were before the call.
+        """
         self.expire(now)
+        expired = []
         for key in sorted(self._restored_keys):
             entry = self.get_raw(key, now)
             assert entry is not None
@@ -326,6 +330,8 @@ class Store:
                 self._restored_keys.add(key)
             else:
                 self._drop(key)
+                expired.append(entry)
+        return expired
 
     def _is_full_for(self, entry: Entry) -> bool:
         """Return whether adding a key requires evicting another entry."""

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from priomon_core.config import GossipSettings
 from priomon_core.messages import Message
 from priomon_core.replica import Replica
-from priomon_core.shared.entry import FOREVER, Entry, validation_error
+from priomon_core.shared.entry import FOREVER, MAX_LIFE_SECONDS, Entry, validation_error
 from priomon_core.shared.peers import PeerSampler
 from priomon_core.shared.replication import Replicator
 from priomon_core.shared.status import StatusStore
@@ -247,7 +247,19 @@ class Stores(Receiver):
 
         `extra_seconds` is the true downtime minus the one that was given.
         """
-        store.age_restored(extra_seconds, now)
+        expired = store.age_restored(extra_seconds, now)
+        if store is not self.config:
+            return
+        # Peers whose own copy of a silence had expired have accepted this node's copy by now, so
+        # remove it everywhere. Each tombstone gets the lowest version with a higher counter, so
+        # that it cannot remove a newer silence that this node has not received yet.
+        tombstones = [
+            Entry(entry.key, "", entry.counter + 1, 0, min(entry.life + 1, MAX_LIFE_SECONDS))
+            for entry in expired
+            if entry.text
+        ]
+        if merged := self.merge(store, tombstones, now):
+            self._on_write(store, merged, now)
 
     def usage(self) -> list[Usage]:
         """Return the fill levels of the config, member, incident and status stores.

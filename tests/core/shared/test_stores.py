@@ -138,6 +138,29 @@ def test_restoring_a_snapshot_ages_entries_and_drops_incidents_after_a_long_down
     assert [entry.key for entry in late.config.find("", 0)] == ["rule"] and not late.incidents
 
 
+def restore_silence_without_downtime(stores, now):
+    stores.restore({"config": [Entry("silence *", "old", 100, 7, 7200)]}, now, 0)
+
+
+def test_silence_that_expired_during_a_corrected_downtime_is_removed_from_peers():
+    cluster = running(3)
+    stores = stores_of(cluster, "n0")
+    restore_silence_without_downtime(stores, cluster.now)
+    cluster.run(20)
+    assert config_texts(cluster, "silence *") == {"old"}
+    stores.correct_downtime(stores.config, 3 * 3600, cluster.now)
+    cluster.run(5)
+    assert config_texts(cluster, "silence *") == {None}
+
+
+def test_correcting_the_downtime_keeps_a_newer_silence_with_the_same_key():
+    stores = lone_stores()
+    stores.set_wall_clock(NOON, 0)
+    restore_silence_without_downtime(stores, 0)
+    stores.correct_downtime(stores.config, 3 * 3600, 0)
+    assert stores.config.merge(Entry("silence *", "new", 101, 1, 60), 0)
+
+
 @pytest.mark.parametrize(("earlier", "later"), [("n0", "n3"), ("n3", "n0")])
 def test_later_change_wins_after_a_partition(earlier, later):
     cluster = running(4)
