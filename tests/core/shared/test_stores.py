@@ -20,6 +20,7 @@ from priomon_core.shared.filesystems import FileSystem, publish_filesystems, rea
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_core.shared.store import StoreFullError
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
+from priomon_core.shared.sync import Sync
 from tests.support.core_cluster import CoreCluster
 
 HOUR = 3600 * SECOND
@@ -136,6 +137,54 @@ def test_restoring_a_snapshot_ages_entries_and_drops_incidents_after_a_long_down
         3000,
     ] and soon.incidents.get("open", 0).age == 600
     assert [entry.key for entry in late.config.find("", 0)] == ["rule"] and not late.incidents
+
+
+@pytest.mark.parametrize("first_event", ["round", "message", "legacy message"])
+@pytest.mark.parametrize(
+    ("days", "members", "is_kept"),
+    [(6, {"me", "nas"}, True), (8, {"me", "nas"}, False), (8, {"me"}, True)],
+)
+def test_long_suspend_discards_incidents_unless_the_machine_is_alone(
+    first_event, days, members, is_kept
+):
+    stores = lone_stores()
+    stores.status.table.retain(members)
+    stores.incidents.put({"open": "firing"}, 0, None)
+    stores.round(0)
+    now = days * 24 * HOUR
+    if first_event == "round":
+        stores.round(now)
+    elif first_event == "message":
+        stores.receive(Sync(7, ()), Address("10.0.0.2", 7946), now)
+    else:
+        stores.merge(stores.incidents, [], now)
+    assert (stores.incidents.get("open", now) is not None) == is_kept
+    stores.merge(stores.incidents, [Entry("from a peer", "firing", 5, 7, FOREVER)], now)
+    stores.round(now + SECOND)
+    assert stores.incidents.get("from a peer", now + SECOND) is not None
+
+
+def restore_silence_without_downtime(stores, now):
+    stores.restore({"config": [Entry("silence *", "old", 100, 7, 7200)]}, now, 0)
+
+
+def test_silence_that_expired_during_a_corrected_downtime_is_removed_from_peers():
+    cluster = running(3)
+    stores = stores_of(cluster, "n0")
+    restore_silence_without_downtime(stores, cluster.now)
+    cluster.run(20)
+    assert config_texts(cluster, "silence *") == {"old"}
+    stores.correct_downtime(stores.config, 3 * 3600, cluster.now)
+    cluster.run(5)
+    assert config_texts(cluster, "silence *") == {None}
+
+
+def test_correcting_the_downtime_keeps_a_newer_silence_with_the_same_key():
+    stores = lone_stores()
+    stores.set_wall_clock(NOON, 0)
+    restore_silence_without_downtime(stores, 0)
+    stores.correct_downtime(stores.config, 3 * 3600, 0)
+    assert stores.config.merge(Entry("silence *", "new", 101, 1, 60), 0)
 
 
 @pytest.mark.parametrize(("earlier", "later"), [("n0", "n3"), ("n3", "n0")])
