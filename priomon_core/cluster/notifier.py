@@ -278,6 +278,26 @@ class Notifier:
         """
         self.log.take_over(self.owned(now), RecordState.UNOWNED, now)
 
+    def release_due(
+        self,
+        evaluations: Mapping[str, bool | None],
+        now: int,
+        worse: Container[str],
+        unwitnessed: Container[str],
+        last_held: Mapping[str, int],
+    ) -> None:
+        """Release those of this node's incidents whose resolution or reminder is due.
+
+        Call this instead of `due_changes`, with the same arguments, while the node cannot send. The
+        node keeps its other incidents, because a node that lacks their rule would resolve them.
+        """
+        reported = {key: evaluations[key] for key in self.log.open(now) if key in evaluations}
+        differences = self._differences(reported, now, worse, unwitnessed, last_held)
+        due = {each.incident for each in differences if each.at <= now}
+        if due:
+            released = [incident for incident in self.owned(now) if incident in due]
+            self.log.take_over(released, RecordState.UNOWNED, now)
+
     def adopt_all(self, now: int) -> list[str]:
         """Take responsibility for all ownerless incidents, firing or not, and return `owned()`."""
         self.adopt(self.log.open(now), now)

@@ -154,7 +154,7 @@ class Dispatcher:
         evaluator = self._evaluator
         now = self._agent.now_ns()
         if not any(sender.may_send for sender in senders):
-            notifier.release(now)
+            self._stand_by(audience, states, now)
             return
 
         active = {key for key, alert in evaluator.alerts.items() if alert.state != "resolved"}
@@ -180,6 +180,25 @@ class Dispatcher:
             self._repeated_at[audience] = now
             may_be_cut_off = states.get(CUT_OFF, False) is not False
             tasks.create_task(self._repeat(notifier, repeating, may_be_cut_off))
+
+    def _stand_by(self, audience: str, states: Mapping[str, bool | None], now: int) -> None:
+        """Let other agents send what is due, because none of this agent's channels can send."""
+        notifier = self._notifiers[audience]
+        senders = self._senders_of(audience)
+        has_missed_repeat = (
+            any(sender.channel.name in REPEATING_CHANNELS for sender in senders)
+            and now - self._repeated_at[audience] >= 2 * REPEAT_INTERVAL_NS
+        )
+        # Only an incident's owner repeats it, and other machines may have channels that need that.
+        if has_missed_repeat or (audience == MACHINES and not senders):
+            notifier.release(now)
+        notifier.release_due(
+            states,
+            now,
+            self._escalated(notifier, now),
+            self._evaluator.unconfirmed_resolutions(),
+            self._evaluator.last_held_times(),
+        )
 
     def _escalated(self, notifier: Notifier, now: int) -> set[str]:
         """Return the firing incidents whose severity has risen since their last notification."""

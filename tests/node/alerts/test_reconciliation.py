@@ -15,8 +15,9 @@ from priomon_node.alerts.channel_sender import BACKOFF_NS
 from priomon_node.alerts.message import make_test_part
 from priomon_node.alerts.silences import start_silence
 from priomon_node.machines import build_overview
+from priomon_node.settings.rules import read_rules
 from tests.support.alerting import FakeChannel
-from tests.support.alerting_site import NAMES, Site
+from tests.support.alerting_site import NAMES, Site, raw_value
 
 
 @pytest.fixture
@@ -217,6 +218,40 @@ def test_failed_channel_still_retries_after_a_restart(site):
     second.failing_senders = set()
     site.wait(30)
     assert site.titles == second.titles == [FULL]
+
+
+def pause_channel(site, name, seconds):
+    """Make the server of the site's channel ask one agent for a pause."""
+    (phone,) = site.channels
+    phone.failing_senders = {name}
+    phone.error = ChannelError("429 Too Many Requests", seconds=seconds)
+    site.run(site.alerting[name].dispatcher.send_test([phone]))
+    phone.failing_senders = set()
+
+
+def test_rate_limited_agent_keeps_an_incident_until_its_resolution_is_due(site):
+    rules = read_rules(raw_value({"memory_full": {"for": "5s", "above": "80"}}))
+    site.alerting["n2"].evaluator.set_local_rules(rules)
+    site.set_memory(85)
+    site.wait(90)
+    pause_channel(site, "n2", 3600)
+    site.wait(30)
+    site.set_memory(40)
+    site.wait(30)
+    assert site.titles == ["memory on n1 is 85% full"]
+    site.wait(45)
+    assert site.titles[1:] == [FREED]
+
+
+def test_another_agent_repeats_alerts_to_alertmanager_during_a_long_pause(site):
+    site.channels[:] = [manager := FakeChannel("alertmanager")]
+    site.restart_all()
+    site.set_memory(99)
+    site.wait(30)
+    owner = manager.senders[0]
+    pause_channel(site, owner, 3600)
+    site.wait(200)
+    assert manager.senders[-1] != owner
 
 
 def test_notification_that_was_never_delivered_is_logged_as_lost(site):
