@@ -29,7 +29,8 @@ again.
 *Owners.* The node that sent a notification owns the incident and sends its resolution. This keeps
 nodes with different rules from contradicting each other. If the owner disappears, as in every
 restart, a node that still sees the condition adopts the incident. If none does within a grace
-period, any node may resolve it.
+period, any node may resolve it. If no node has a channel for the audience any more, the resolution
+is never sent. Once it is long overdue, a node closes the record without a notification.
 
 *Batching.* All changes of one rule go out in one message, so a failed switch causes one list
 instead of twenty messages. A node holds no lease while it collects resolutions for a batch, because
@@ -109,6 +110,13 @@ GRACE_PERIOD_NS = 60 * SECOND
 # The grace period on a node that never saw the incident fire, and may lack the owner's rule.
 LONG_GRACE_PERIOD_NS = 300 * SECOND
 
+# A node without channels closes a record after it has seen the resolution overdue for this long.
+MAX_OVERDUE_NS = 3600 * SECOND
+# A node cannot tell whether other machines have channels of their own. For that audience, it also
+# waits this long after the incident's end and the last attempt to send. The time exceeds the
+# longest pause that a channel's server can ask for.
+MACHINE_CHANNEL_WAIT_NS = 25 * 3600 * SECOND
+
 
 class Difference(NamedTuple):
     """A difference between an incident's state and what was reported, which needs a notification.
@@ -150,6 +158,7 @@ class Notifier:
     def __init__(self, node: GossipNode, outages: Outages, audience: str = MACHINES) -> None:
         self._node = node
         self._leases = node.stores.leases
+        self._audience = audience
         self._lease_prefix = audience + LEASE_PREFIX
         self.log = NotificationLog(node, audience)
         self._outages = outages
@@ -160,6 +169,8 @@ class Notifier:
         self._ownerless_since: dict[str, int] = {}  # by incident
         self._unknown_since: dict[str, int] = {}  # by incident, while its resolution is delayed
         self._adoptable_since: int | None = None
+        # By incident: since when its resolution has been due, while this node could not send it.
+        self._overdue_since: dict[str, int] = {}
 
     def due_changes(
         self,
@@ -181,6 +192,7 @@ class Notifier:
         Raises:
             SettingError: An incident's key is too long to record.
         """
+        self._overdue_since = {}
         if self._started is None:
             self._started = now
         if now - self._started < STARTUP_DELAY_NS:
@@ -293,10 +305,37 @@ class Notifier:
         """
         reported = {key: evaluations[key] for key in self.log.open(now) if key in evaluations}
         differences = self._differences(reported, now, worse, unwitnessed, last_held)
-        due = {each.incident for each in differences if each.at <= now}
+        due = {each.incident: each.firing for each in differences if each.at <= now}
+        self._overdue_since = {
+            incident: self._overdue_since.get(incident, now)
+            for incident, firing in due.items()
+            if not firing and not self._outages.lacks_majority
+        }
         if due:
             released = [incident for incident in self.owned(now) if incident in due]
             self.log.take_over(released, RecordState.UNOWNED, now)
+
+    def close_abandoned(self, ended: Mapping[str, int], now: int) -> None:
+        """Close the records whose resolution no node has tried to send for a long time.
+
+        An open record would suppress the notification when its incident fires again. Call this
+        after `release_due` if the node has no channel for the audience. `ended` says when (ns) the
+        incidents that this node saw fire have ended.
+        """
+        wait = MACHINE_CHANNEL_WAIT_NS if self._audience == MACHINES else MAX_OVERDUE_NS
+        records = self.log.open(now) if self._overdue_since else {}
+        deadlines = {}
+        for incident, record in records.items():
+            if (since := self._overdue_since.get(incident)) is not None:
+                written = now - record_age(record)  # every attempt to send rewrites the record
+                last_activity = max(written, ended.get(incident, since))
+                deadlines[incident] = max(since + MAX_OVERDUE_NS, last_activity + wait)
+        abandoned = [incident for incident, deadline in deadlines.items() if deadline <= now]
+        if not abandoned:
+            return
+        rank = self._rank(rule_of(abandoned[0]), None, now)  # so that not all nodes write at once
+        if now - deadlines[abandoned[0]] >= RANK_STEP_NS * rank.bit_length():
+            self.log.record(dict.fromkeys(abandoned, RecordState.RESOLVED), now)
 
     def adopt_all(self, now: int) -> list[str]:
         """Take responsibility for all ownerless incidents, firing or not, and return `owned()`."""

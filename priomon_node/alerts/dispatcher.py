@@ -58,7 +58,6 @@ class Dispatcher:
         self._page_url = page_url
         self._transport = transport or SubprocessTransport()
         self._senders: dict[Channel, ChannelSender] = {}
-        self._has_channels = asyncio.Event()
         self._restored: Backlogs = {}  # from the state file, for channels that are not in use yet
 
         # The following dictionaries are keyed by audience.
@@ -91,10 +90,6 @@ class Dispatcher:
             if sender.backlog:
                 sender.log_lost(list(sender.backlog.values()))
         self._assign_restored_backlogs()
-        if self._senders:
-            self._has_channels.set()
-        else:
-            self._has_channels.clear()
 
     def _create_sender(self, channel: Channel) -> ChannelSender:
         return ChannelSender(
@@ -133,7 +128,6 @@ class Dispatcher:
         """Check every second for notifications to send."""
         async with asyncio.TaskGroup() as tasks:
             while True:
-                await self._has_channels.wait()
                 await sleep_until_tick(TICK_SECONDS)
                 if self._evaluator.is_stale():
                     continue
@@ -199,6 +193,10 @@ class Dispatcher:
             self._evaluator.unconfirmed_resolutions(),
             self._evaluator.last_held_times(),
         )
+        if not senders:
+            alerts = self._evaluator.alerts.items()
+            ended = {key: alert.ended_at for key, alert in alerts if alert.state == "resolved"}
+            notifier.close_abandoned(ended, now)
 
     def _escalated(self, notifier: Notifier, now: int) -> set[str]:
         """Return the firing incidents whose severity has risen since their last notification."""

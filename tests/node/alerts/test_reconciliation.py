@@ -6,7 +6,14 @@ import time
 
 import pytest
 
-from priomon_core.cluster.incidents import FILESYSTEM, Incident, Subject
+from priomon_core.cluster.incidents import (
+    CLUSTER,
+    FILESYSTEM,
+    MACHINES,
+    Incident,
+    Subject,
+    open_incidents,
+)
 from priomon_core.config import SECOND
 from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
@@ -252,6 +259,89 @@ def test_another_agent_repeats_alerts_to_alertmanager_during_a_long_pause(site):
     pause_channel(site, owner, 3600)
     site.wait(200)
     assert manager.senders[-1] != owner
+
+
+def set_channels(site, channels, audience=MACHINES, names=NAMES):
+    for name in names:
+        site.alerting[name].dispatcher.set_channels(channels, audience)
+
+
+def skip_hours(site, hours):
+    """Move the clock forward, and let the agents resume."""
+    site.loop.now += hours * 3600
+    site.wait(25)
+
+
+def report_and_clear_through_n0_only(site):
+    set_channels(site, (), names=("n1", "n2"))
+    site.set_memory(99)
+    site.wait(20)
+    site.set_memory(40)
+
+
+@pytest.mark.parametrize(("audience", "hours"), [(MACHINES, 25), (CLUSTER, 1)])
+def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site, audience, hours):
+    set_channels(site, ())
+    set_channels(site, site.channels, audience)
+    site.set_memory(99)
+    site.wait(20)
+    set_channels(site, (), audience)
+    site.set_memory(40)
+    site.wait(70)
+    skip_hours(site, hours)
+    site.set_memory(99)
+    site.wait(10)
+    set_channels(site, site.channels, audience)
+    site.wait(20)
+    assert site.titles == [FULL, FULL]
+
+
+def test_restarts_do_not_keep_an_incident_without_any_channel_open(site):
+    report_and_clear_through_n0_only(site)
+    site.wait(5)
+    site.channels = []
+    site.restart_all()
+    skip_hours(site, 24)
+    site.restart_all()
+    site.wait(80)
+    agent = site.agents["n1"]
+    assert open_incidents(agent.node, agent.now_ns())
+    skip_hours(site, 1)
+    assert not open_incidents(agent.node, agent.now_ns())
+
+
+def test_resolution_waits_for_the_only_agent_that_has_a_channel(site):
+    report_and_clear_through_n0_only(site)
+    site.crash("n0")
+    site.wait(90)
+    skip_hours(site, 24)
+    site.start("n0")
+    site.wait(130)
+    assert site.titles == [FULL, FREED]
+
+
+def test_resolution_waits_for_a_channel_that_fails_for_days(site):
+    (phone,) = site.channels
+    report_and_clear_through_n0_only(site)
+    phone.failing_senders = {"n0"}
+    phone.error = ChannelError("429 Too Many Requests", seconds=24 * 3600)
+    site.wait(70)
+    for hours in (23, 1, 23):
+        skip_hours(site, hours)
+    phone.failing_senders = set()
+    skip_hours(site, 1)
+    assert site.titles == [FULL, FREED]
+
+
+def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_lack(site):
+    rules = read_rules(raw_value({"memory_full": {"for": "5s", "above": "80"}}))
+    site.alerting["n0"].evaluator.set_local_rules(rules)
+    set_channels(site, (), names=("n1", "n2"))
+    site.set_memory(85)
+    site.wait(90)
+    skip_hours(site, 48)
+    site.wait(20)
+    assert site.titles == ["memory on n1 is 85% full"]
 
 
 def test_notification_that_was_never_delivered_is_logged_as_lost(site):
