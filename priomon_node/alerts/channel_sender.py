@@ -50,6 +50,8 @@ class ChannelSender:
         self.result: SendResult | None = None
         self.backlog: dict[str, Part] = {}
         """The notifications that other channels delivered but this one missed, by incident."""
+        self.unconfirmed: dict[str, Part] = {}
+        """Like `backlog`, but the first attempt may still be running, so these are not retried."""
         self._transport = transport
         self._compose = compose
         self._still_true = still_true
@@ -80,6 +82,11 @@ class ChannelSender:
         if is_due:
             self._retry_at = self._clock() + BACKOFF_NS[-1]
         return is_due
+
+    def end_attempt(self, incident: str, part: Part) -> None:
+        """Remove a notification from `unconfirmed`, unless a newer one has replaced it."""
+        if self.unconfirmed.get(incident) is part:
+            del self.unconfirmed[incident]
 
     def drop_superseded(self, open_incidents: Container[str]) -> None:
         """Drop the queued notifications whose incident has changed state since, and log them."""

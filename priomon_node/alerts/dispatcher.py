@@ -97,11 +97,11 @@ class Dispatcher:
         )
 
     def backlogs(self) -> Backlogs:
-        """Return the notifications that each channel still has to retry, for the state file."""
+        """Return the notifications that each channel has yet to deliver, for the state file."""
         return {
-            _fingerprint(channel): dict(sender.backlog)
+            _fingerprint(channel): sender.backlog | sender.unconfirmed
             for channel, sender in self._senders.items()
-            if sender.backlog
+            if sender.backlog or sender.unconfirmed
         }
 
     def restore(self, backlogs: Backlogs) -> None:
@@ -239,9 +239,15 @@ class Dispatcher:
 
         async def send_through(sender: ChannelSender) -> set[Change]:
             done = await sender.send_changes(parts)
-            for incident, _ in done:
-                sender.backlog.pop(incident, None)
             newly_delivered = done - delivered
+            # No other agent sends these from now on. If this agent restarts before its slower
+            # channels have answered, it must find the notifications in its state file.
+            for incident, firing in newly_delivered:
+                for each in senders:
+                    each.unconfirmed[incident] = parts[incident, firing]
+            for incident, firing in done:
+                sender.backlog.pop(incident, None)
+                sender.end_attempt(incident, parts[incident, firing])
             if newly_delivered:
                 delivered.update(newly_delivered)
                 notifier.mark_sent(newly_delivered, self._agent.now_ns(), details)
@@ -260,6 +266,7 @@ class Dispatcher:
         for sender, done in zip(senders, results, strict=True):
             for incident, firing in delivered - done:
                 sender.backlog[incident] = parts[incident, firing]
+                sender.end_attempt(incident, parts[incident, firing])
 
     async def _retry(self, notifier: Notifier, sender: ChannelSender) -> None:
         """Resend a channel's failed notifications. If there are none, test its server instead."""

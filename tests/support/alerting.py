@@ -27,6 +27,7 @@ class FakeChannel:
         self.messages = []
         self.attempt_times = []
         self.failing_senders = set()
+        self.send_seconds = SEND_SECONDS
         self.error = ChannelError("connection refused")
 
     @property
@@ -47,7 +48,7 @@ class FakeTransport:
 
     async def send(self, channel, message, is_current):
         channel.attempt_times.append(asyncio.get_running_loop().time())
-        await asyncio.sleep(SEND_SECONDS)
+        await asyncio.sleep(channel.send_seconds)
         if not is_current():
             raise ChannelError("the message is out of date", is_outdated=True)
         if message["sender"] in channel.failing_senders:

@@ -344,6 +344,20 @@ def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_la
     assert site.titles == ["memory on n1 is 85% full"]
 
 
+@pytest.mark.parametrize("restart_after", [5, 30])
+def test_slow_channel_gets_an_alert_once_although_the_sender_restarts(site, restart_after):
+    slow = FakeChannel("slow")
+    slow.send_seconds = 20
+    site.channels.append(slow)
+    site.restart_all()
+    site.set_memory(99)
+    site.until(lambda: site.titles, 30)
+    site.wait(restart_after)
+    site.restart_all()
+    site.wait(40)
+    assert site.titles == slow.titles == [FULL]
+
+
 def test_notification_that_was_never_delivered_is_logged_as_lost(site):
     site.channels[0].failing_senders = set(NAMES)
     site.set_memory(99)
