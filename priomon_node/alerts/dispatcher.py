@@ -58,7 +58,6 @@ class Dispatcher:
         self._page_url = page_url
         self._transport = transport or SubprocessTransport()
         self._senders: dict[Channel, ChannelSender] = {}
-        self._has_channels = asyncio.Event()
         self._restored: Backlogs = {}  # from the state file, for channels that are not in use yet
 
         # The following dictionaries are keyed by audience.
@@ -91,10 +90,6 @@ class Dispatcher:
             if sender.backlog:
                 sender.log_lost(list(sender.backlog.values()))
         self._assign_restored_backlogs()
-        if self._senders:
-            self._has_channels.set()
-        else:
-            self._has_channels.clear()
 
     def _create_sender(self, channel: Channel) -> ChannelSender:
         return ChannelSender(
@@ -102,11 +97,11 @@ class Dispatcher:
         )
 
     def backlogs(self) -> Backlogs:
-        """Return the notifications that each channel still has to retry, for the state file."""
+        """Return the notifications that each channel has yet to deliver, for the state file."""
         return {
-            _fingerprint(channel): dict(sender.backlog)
+            _fingerprint(channel): sender.backlog | sender.unconfirmed
             for channel, sender in self._senders.items()
-            if sender.backlog
+            if sender.backlog or sender.unconfirmed
         }
 
     def restore(self, backlogs: Backlogs) -> None:
@@ -133,7 +128,6 @@ class Dispatcher:
         """Check every second for notifications to send."""
         async with asyncio.TaskGroup() as tasks:
             while True:
-                await self._has_channels.wait()
                 await sleep_until_tick(TICK_SECONDS)
                 if self._evaluator.is_stale():
                     continue
@@ -154,7 +148,7 @@ class Dispatcher:
         evaluator = self._evaluator
         now = self._agent.now_ns()
         if not any(sender.may_send for sender in senders):
-            notifier.release(now)
+            self._stand_by(audience, states, now)
             return
 
         active = {key for key, alert in evaluator.alerts.items() if alert.state != "resolved"}
@@ -180,6 +174,29 @@ class Dispatcher:
             self._repeated_at[audience] = now
             may_be_cut_off = states.get(CUT_OFF, False) is not False
             tasks.create_task(self._repeat(notifier, repeating, may_be_cut_off))
+
+    def _stand_by(self, audience: str, states: Mapping[str, bool | None], now: int) -> None:
+        """Let other agents send what is due, because none of this agent's channels can send."""
+        notifier = self._notifiers[audience]
+        senders = self._senders_of(audience)
+        has_missed_repeat = (
+            any(sender.channel.name in REPEATING_CHANNELS for sender in senders)
+            and now - self._repeated_at[audience] >= 2 * REPEAT_INTERVAL_NS
+        )
+        # Only an incident's owner repeats it, and other machines may have channels that need that.
+        if has_missed_repeat or (audience == MACHINES and not senders):
+            notifier.release(now)
+        notifier.release_due(
+            states,
+            now,
+            self._escalated(notifier, now),
+            self._evaluator.unconfirmed_resolutions(),
+            self._evaluator.last_held_times(),
+        )
+        if not senders:
+            alerts = self._evaluator.alerts.items()
+            ended = {key: alert.ended_at for key, alert in alerts if alert.state == "resolved"}
+            notifier.close_abandoned(ended, now)
 
     def _escalated(self, notifier: Notifier, now: int) -> set[str]:
         """Return the firing incidents whose severity has risen since their last notification."""
@@ -222,9 +239,15 @@ class Dispatcher:
 
         async def send_through(sender: ChannelSender) -> set[Change]:
             done = await sender.send_changes(parts)
-            for incident, _ in done:
-                sender.backlog.pop(incident, None)
             newly_delivered = done - delivered
+            # No other agent sends these from now on. If this agent restarts before its slower
+            # channels have answered, it must find the notifications in its state file.
+            for incident, firing in newly_delivered:
+                for each in senders:
+                    each.unconfirmed[incident] = parts[incident, firing]
+            for incident, firing in done:
+                sender.backlog.pop(incident, None)
+                sender.end_attempt(incident, parts[incident, firing])
             if newly_delivered:
                 delivered.update(newly_delivered)
                 notifier.mark_sent(newly_delivered, self._agent.now_ns(), details)
@@ -243,6 +266,7 @@ class Dispatcher:
         for sender, done in zip(senders, results, strict=True):
             for incident, firing in delivered - done:
                 sender.backlog[incident] = parts[incident, firing]
+                sender.end_attempt(incident, parts[incident, firing])
 
     async def _retry(self, notifier: Notifier, sender: ChannelSender) -> None:
         """Resend a channel's failed notifications. If there are none, test its server instead."""
