@@ -229,7 +229,11 @@ class NotificationLog:
 
     def get(self, incident: str, now: int) -> IncidentRecord:
         """Return the record of the last notification about an incident."""
-        return parse_record(self._record(incident, now))
+        return parse_record(self.entry(incident, now))
+
+    def entry(self, incident: str, now: int) -> Entry | None:
+        """Return the store entry that holds an incident's record, if there is one."""
+        return self._store.get(_entry_key(self._record_prefix, incident), now)
 
     def record(
         self,
@@ -241,7 +245,7 @@ class NotificationLog:
         open_texts: dict[str, str] = {}
         resolved_texts: dict[str, str] = {}
         for incident, state in incidents.items():
-            entry = self._record(incident, now)
+            entry = self.entry(incident, now)
             before = parse_record(entry)
             times = before.times
             was_resolved = before.state == RecordState.RESOLVED
@@ -271,7 +275,7 @@ class NotificationLog:
         """
         texts_by_age: dict[int, dict[str, str]] = {}
         for incident in incidents:
-            entry = self._record(incident, now)
+            entry = self.entry(incident, now)
             if entry is not None:
                 _, _, rest = entry.text.partition(" ")
                 age = max(entry.age, min_age)
@@ -293,7 +297,7 @@ class NotificationLog:
         ending = self._store.get(_entry_key(self._ending_prefix, incident), now)
         if ending is None:
             return None
-        record = self._record(incident, now)
+        record = self.entry(incident, now)
         if record is not None and record.counter > ending.counter:
             return None
         return ending.writer
@@ -315,9 +319,6 @@ class NotificationLog:
             if parse_record(entry).state in (RecordState.FIRING, RecordState.RESOLVED)
         ]
         return max(sent)[1] if sent else None
-
-    def _record(self, incident: str, now: int) -> Entry | None:
-        return self._store.get(_entry_key(self._record_prefix, incident), now)
 
 
 def _entry_key(prefix: str, incident: str) -> str:

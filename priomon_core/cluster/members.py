@@ -29,9 +29,18 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 from ipaddress import ip_address
+from math import inf
 from typing import NamedTuple
 
-from priomon_core.cluster.incidents import CLUSTER, DOWN, MACHINES, NotificationLog, RecordState
+from priomon_core.cluster.incidents import (
+    CLUSTER,
+    DOWN,
+    MACHINES,
+    NotificationLog,
+    RecordState,
+    parse_record,
+    record_age,
+)
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.identity import Address, Identity
@@ -45,6 +54,7 @@ GUEST_TAG = "guest=yes"
 GUEST_TIMEOUT_SECONDS = 3600
 MAX_MEMBERS = 20_000  # beyond this, the members that have been missing longest are dropped
 RETURN_TIMEOUT_SECONDS = 180  # how long a member may take to come back after a power cut
+MAX_DETECTION_LAG_NS = 180 * SECOND  # how much later than other nodes a node may notice a death
 SHARE_DELAY_SECONDS = 60  # a missing member gets an entry after at least this long
 SHARE_JITTER_SECONDS = 60  # each node adds up to this much, so that usually only one writes it
 
@@ -308,9 +318,14 @@ class MemberRegistry:
 
     def is_missed(self, name: str, now: int) -> bool:
         """Return whether a member was reported as down, or has long been recorded as missing."""
+        known = self.members.get(name)
+        # A record from well before the member was last seen belongs to an earlier outage.
+        max_age = inf if known is None else now - self.last_seen(known) + MAX_DETECTION_LAG_NS
         for audience in (MACHINES, CLUSTER):
-            record = NotificationLog(self._node, audience).get(f"{DOWN} {name}", now)
-            if record.state == RecordState.FIRING:
+            record = NotificationLog(self._node, audience).entry(f"{DOWN} {name}", now)
+            if record is None or record_age(record) > max_age:
+                continue
+            if parse_record(record).state == RecordState.FIRING:
                 return True
         entry = self._node.stores.members.get(MISSING + name, now)
         if entry is None or entry.age < RETURN_TIMEOUT_SECONDS:

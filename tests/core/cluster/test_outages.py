@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from priomon_core.cluster.incidents import CUT_OFF, NotificationLog, live_keys
+from priomon_core.cluster.incidents import CUT_OFF, NotificationLog, RecordState, live_keys
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
 from priomon_core.cluster.notifier import REMINDER_INTERVAL_NS
 from priomon_core.cluster.outages import MAX_AWAY_NS, MAX_QUIET_PERIODS, Outages
 from priomon_core.config import SECOND
+from priomon_core.messages import State
 from tests.support.core_cluster import CoreCluster
 from tests.support.member_cluster import MemberCluster
 from tests.support.notifying_cluster import Inbox, settled
@@ -198,6 +199,21 @@ def test_restarted_node_learns_that_a_member_left_cleanly_while_it_was_off() -> 
     harness.run(RETURN_TIMEOUT_SECONDS + 30)
     assert harness.registries["n0"].members["n1"].away
     assert harness.inbox.changes == []
+
+
+def test_open_incident_of_an_earlier_outage_does_not_shorten_the_time_to_boot() -> None:
+    harness = MemberCluster(3)
+    harness.run(20)
+    log = NotificationLog(harness.cluster.members["n0"].node)
+    log.record({"down n2": RecordState.FIRING}, harness.cluster.now)  # no channel resolves it
+    harness.run(200)
+    harness.cluster.crash("n0", "n2")
+    harness.run(1)
+    harness.cluster.crash("n1")
+    harness.start("n0", generation=2)
+    harness.run(20)
+    registry = harness.registries["n0"]
+    assert registry.state(registry.members["n2"], harness.cluster.now) == State.SUSPECT
 
 
 def test_no_reminder_is_sent_for_a_machine_removed_just_before_a_power_cut() -> None:
