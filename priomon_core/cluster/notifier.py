@@ -71,6 +71,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import KEY_BYTES
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import Entry
+from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS
 
 Change = tuple[str, bool]  # an incident's key, and whether it fires
 
@@ -113,9 +114,9 @@ LONG_GRACE_PERIOD_NS = 300 * SECOND
 # A node without channels closes a record after it has seen the resolution overdue for this long.
 MAX_OVERDUE_NS = 3600 * SECOND
 # A node cannot tell whether other machines have channels of their own. For that audience, it also
-# waits this long after the incident's end and the last attempt to send. The time exceeds the
-# longest pause that a channel's server can ask for.
-MACHINE_CHANNEL_WAIT_NS = 25 * 3600 * SECOND
+# waits this long after the incident's end and the last attempt to send. A machine that is off
+# for longer discards its records anyway.
+MACHINE_CHANNEL_WAIT_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND
 
 
 class Difference(NamedTuple):

@@ -312,9 +312,10 @@ def set_channels(site, channels, audience=MACHINES, names=NAMES):
 
 
 def skip_hours(site, hours):
-    """Move the clock forward, and let the agents resume."""
-    site.loop.now += hours * 3600
-    site.wait(25)
+    """Move the clock forward, and let the agents resume every 100 hours and at the end."""
+    for start in range(0, hours, 100):
+        site.loop.now += min(hours - start, 100) * 3600
+        site.wait(25)
 
 
 def report_and_clear_through_n0_only(site):
@@ -324,7 +325,7 @@ def report_and_clear_through_n0_only(site):
     site.set_memory(40)
 
 
-@pytest.mark.parametrize(("audience", "hours"), [(MACHINES, 25), (CLUSTER, 1)])
+@pytest.mark.parametrize(("audience", "hours"), [(MACHINES, 7 * 24), (CLUSTER, 1)])
 def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site, audience, hours):
     set_channels(site, ())
     set_channels(site, site.channels, audience)
@@ -346,7 +347,7 @@ def test_restarts_do_not_keep_an_incident_without_any_channel_open(site):
     site.wait(5)
     site.channels = []
     site.restart_all()
-    skip_hours(site, 24)
+    skip_hours(site, 7 * 24 - 1)
     site.restart_all()
     site.wait(80)
     agent = site.agents["n1"]
@@ -359,7 +360,7 @@ def test_resolution_waits_for_the_only_agent_that_has_a_channel(site):
     report_and_clear_through_n0_only(site)
     site.crash("n0")
     site.wait(90)
-    skip_hours(site, 24)
+    skip_hours(site, 7 * 24 - 1)
     site.start("n0")
     site.wait(130)
     assert site.titles == [FULL, FREED]
@@ -371,7 +372,7 @@ def test_resolution_waits_for_a_channel_that_fails_for_days(site):
     phone.failing_senders = {"n0"}
     phone.error = ChannelError("429 Too Many Requests", seconds=24 * 3600)
     site.wait(70)
-    for hours in (23, 1, 23):
+    for hours in (23, 1) * 8 + (23,):
         skip_hours(site, hours)
     phone.failing_senders = set()
     skip_hours(site, 1)
@@ -384,7 +385,7 @@ def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_la
     set_channels(site, (), names=("n1", "n2"))
     site.set_memory(85)
     site.wait(90)
-    skip_hours(site, 48)
+    skip_hours(site, 8 * 24)
     site.wait(20)
     assert site.titles == ["memory on n1 is 85% full"]
 
