@@ -7,7 +7,7 @@ one if that fails. No step depends on a node having seen the change happen.
 1. *Rank.* The node that sent the last notification comes first, because its channels work. The
    others follow by the distance of their keys from a hash of the rule. The first acts at once, the
    second after one `RANK_STEP_NS`, the next two after two steps, the next four after three steps,
-   and so on. A node that may be cut off waits longer.
+   and so on. A node waits longer if it may be cut off, or if one of its channels is failing.
 2. *Lease.* The node takes a lease on the rule, which expires within seconds unless it is renewed.
    All others wait. If two nodes take the lease at once, the newer entry wins, and after
    `SETTLE_TIME_NS` both know the winner.
@@ -77,6 +77,7 @@ Change = tuple[str, bool]  # an incident's key, and whether it fires
 
 STARTUP_DELAY_NS = 10 * SECOND  # a node that has just started may not have the latest records
 RANK_STEP_NS = 2 * SECOND  # longer than a lease takes to reach all nodes
+FAILING_CHANNEL_STEPS = 3  # a node with a failing channel waits this many more steps
 LEASE_PREFIX = "telling "
 LEASE_TIME_NS = 4 * SECOND
 LEASE_RENEWAL_SECONDS = 2  # a lease is renewed this long before it expires
@@ -162,6 +163,8 @@ class Notifier:
         self._audience = audience
         self._lease_prefix = audience + LEASE_PREFIX
         self.log = NotificationLog(node, audience)
+        self.has_failing_channel = False
+        """Set this to let other nodes send first, because they may reach all channels."""
         self._outages = outages
         self._started: int | None = None
         self._rules: dict[str, RuleState] = {}
@@ -536,11 +539,14 @@ class Notifier:
         if lease is None and not state.sending:
             first = min(each.at for each in due)
             failed_holder = state.other_holder if state.other_lease_at > first else None
-            rank = 0 if any(each.is_own for each in due) else self._rank(rule, failed_holder, now)
+            steps = self._self_doubt()
+            if not any(each.is_own for each in due):
+                steps += self._rank(rule, failed_holder, now).bit_length()
+                steps += FAILING_CHANNEL_STEPS if self.has_failing_channel else 0
             waiting_since = max(
                 first, state.held_back_at, state.other_lease_at, state.failed_at + RETRY_DELAY_NS
             )
-            if now - waiting_since < RANK_STEP_NS * (rank.bit_length() + self._self_doubt()):
+            if now - waiting_since < RANK_STEP_NS * steps:
                 return False
             state.leased_at = now
         if lease is None or lease.life <= LEASE_RENEWAL_SECONDS:

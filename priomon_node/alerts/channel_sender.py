@@ -68,6 +68,11 @@ class ChannelSender:
         return self._clock() >= self._paused_until
 
     @property
+    def is_failing(self) -> bool:
+        """Whether the last attempt to send has failed."""
+        return self._failures > 0
+
+    @property
     def backlog_changes(self) -> list[Change]:
         """The notifications that await a retry, as (incident, is_firing) pairs."""
         return [(incident, part["state"] == "firing") for incident, part in self.backlog.items()]
@@ -76,7 +81,7 @@ class ChannelSender:
         """Return whether a retry is due. If so, postpone the next retry so that none overlap."""
         if self._clock() < self._retry_at:
             return False
-        is_due = self._failures > 0  # without a backlog, a retry only probes the server
+        is_due = self.is_failing  # without a backlog, a retry only probes the server
         if self.backlog:
             is_due = bool(self._still_true(self.backlog_changes))
         if is_due:

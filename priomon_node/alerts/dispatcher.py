@@ -153,6 +153,8 @@ class Dispatcher:
 
         active = {key for key, alert in evaluator.alerts.items() if alert.state != "resolved"}
         notifier.adopt(active, now)
+        # If the only channel fails, another agent takes over anyway.
+        notifier.has_failing_channel = len(senders) > 1 and any(each.is_failing for each in senders)
         changes = notifier.due_changes(
             states,
             now,

@@ -272,6 +272,20 @@ def test_failed_channel_still_retries_after_a_restart(site):
     assert site.titles == second.titles == [FULL]
 
 
+def test_agent_that_cannot_reach_one_channel_leaves_later_alerts_to_another_agent(site):
+    phone, chat = site.channels[0], FakeChannel("chat")
+    site.channels.append(chat)
+    site.restart_all()
+    site.set_memory(99, "n0")
+    site.wait(30)
+    chat.failing_senders = {phone.senders[0]}
+    for name in ("n1", "n2"):
+        site.set_memory(99, name)
+        site.wait(30)
+    assert phone.titles == [f"memory on {name} is 99% full" for name in NAMES]
+    assert chat.titles == [phone.titles[0], phone.titles[2]]
+
+
 def pause_channel(site, name, seconds):
     """Make the server of the site's channel ask one agent for a pause."""
     (phone,) = site.channels
