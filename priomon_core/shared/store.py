@@ -310,11 +310,6 @@ class Store:
             if record is not None and record.expires <= now:
                 self._drop(key)
 
-    def clear(self) -> None:
-        """Drop all entries without leaving tombstones, so that peers can supply them again."""
-        for key in list(self._records):
-            self._drop(key)
-
     def mark_restored(self, entries: Iterable[Entry]) -> None:
         """Record that these entries were loaded from a file, for `age_restored`."""
         self._restored_keys.update(entry.key for entry in entries if entry.key in self._records)

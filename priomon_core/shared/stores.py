@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from random import Random
 from typing import NamedTuple
 
-from priomon_core.config import SECOND, GossipSettings
+from priomon_core.config import GossipSettings
 from priomon_core.messages import Message
 from priomon_core.replica import Replica
 from priomon_core.shared.entry import FOREVER, MAX_LIFE_SECONDS, Entry, validation_error
@@ -21,7 +21,7 @@ from priomon_core.shared.sync import Sync
 from priomon_core.strategy import Outbox, Peer, Receiver
 
 MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store
-# After a longer downtime or suspend, a node discards its incidents. This is how long the cluster
+# After a longer downtime, saved open incidents are not restored. This is how long the cluster
 # remembers that an incident was resolved.
 MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
 
@@ -177,7 +177,6 @@ class Stores(Receiver):
             random,
         )
         self.write_listeners: list[Callable[[Store, Sequence[Entry], int], None]] = []
-        self._last_round: int | None = None  # None unless another round is expected
         self.is_active = False
         """Whether `round` has to be called.
 
@@ -203,24 +202,20 @@ class Stores(Receiver):
 
     def round(self, now: int) -> None:
         """Drop expired entries, send queued changes, and sync with a peer when that is due."""
-        self._discard_incidents_after_suspend(now)
         for store in self.all:
             store.expire(now)
         self.status.reassert(now)
         self.replicator.round(now)
         self.is_active = self.replicator.startup_comparisons > 0 or any(self.all)
-        self._last_round = now if self.is_active else None
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a `Sync` message."""
         assert isinstance(message, Sync)
-        self._discard_incidents_after_suspend(now)
         self.replicator.receive(message, source, now)
         self.is_active |= bool(message.entries)
 
     def merge(self, store: Store, entries: Iterable[Entry], now: int) -> list[Entry]:
         """Merge entries from a file or an old agent, skip invalid ones, and return the new ones."""
-        self._discard_incidents_after_suspend(now)
         merged = [
             entry
             for entry in entries
@@ -278,21 +273,6 @@ class Stores(Receiver):
         ]
         table = self.status.table
         return [*usage, Usage(table.name, len(table), self.status.used_percent(), table.rejected)]
-
-    def _discard_incidents_after_suspend(self, now: int) -> None:
-        """Discard the incidents if peers may have resolved and forgotten them since the last round.
-
-        This must run before the node exchanges any entries, or peers would accept the old ones.
-        """
-        if self._last_round is None:
-            return
-        if now - self._last_round <= MAX_INCIDENT_DOWNTIME_SECONDS * SECOND:
-            return
-        self._last_round = None
-        if self.status.table.members == {self.status.own_name()}:
-            return  # the only machine of a cluster has missed nothing
-        self.incidents.clear()
-        self.replicator.catch_up()
 
     def _on_write(self, store: Store, entries: Sequence[Entry], now: int) -> None:
         self.is_active = True

@@ -20,7 +20,6 @@ from priomon_core.shared.filesystems import FileSystem, publish_filesystems, rea
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_core.shared.store import StoreFullError
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
-from priomon_core.shared.sync import Sync
 from tests.support.core_cluster import CoreCluster
 
 HOUR = 3600 * SECOND
@@ -137,31 +136,6 @@ def test_restoring_a_snapshot_ages_entries_and_drops_incidents_after_a_long_down
         3000,
     ] and soon.incidents.get("open", 0).age == 600
     assert [entry.key for entry in late.config.find("", 0)] == ["rule"] and not late.incidents
-
-
-@pytest.mark.parametrize("first_event", ["round", "message", "legacy message"])
-@pytest.mark.parametrize(
-    ("days", "members", "is_kept"),
-    [(6, {"me", "nas"}, True), (8, {"me", "nas"}, False), (8, {"me"}, True)],
-)
-def test_long_suspend_discards_incidents_unless_the_machine_is_alone(
-    first_event, days, members, is_kept
-):
-    stores = lone_stores()
-    stores.status.table.retain(members)
-    stores.incidents.put({"open": "firing"}, 0, None)
-    stores.round(0)
-    now = days * 24 * HOUR
-    if first_event == "round":
-        stores.round(now)
-    elif first_event == "message":
-        stores.receive(Sync(7, ()), Address("10.0.0.2", 7946), now)
-    else:
-        stores.merge(stores.incidents, [], now)
-    assert (stores.incidents.get("open", now) is not None) == is_kept
-    stores.merge(stores.incidents, [Entry("from a peer", "firing", 5, 7, FOREVER)], now)
-    stores.round(now + SECOND)
-    assert stores.incidents.get("from a peer", now + SECOND) is not None
 
 
 def restore_silence_without_downtime(stores, now):
