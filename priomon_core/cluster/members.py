@@ -232,7 +232,8 @@ class MemberRegistry:
                 continue
             if known is not None:
                 if member.away and member.generation >= known.generation:
-                    self.members[name] = member  # it left cleanly while this node was off
+                    # It left cleanly while this node was off. The entry may lack some of its tags.
+                    self.members[name] = member._replace(tags=known.tags)
             elif member.generation > removed.get(name, -1):
                 self.members[name] = member
             else:  # written by a node that had not heard of the removal

@@ -196,8 +196,11 @@ def test_restarted_node_learns_that_a_member_left_cleanly_while_it_was_off() -> 
         harness.run(5)
     harness.run(300)
     harness.start("n0", generation=2)
+    members = harness.registries["n0"].members
+    tags = ("role=laptop", "note=" + "x" * 200)  # more than the shared entry can hold
+    members["n1"] = members["n1"]._replace(tags=tags)
     harness.run(RETURN_TIMEOUT_SECONDS + 30)
-    assert harness.registries["n0"].members["n1"].away
+    assert (members["n1"].away, members["n1"].tags) == (True, tags)
     assert harness.inbox.changes == []
 
 
