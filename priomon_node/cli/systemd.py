@@ -209,7 +209,7 @@ def python_command() -> str:
 def quote(word: str) -> str:
     """Quote a word for a unit file. See "Quoting" in systemd.syntax(7)."""
     escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
-    return f'"{escaped}"' if escaped != word or " " in word else word
+    return f'"{escaped}"' if escaped != word or " " in word or "'" in word else word
 
 
 def quote_argument(word: str) -> str:

@@ -58,6 +58,12 @@ def test_systemd_unit_runs_this_program_with_the_same_options() -> None:
     ] * 2
 
 
+def test_systemd_unit_quotes_an_argument_with_an_apostrophe() -> None:
+    option = "--config=/home/o'brien/agent.yaml"
+    (command,) = directives(render_unit(Path("/etc/priomon/cluster.key"), [option]), "ExecStart")
+    assert shlex.split(command)[-1] == option
+
+
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd-analyze")
 def test_systemd_analyze_accepts_the_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = tmp_path / "a 100% stranger's folder"
