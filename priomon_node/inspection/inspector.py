@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from priomon_node.inspection import containers, systemd, zfs
+from priomon_node.inspection import btrfs, containers, smart, systemd, zfs
 from priomon_node.inspection.host import Host, ReadError
 from priomon_node.inspection.items import Reading, Report, State, make_item, unreadable
 from priomon_node.inspection.runner import (
@@ -38,6 +38,12 @@ class Inspector:
     def __init__(self, host: Host, readings: Mapping[str, Reading] | None = None) -> None:
         self.readings = dict(readings or {})
         """The counters to save in the format `READINGS`. Each run replaces the dictionary."""
+        self.remembered_states: set[tuple[str, str, State]] = set()
+        """The kind, name and state of each item whose state is derived from `readings`.
+
+        Save the readings whenever this set changes. Otherwise a power cut would restore older
+        readings, in which a failing disk is still healthy.
+        """
         self._host = host
         self._meter = UsageMeter(host)
         self._busiest: list[Usage] = []
@@ -86,6 +92,11 @@ class Inspector:
                 self._collected_at[source.kind] = started
         items, readings, unread_kinds = combine_reports(self._reports)
         self.readings = self.readings | readings
+        self.remembered_states = {
+            (item.kind, item.name, item.state)
+            for item in items
+            if item.kind in (smart.KIND, btrfs.KIND)
+        }
         if measure_usage:
             running = containers.running_containers(readings.get(containers.KIND, {}))
             self._busiest = self._meter.measure(running)

@@ -39,9 +39,11 @@ class RootService:
         try:
             while True:
                 next_run = self._host.monotonic_time() + INTERVAL_SECONDS
+                previous_states = self._inspector.remembered_states
                 write_snapshot(self._host.root, self._inspector.collect())
                 notify_systemd(self._host.environment, "WATCHDOG=1")
-                if self._host.monotonic_time() >= self._next_save:
+                has_changed = self._inspector.remembered_states != previous_states
+                if has_changed or self._host.monotonic_time() >= self._next_save:
                     self._save_readings()
                 self._host.sleep(max(next_run - self._host.monotonic_time(), MIN_PAUSE_SECONDS))
         finally:

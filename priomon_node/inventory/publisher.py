@@ -158,9 +158,10 @@ class HealthPublisher:
         """Return a value that changes whenever health.json needs to be written.
 
         The collectors' counters change all the time, so they trigger a write only every
-        `READINGS_SAVE_SECONDS`.
+        `READINGS_SAVE_SECONDS`, or when they change the state of an item.
         """
-        return self._tracker.memory, self.snapshot is None, time.time() // READINGS_SAVE_SECONDS
+        period = time.time() // READINGS_SAVE_SECONDS
+        return self._tracker.memory, self.inspector.remembered_states, self.snapshot is None, period
 
 
 def _unreadable_sources(kinds: Collection[str], cause: str) -> list[Item]:

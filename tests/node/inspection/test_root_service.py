@@ -78,6 +78,35 @@ def test_counters_survive_a_restart_of_the_service(host):
         assert states(inspector.inspect()) == {"data": expected}
 
 
+def test_failing_disk_is_still_failing_after_a_power_cut(host):
+    def use_disk(sectors, passed):
+        data = {"smartctl": {"exit_status": 0}, "smart_status": {"passed": passed}}
+        host.programs["smartctl"] = lambda *_: Output(0, json.dumps(data))
+        host.write("proc/diskstats", f"8 0 sda 0 0 {sectors} 0 0 0 0 0")
+
+    host.write("sys/block/sda/device/vendor", "ATA")
+    use_disk(sectors=1, passed=True)
+    run_service(host)
+
+    file = host.root / READINGS_PATH
+    contents = []
+
+    def sleep(seconds):
+        contents.append(file.read_text())
+        if len(contents) == 30:
+            raise SystemExit
+        host.now += seconds
+        use_disk(sectors=1 + len(contents), passed=False)
+
+    host.sleep = sleep
+    with pytest.raises(SystemExit):
+        RootService(host).run()
+    file.write_text(contents[-1])  # a power cut prevents the save on exit
+    run_service(host)
+    assert states(Inspector(host).inspect()) == {"sda": "failing"}
+    assert len(set(contents)) == 2  # saved after the first run and after the change
+
+
 @pytest.mark.parametrize(("text", "is_kept"), [("{", False), ('{"version": 99}', True)])
 def test_damaged_counters_are_replaced_but_those_of_a_later_release_are_kept(
     host, capsys, text, is_kept

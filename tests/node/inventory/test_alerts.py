@@ -245,3 +245,19 @@ def test_blocked_collector_makes_its_items_unknown(site, monkeypatch):
     site.wait(360)
     health = site.node("n1")["health"]
     assert (health["state"], health["summary"]) == ("unknown", "containers not checked")
+
+
+def test_agent_without_root_service_saves_its_readings_when_a_state_changes(site, monkeypatch):
+    monkeypatch.setattr("priomon_node.inventory.publisher.READINGS_SAVE_SECONDS", float("inf"))
+    device = "sys/fs/btrfs/data/devinfo/1"
+    site.host("n1").write(f"{device}/missing", "0")
+    site.host("n1").write(f"{device}/error_stats", "read_errs 0")
+    site.start("n1")
+    site.wait(15)
+    change_marker = site.inventories["n1"].health.state_file.change_marker
+    before = change_marker()
+    site.wait(70)
+    assert change_marker() == before
+    site.host("n1").write(f"{device}/error_stats", "read_errs 1")
+    site.wait(70)
+    assert change_marker() != before
