@@ -54,6 +54,7 @@ class Container(NamedTuple):
     state: str
     exit_code: int
     is_unhealthy: bool
+    is_starting: bool  # its health check has no result yet
     is_oom_killed: bool = False
     restarts: Restarts | None = None
     pid: int = 0  # of its main process, or 0 if it is not running
@@ -70,6 +71,7 @@ def parse_container(entry: Mapping[str, Any], unhealthy_ids: Collection[str] = (
         state=entry["State"],
         exit_code=int(exit_code[1]) if exit_code else 0,
         is_unhealthy="(unhealthy)" in entry["Status"] or entry["Id"] in unhealthy_ids,
+        is_starting="(health: starting)" in entry["Status"],
     )
 
 
@@ -82,9 +84,11 @@ def add_details(
     last_restart = status["FinishedAt" if status["Status"] == "restarting" else "StartedAt"]
     started = datetime.fromisoformat(last_restart).timestamp()
     created = datetime.fromisoformat(details["Created"]).timestamp()
+    health = status.get("Health") or {}  # Podman's list omits health
     return container._replace(
         state=status["Status"],
         exit_code=status["ExitCode"],
+        is_starting=container.is_starting or health.get("Status") == "starting",
         is_oom_killed=status["OOMKilled"],
         restarts=track_restarts(previous, details["RestartCount"], started, created),
         pid=status.get("Pid", 0),
@@ -120,7 +124,11 @@ def judge_container(container: Container, now: float) -> Verdict:
         return Verdict(
             State.WARNING, "is running, but one of its processes was killed for lack of memory"
         )
-    return loop or Verdict(State.OK, "is running")
+    if loop:
+        return loop
+    if container.is_starting:
+        return Verdict(State.OK, "is starting", is_starting=True)
+    return Verdict(State.OK, "is running")
 
 
 def find_engines(host: Host, expected: Collection[str] = ()) -> list[Engine]:

@@ -17,6 +17,7 @@ class Verdict(NamedTuple):
     predicate: str
     damage: int = 0
     is_limited: bool = False
+    is_starting: bool = False
 
 
 class Item(NamedTuple):
@@ -25,7 +26,8 @@ class Item(NamedTuple):
     `name` and `reason` contain untrusted text, which must be escaped for display. `damage` counts
     lost disks, bad sectors or errors, so that it grows when a problem gets worse within one state.
     `is_limited` means that only the overall state was readable, and not the error counters. If such
-    an item is `UNKNOWN`, its overall state is good.
+    an item is `UNKNOWN`, its overall state is good. `is_starting` means that an `OK` container or
+    unit has not yet shown whether it works.
     """
 
     kind: str
@@ -34,6 +36,7 @@ class Item(NamedTuple):
     reason: str
     damage: int = 0
     is_limited: bool = False
+    is_starting: bool = False
 
 
 class Report(NamedTuple):
@@ -49,8 +52,9 @@ class Report(NamedTuple):
 
 def make_item(kind: str, name: str, verdict: Verdict) -> Item:
     """Return an item whose reason is a complete sentence that starts with its name."""
-    state, predicate, damage, is_limited = verdict
-    return Item(kind, name, state, f"{name} {predicate.rstrip('.')}.", damage, is_limited)
+    state, predicate, damage, is_limited, is_starting = verdict
+    reason = f"{name} {predicate.rstrip('.')}."
+    return Item(kind, name, state, reason, damage, is_limited, is_starting)
 
 
 def unreadable(cause: object) -> Verdict:

@@ -44,7 +44,8 @@ class Snapshot(NamedTuple):
 def _parse_item(entry: Any) -> Item:
     kind, name, reason = (str(entry[key]) for key in ("kind", "name", "reason"))
     state, damage = State(entry["state"]), int(entry["damage"])
-    return Item(kind, name, state, reason, damage, bool(entry.get("is_limited")))
+    is_limited, is_starting = bool(entry.get("is_limited")), bool(entry.get("is_starting"))
+    return Item(kind, name, state, reason, damage, is_limited, is_starting)
 
 
 def _parse_usage(entry: Any) -> Usage:

@@ -71,9 +71,11 @@ def judge_unit(unit: Unit, restarts: Restarts, now: float) -> Verdict:
         loop = judge_restarts(restarts, now)
         if loop:
             return loop
-    if unit["SubState"].startswith("auto-restart") and unit["Result"] != "success":
+    awaits_restart = unit["SubState"].startswith("auto-restart")
+    if awaits_restart and unit["Result"] != "success":
         return Verdict(State.WARNING, f"is waiting to be restarted: {_describe_result(unit)}")
-    return Verdict(State.OK, f"is {unit['ActiveState']}")
+    is_starting = unit["ActiveState"] == "activating" and not awaits_restart
+    return Verdict(State.OK, f"is {unit['ActiveState']}", is_starting=is_starting)
 
 
 def _describe_result(unit: Unit) -> str:

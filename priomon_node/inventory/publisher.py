@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -107,7 +107,7 @@ class HealthPublisher:
     def _read_published(self) -> Health | None:
         return read_health(self._agent.node.stores.status, self._agent.identity.name)
 
-    def _update(self, items: Iterable[Item], unread_kinds: Collection[str]) -> None:
+    def _update(self, items: Collection[Item], unread_kinds: Collection[str]) -> None:
         agent = self._agent
         stores = agent.node.stores
         now = agent.now_ns()

@@ -28,6 +28,9 @@ ENDING_LISTED_NS = 3600 * SECOND
 # After an item has been ok or gone for this long, its next problem counts as a new one. A unit that
 # fails again whenever its timer starts it does not get that far.
 SETTLED_NS = 600 * SECOND
+# An item that is starting after a problem counts as recovered after this long. Some never finish
+# starting, such as a daemon in a unit with Type=oneshot.
+MAX_STARTING_NS = 24 * 3600 * SECOND
 
 SERVICE_KINDS = (containers.KIND, systemd.KIND)  # all other kinds are storage
 
@@ -67,6 +70,8 @@ class Tracker:
         self._previous_items: dict[ItemKey, HealthItem] = {}  # including those that no longer fit
         # Since when (ns) each item of interest has been ok or gone.
         self._clear_since: dict[ItemKey, int] = {}
+        # Since when (ns) each item has been starting after a problem.
+        self._starting_since: dict[ItemKey, int] = {}
 
     def has_settled(self, key: ItemKey, now: int) -> bool:
         """Return whether an item has been free of its known problem for at least `SETTLED_NS`."""
@@ -74,7 +79,7 @@ class Tracker:
 
     def update(
         self,
-        found: Iterable[Item],
+        found: Collection[Item],
         kinds: Collection[str],
         unread_kinds: Collection[str],
         published: Health | None,
@@ -93,17 +98,22 @@ class Tracker:
             if item.state is not State.OK and self._is_preexisting(item, unread_kinds):
                 items[key] = item._replace(preexisting=True)
         partial_kinds = {kind for kind in unread_kinds if _may_hide_items(kind, items.values())}
+        starting = self._track_starting(found, previous, now)
 
         of_interest = {*previous.items, *accepted, *self.memory.preexisting}
         self._clear_since = {
             key: self._clear_since.get(key, now)
-            for key in of_interest
+            for key in of_interest - starting
             if (items[key].is_clear if key in items else key[0] not in partial_kinds)
         }
         self._remember(items.values(), kinds, partial_kinds, now)
         for item in previous.problems:
             if item.kind in partial_kinds and item.key not in items:
                 items |= _mark_hidden(item)
+        for key in starting:
+            # Like a hidden item, it keeps an existing alert open but raises no new one.
+            predicate = f"{items[key].predicate}, and has not recovered yet"
+            items[key] = HealthItem(*key, State.UNKNOWN, predicate, preexisting=True)
 
         def priority(item: HealthItem) -> tuple[bool, bool, int, ItemKey]:
             is_accepted = item.key in accepted and not item.may_be_worse_than(accepted[item.key])
@@ -122,6 +132,16 @@ class Tracker:
         displaced = {item.key: item for item in problems if item.key in previous.items}
         self._previous_items = displaced | listed
         return Health(_count(items.values(), partial_kinds), listed)
+
+    def _track_starting(self, found: Iterable[Item], previous: Health, now: int) -> set[ItemKey]:
+        """Return the items that are starting after a problem, and so may still have it."""
+        starting = {_convert(item).key for item in found if item.is_starting}
+        self._starting_since = {
+            item.key: self._starting_since.get(item.key, now)
+            for item in previous.problems
+            if item.key in starting
+        }
+        return {key for key, since in self._starting_since.items() if now - since < MAX_STARTING_NS}
 
     def _is_preexisting(self, item: HealthItem, unread_kinds: Collection[str]) -> bool:
         memory = self.memory

@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from priomon_node.inspection.containers import LIST_ALL, LIST_UNHEALTHY
+from priomon_node.inspection.containers import LIST_ALL, LIST_UNHEALTHY, collect
 from priomon_node.inspection.host import NotFoundError, ReadError
 
 DOCKER = "run/docker.sock"
@@ -65,6 +65,23 @@ def test_container_state_maps_to_the_expected_verdict(host, state, options, expe
     actual, text = host.inspect()["web"]
     assert actual == expected
     assert reason in text
+
+
+@pytest.mark.parametrize(
+    ("state", "status", "health", "is_starting"),
+    [
+        ("running", "Up (health: starting)", None, True),
+        ("running", "Up", {"Status": "starting"}, True),
+        ("running", "Up", {"Status": "healthy"}, False),
+        ("running", "Up", None, False),
+        ("exited", "Exited (0)", {"Status": "starting"}, False),
+    ],
+)
+def test_container_is_starting_until_its_health_is_known(host, state, status, health, is_starting):
+    serve(host, state, status=status)
+    host.responses["docker.sock", DETAILS]["State"]["Health"] = health
+    (web,) = collect(host, {}).items
+    assert (web.state, web.is_starting) == ("ok", is_starting)
 
 
 def test_recent_crash_loop_is_confirmed_by_the_next_restart_and_ends_when_stable(host):

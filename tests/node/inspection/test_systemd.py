@@ -5,7 +5,7 @@ import os
 import pytest
 
 from priomon_node.inspection.host import Output
-from priomon_node.inspection.systemd import parse_listing
+from priomon_node.inspection.systemd import collect, parse_listing
 
 
 def serve(host, name="app.service", active="active", sub="running", uptime=9000, **properties):
@@ -43,6 +43,13 @@ def test_failed_mount_is_reported(host):
 def test_pending_restart_is_a_warning_only_after_a_crash(host, result, expected):
     serve(host, active="activating", sub="auto-restart", Result=result)
     assert host.inspect()["app.service"][0] == expected
+
+
+@pytest.mark.parametrize(("sub", "is_starting"), [("start", True), ("auto-restart", False)])
+def test_activating_unit_is_starting_unless_it_waits_after_a_successful_run(host, sub, is_starting):
+    serve(host, active="activating", sub=sub)
+    starting = {item.name: item.is_starting for item in collect(host, {}).items}
+    assert starting == {"app.service": is_starting, "cron.service": False}
 
 
 @pytest.mark.parametrize(

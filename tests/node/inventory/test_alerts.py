@@ -108,6 +108,21 @@ def test_failure_that_becomes_a_warning_is_still_one_incident(site):
     assert len(site.titles) == 1
 
 
+def test_container_that_starts_again_is_resolved_only_when_it_is_healthy(site):
+    start(site, UNHEALTHY)
+    site.wait_for_message()
+    site.report("n1", WEB._replace(is_starting=True))
+    site.wait(RESOLUTION_SECONDS)
+    site.report("n1", UNHEALTHY)
+    site.wait(70)
+    site.report("n1", WEB._replace(is_starting=True))
+    site.wait(70)
+    assert len(site.titles) == 1
+    site.report("n1", WEB)
+    message = site.wait_for_message(RESOLUTION_SECONDS)
+    assert message["title"] == "Resolved: container web on n1 is running"
+
+
 def test_removed_container_is_resolved_as_deleted(site):
     start(site, UNHEALTHY, item("container", "db"))
     site.wait_for_message()

@@ -17,6 +17,7 @@ SSH = item("unit", "ssh.service")
 FAILED_UNIT = item("unit", "old.service", "failing", "has failed")
 WEB = item("container", "web")
 UNHEALTHY = item("container", "web", "failing", "is unhealthy")
+STARTING = item("container", "web", "ok", "is starting")._replace(is_starting=True)
 NO_DOCKER = item("container", "Docker", "unknown", "cannot be read")
 
 
@@ -98,6 +99,26 @@ def test_problem_behind_an_unreadable_source_is_unknown_until_it_is_seen_again(m
     assert hidden.reason == "web cannot be checked now (last result: is unhealthy)."
     listed = machine.see(WEB)
     assert listed["web"].state is State.OK and listed["job"].is_gone
+
+
+def test_starting_item_is_unknown_only_after_a_problem_and_for_at_most_a_day(machine):
+    assert machine.see(STARTING) == {}
+    machine.see(UNHEALTHY)
+    machine.restart()
+    web = machine.see(STARTING)["web"]
+    assert (web.state, web.reason) == ("unknown", "web is starting, and has not recovered yet.")
+    assert machine.see(STARTING, after=86399)["web"] == web
+    assert not machine.tracker.has_settled(web.key, 10**6 * SECOND)
+    assert machine.see(STARTING, after=1)["web"].state is State.OK
+    assert machine.see(STARTING)["web"].state is State.OK
+
+
+def test_preexisting_unit_that_fails_again_after_a_long_run_is_still_preexisting(machine):
+    activating = item("unit", "old.service", "ok", "is activating")._replace(is_starting=True)
+    machine.see(SSH, FAILED_UNIT)
+    machine.see(SSH, activating)
+    machine.see(SSH, activating, after=3600)
+    assert machine.see(SSH, FAILED_UNIT)["old.service"].preexisting
 
 
 def test_unreadable_disk_is_a_new_problem_only_if_that_disk_was_readable_before(machine):
