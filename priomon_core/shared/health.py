@@ -6,6 +6,9 @@ disappeared keeps an entry for a while, which says how its problem has ended.
 
 An item can lack an entry for other reasons too: the entry exceeded the quota, it has not arrived
 yet, or the item's source cannot be read. The counts reveal all three; see `Health.lists_all`.
+
+Entries outlive the agent that published them, so each has that agent's generation. They arrive
+separately, so the generation of the counts says nothing about the items.
 """
 
 from __future__ import annotations
@@ -57,6 +60,8 @@ class HealthItem(NamedTuple):
     """Whether only the overall state is readable, as for a ZFS pool without rights."""
     is_gone: bool = False
     """Whether the item no longer exists or is no longer checked. Its state is then `OK`."""
+    generation: int = 0
+    """The generation of the agent that published the item. `publish_health` sets it."""
 
     @property
     def key(self) -> ItemKey:
@@ -144,6 +149,11 @@ def read_health(status: StatusStore, machine: str) -> Health | None:
     return Health(counts, {**items, **read_new_items(status, machine)})
 
 
+def read_counts_generation(status: StatusStore, machine: str) -> int | None:
+    """Return the generation of the agent that published a machine's counts, or None if unknown."""
+    return status.get_parsed(machine, COUNTS_TOPIC, _decode_generation)
+
+
 def read_new_items(status: StatusStore, machine: str) -> Mapping[ItemKey, HealthItem]:
     """Return the listed items of a machine, except for the preexisting ones."""
     return status.get_parsed(machine, ITEMS_TOPIC, _decode_items) or {}
@@ -155,20 +165,25 @@ def machines_with_new_items(status: StatusStore) -> Collection[str]:
 
 
 def publish_health(
-    status: StatusStore, counts: Mapping[str, Counts], items: Iterable[HealthItem], now: int
+    status: StatusStore,
+    counts: Mapping[str, Counts],
+    items: Iterable[HealthItem],
+    now: int,
+    generation: int = 0,
 ) -> None:
     """Publish the health of the local machine. The names of items must be short and printable."""
     topics: dict[str, dict[str, StatusItem]] = {ITEMS_TOPIC: {}, PREEXISTING_TOPIC: {}}
     for item in items:
         predicate = clean_text(item.predicate, MAX_PREDICATE_BYTES)
         flags = [int(item.is_limited), int(item.is_gone)]
-        text = encode_json([item.state, predicate, item.damage, *flags])
+        text = encode_json([item.state, predicate, item.damage, *flags, generation])
         topic, importance = ITEMS_TOPIC, IMPORTANCE_BY_STATE[item.state]
         if item.preexisting:
             topic, importance = PREEXISTING_TOPIC, PREEXISTING_IMPORTANCE
         topics[topic][f"{item.kind} {item.name}"] = StatusItem(text, importance)
     numbers = {kind: [*map(int, counts[kind])] for kind in sorted(counts)}
-    topics[COUNTS_TOPIC] = {_COUNTS_KEY: StatusItem(encode_json(numbers), COUNTS_IMPORTANCE)}
+    text = encode_json([numbers, generation])
+    topics[COUNTS_TOPIC] = {_COUNTS_KEY: StatusItem(text, COUNTS_IMPORTANCE)}
     status.publish_topics(topics, now)
 
 
@@ -176,12 +191,19 @@ def _decode_counts(texts: Mapping[str, str]) -> dict[str, Counts] | None:
     """Parse the published counts, or return None if they are invalid. Releases may append more."""
     counts = {}
     try:
-        for kind, numbers in json.loads(texts[_COUNTS_KEY]).items():
+        for kind, numbers in json.loads(texts[_COUNTS_KEY])[0].items():
             failing, warning, unknown, ok, is_partial = map(_decode_count, numbers[:5])
             counts[decode_text(kind)] = Counts(failing, warning, unknown, ok, bool(is_partial))
     except DECODE_ERRORS:
         return None
     return counts
+
+
+def _decode_generation(texts: Mapping[str, str]) -> int | None:
+    try:
+        return _decode_count(json.loads(texts[_COUNTS_KEY])[1])
+    except DECODE_ERRORS:
+        return None
 
 
 def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
@@ -190,7 +212,7 @@ def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
     for key, text in texts.items():
         kind, _, name = decode_text(key).partition(" ")
         try:
-            state, predicate, damage, is_limited, is_gone, *_ = json.loads(text)
+            state, predicate, damage, is_limited, is_gone, generation, *_ = json.loads(text)
             items[kind, name] = HealthItem(
                 kind,
                 name,
@@ -199,6 +221,7 @@ def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
                 _decode_count(damage),
                 is_limited=bool(is_limited),
                 is_gone=bool(is_gone),
+                generation=_decode_count(generation),
             )
         except DECODE_ERRORS:
             continue

@@ -1,6 +1,8 @@
 """Raises alerts about the containers, units, arrays and disks of all machines.
 
 It reads only the status and configuration stores, so every agent comes to the same result.
+Results from an earlier run of a machine's agent may predate a reboot, so they neither raise nor
+resolve an alert.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ from priomon_core.shared.health import (
     HealthItem,
     State,
     machines_with_new_items,
+    read_counts_generation,
     read_health,
     read_new_items,
 )
@@ -55,7 +58,10 @@ class HealthAlerts:
         for machine in machines_with_new_items(stores.status):
             if machine not in context.machines:
                 continue
+            generation = context.machines[machine].generation
             for item in read_new_items(stores.status, machine).values():
+                if item.generation != generation:
+                    continue
                 if item.state is State.OK or item.kind not in RULE_BY_KIND:
                     continue
                 if not is_accepted(stores.config, machine, item, context.now):
@@ -65,11 +71,14 @@ class HealthAlerts:
         """Return why an incident has ended. An unknown or omitted item has not recovered."""
         machine, kind, name = incident.subject
         health = read_health(self._stores.status, machine)
-        if health is None:
+        generation = context.machines[machine].generation
+        if health is None or read_counts_generation(self._stores.status, machine) != generation:
             return None
         item = health.items.get((kind, name))
         if item is None:
             return Reason.DELETED if health.lists_all(kind) else None
+        if item.generation != generation:
+            return None
         if item.is_clear:
             return Reason.DELETED if item.is_gone else Reason.RECOVERED
         if incident.rule == HEALTH_UNKNOWN and item.state is not State.UNKNOWN:

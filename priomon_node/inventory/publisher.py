@@ -65,6 +65,7 @@ class HealthPublisher:
         self._worker = Worker()
         self._service_kinds: set[str] = set()  # those in the root service's last report
         self._last_change: tuple[int, Health] | None = None
+        self._published_generation: int | None = None
 
     async def run(self) -> None:
         """Inspect the machine periodically."""
@@ -81,15 +82,14 @@ class HealthPublisher:
             return
         inspect = partial(self.inspector.inspect, measure_usage=False, kinds=self.kinds)
         # A read from a dead disk can block forever.
-        blocked = f"a collector has been blocked for {MAX_AGE_SECONDS / 60:g} min"
-        timer = asyncio.get_running_loop().call_later(MAX_AGE_SECONDS, self._give_up, blocked)
+        watchdog = asyncio.create_task(self._report_blocked())
         try:
             self.snapshot = await self._worker.call(inspect)
         except OSError as error:  # no thread can be started now
             self._give_up(error.strerror or str(error))
             return
         finally:
-            timer.cancel()
+            watchdog.cancel()
         items, unread_kinds = self.snapshot.items, self.snapshot.unread_kinds
         found_kinds = {item.kind for item in items}
         if self.snapshot.from_service:
@@ -98,6 +98,13 @@ class HealthPublisher:
         lost_kinds = self._service_kinds.intersection(self.kinds) - found_kinds - unread_kinds
         lost = _unreadable_sources(lost_kinds, "the root service has stopped")
         self._update([*items, *lost], unread_kinds | lost_kinds)
+
+    async def _report_blocked(self) -> None:
+        """Report a blocked inspection, and repeat that in case the agent's generation changes."""
+        await asyncio.sleep(MAX_AGE_SECONDS)
+        while True:
+            self._give_up(f"a collector has been blocked for {MAX_AGE_SECONDS / 60:g} min")
+            await asyncio.sleep(OWN_INTERVAL_SECONDS)
 
     def _give_up(self, cause: str) -> None:
         """Publish each known data source as unreadable, because inspection failed with `cause`."""
@@ -115,9 +122,11 @@ class HealthPublisher:
         accepted = {item.key: item for node, item in acceptances if node == agent.identity.name}
         published = self._read_published()
         health = self._tracker.update(items, self.kinds, unread_kinds, published, accepted, now)
-        if self._is_due(health, now):
+        generation = agent.identity.generation  # also changes with the address or the tags
+        if generation != self._published_generation or self._is_due(health, now):
+            self._published_generation = generation
             self._last_change = now, health
-            publish_health(stores.status, health.counts, health.items.values(), now)
+            publish_health(stores.status, health.counts, health.items.values(), now, generation)
         if ended := [each for each in acceptances if self._has_ended(each, now)]:
             revoke(stores.config, ended, now)
             agent.flush()

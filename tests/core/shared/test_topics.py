@@ -10,6 +10,7 @@ from priomon_core.shared.health import (
     State,
     machines_with_new_items,
     publish_health,
+    read_counts_generation,
     read_health,
 )
 from priomon_core.shared.status import MAX_ITEMS, StatusItem, StatusStore
@@ -59,6 +60,12 @@ def test_health_round_trips_and_a_machine_is_listed_only_while_it_has_health_ite
     assert not machines_with_new_items(status)
 
 
+def test_health_has_the_generation_of_its_publisher(status):
+    publish_health(status, {"md": Counts(warning=1)}, [DEGRADED], 0, generation=7)
+    assert read_counts_generation(status, "nas") == 7
+    assert read_health(status, "nas").problems == [DEGRADED._replace(generation=7)]
+
+
 def test_preexisting_item_is_listed_but_hidden_from_the_alert_rules(status):
     unit = HealthItem("unit", "old.service", State.FAILING, "has failed", preexisting=True)
     publish_health(status, {"unit": Counts(failing=1)}, [unit], 0)
@@ -95,13 +102,26 @@ def test_top_three_processes_are_published_in_order_and_can_be_withdrawn(status)
 
 
 @pytest.mark.parametrize(
-    "text", ["{", "7", "[]", '"abcdefghi"', '{"md":7}', '{"md":[-1]}', "[[1,2,3,4]]", "[" * 700]
+    "text",
+    [
+        "{",
+        "7",
+        "[]",
+        '"abcdefghi"',
+        '{"md":7}',
+        '{"md":[-1]}',
+        "[[1,2,3,4]]",
+        "[" * 700,
+        '[{"md":7},-1]',
+        '[{"md":[-1]},"x"]',
+    ],
 )
 def test_malformed_status_entries_are_read_as_unknown(status, text):
     for topic, key in [("facts", "all"), ("health", "counts"), ("busiest", "cpu")]:
         status.publish(topic, {key: StatusItem(text)}, 0)
     assert read_facts(status, "nas") is None
     assert read_health(status, "nas") is None
+    assert read_counts_generation(status, "nas") is None
     assert not read_busiest(status, "nas").get("cpu")
 
     publish_health(status, {"md": Counts(warning=1)}, [], 0)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from priomon_core.shared.health import Counts, publish_health
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_node.inspection.snapshot import SNAPSHOT_PATH
 from priomon_node.inventory import accepting
@@ -88,6 +89,50 @@ def test_unit_that_had_failed_before_is_shown_without_a_notification_even_after_
         "old.service": True,
         "new.service": False,
     }
+
+
+def test_problem_from_before_a_restart_raises_no_alert(site, monkeypatch):
+    site.rules = {name: {"container_failing": {"for": "1m"}} for name in NAMES}
+    start(site, UNHEALTHY)
+    site.wait(10)
+    site.report("n1", WEB)
+    site.crash("n1")
+    monkeypatch.setattr("priomon_node.inventory.publisher.START_DELAY_SECONDS", 150)
+    site.start("n1")
+    site.wait(100)
+    assert site.node("n1")["health"]["state"] == "failing"
+    site.wait(100)
+    assert site.titles == []
+
+
+def test_results_of_an_earlier_generation_resolve_no_alert(site):
+    start(site, UNHEALTHY)
+    site.wait_for_message()
+    agent = site.agents["n1"]
+    earlier = agent.identity.generation - 1
+    # A power cut can restore a status from before the failure.
+    counts = {"container": Counts(ok=1)}
+    publish_health(agent.node.stores.status, counts, [], agent.now_ns(), earlier)
+    site.wait(RESOLUTION_SECONDS)
+    assert len(site.titles) == 1
+
+
+@pytest.mark.parametrize("is_blocked", [False, True])
+def test_pending_alert_fires_after_the_generation_of_a_running_agent_changes(
+    site, monkeypatch, is_blocked
+):
+    site.rules = {name: {"health_unknown": {"for": "5m"}} for name in NAMES}
+    start(site, WEB if is_blocked else RESTARTING)
+    if is_blocked:
+        worker = site.inventories["n1"].health._worker
+        monkeypatch.setattr(worker, "call", lambda work: site.loop.create_future())
+        site.wait(360)
+    agent = site.agents["n1"]
+    generation = agent.identity.generation
+    agent.set_description(agent.metrics, agent.identity.about + " ")
+    assert agent.identity.generation > generation
+    (alert,) = site.wait_for_message(400)["alerts"]
+    assert alert["rule"] == ("health_unknown" if is_blocked else "service_unstable")
 
 
 def test_short_restart_is_not_reported_but_a_lasting_warning_is(site):
