@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -65,6 +65,7 @@ class HealthPublisher:
         self._worker = Worker()
         self._service_kinds: set[str] = set()  # those in the root service's last report
         self._last_change: tuple[int, Health] | None = None
+        self._published_generation: int | None = None
 
     async def run(self) -> None:
         """Inspect the machine periodically."""
@@ -81,15 +82,14 @@ class HealthPublisher:
             return
         inspect = partial(self.inspector.inspect, measure_usage=False, kinds=self.kinds)
         # A read from a dead disk can block forever.
-        blocked = f"a collector has been blocked for {MAX_AGE_SECONDS / 60:g} min"
-        timer = asyncio.get_running_loop().call_later(MAX_AGE_SECONDS, self._give_up, blocked)
+        watchdog = asyncio.create_task(self._report_blocked())
         try:
             self.snapshot = await self._worker.call(inspect)
         except OSError as error:  # no thread can be started now
             self._give_up(error.strerror or str(error))
             return
         finally:
-            timer.cancel()
+            watchdog.cancel()
         items, unread_kinds = self.snapshot.items, self.snapshot.unread_kinds
         found_kinds = {item.kind for item in items}
         if self.snapshot.from_service:
@@ -99,6 +99,13 @@ class HealthPublisher:
         lost = _unreadable_sources(lost_kinds, "the root service has stopped")
         self._update([*items, *lost], unread_kinds | lost_kinds)
 
+    async def _report_blocked(self) -> None:
+        """Report a blocked inspection, and repeat that in case the agent's generation changes."""
+        await asyncio.sleep(MAX_AGE_SECONDS)
+        while True:
+            self._give_up(f"a collector has been blocked for {MAX_AGE_SECONDS / 60:g} min")
+            await asyncio.sleep(OWN_INTERVAL_SECONDS)
+
     def _give_up(self, cause: str) -> None:
         """Publish each known data source as unreadable, because inspection failed with `cause`."""
         known_kinds = self._tracker.memory.known_kinds.intersection(self.kinds)
@@ -107,7 +114,7 @@ class HealthPublisher:
     def _read_published(self) -> Health | None:
         return read_health(self._agent.node.stores.status, self._agent.identity.name)
 
-    def _update(self, items: Iterable[Item], unread_kinds: Collection[str]) -> None:
+    def _update(self, items: Collection[Item], unread_kinds: Collection[str]) -> None:
         agent = self._agent
         stores = agent.node.stores
         now = agent.now_ns()
@@ -115,9 +122,11 @@ class HealthPublisher:
         accepted = {item.key: item for node, item in acceptances if node == agent.identity.name}
         published = self._read_published()
         health = self._tracker.update(items, self.kinds, unread_kinds, published, accepted, now)
-        if self._is_due(health, now):
+        generation = agent.identity.generation  # also changes with the address or the tags
+        if generation != self._published_generation or self._is_due(health, now):
+            self._published_generation = generation
             self._last_change = now, health
-            publish_health(stores.status, health.counts, health.items.values(), now)
+            publish_health(stores.status, health.counts, health.items.values(), now, generation)
         if ended := [each for each in acceptances if self._has_ended(each, now)]:
             revoke(stores.config, ended, now)
             agent.flush()
@@ -158,9 +167,10 @@ class HealthPublisher:
         """Return a value that changes whenever health.json needs to be written.
 
         The collectors' counters change all the time, so they trigger a write only every
-        `READINGS_SAVE_SECONDS`.
+        `READINGS_SAVE_SECONDS`, or when they change the state of an item.
         """
-        return self._tracker.memory, self.snapshot is None, time.time() // READINGS_SAVE_SECONDS
+        period = time.time() // READINGS_SAVE_SECONDS
+        return self._tracker.memory, self.inspector.remembered_states, self.snapshot is None, period
 
 
 def _unreadable_sources(kinds: Collection[str], cause: str) -> list[Item]:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from priomon_core.shared.health import Counts, publish_health
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_node.inspection.snapshot import SNAPSHOT_PATH
 from priomon_node.inventory import accepting
@@ -90,6 +91,50 @@ def test_unit_that_had_failed_before_is_shown_without_a_notification_even_after_
     }
 
 
+def test_problem_from_before_a_restart_raises_no_alert(site, monkeypatch):
+    site.rules = {name: {"container_failing": {"for": "1m"}} for name in NAMES}
+    start(site, UNHEALTHY)
+    site.wait(10)
+    site.report("n1", WEB)
+    site.crash("n1")
+    monkeypatch.setattr("priomon_node.inventory.publisher.START_DELAY_SECONDS", 150)
+    site.start("n1")
+    site.wait(100)
+    assert site.node("n1")["health"]["state"] == "failing"
+    site.wait(100)
+    assert site.titles == []
+
+
+def test_results_of_an_earlier_generation_resolve_no_alert(site):
+    start(site, UNHEALTHY)
+    site.wait_for_message()
+    agent = site.agents["n1"]
+    earlier = agent.identity.generation - 1
+    # A power cut can restore a status from before the failure.
+    counts = {"container": Counts(ok=1)}
+    publish_health(agent.node.stores.status, counts, [], agent.now_ns(), earlier)
+    site.wait(RESOLUTION_SECONDS)
+    assert len(site.titles) == 1
+
+
+@pytest.mark.parametrize("is_blocked", [False, True])
+def test_pending_alert_fires_after_the_generation_of_a_running_agent_changes(
+    site, monkeypatch, is_blocked
+):
+    site.rules = {name: {"health_unknown": {"for": "5m"}} for name in NAMES}
+    start(site, WEB if is_blocked else RESTARTING)
+    if is_blocked:
+        worker = site.inventories["n1"].health._worker
+        monkeypatch.setattr(worker, "call", lambda work: site.loop.create_future())
+        site.wait(360)
+    agent = site.agents["n1"]
+    generation = agent.identity.generation
+    agent.set_description(agent.metrics, agent.identity.about + " ")
+    assert agent.identity.generation > generation
+    (alert,) = site.wait_for_message(400)["alerts"]
+    assert alert["rule"] == ("health_unknown" if is_blocked else "service_unstable")
+
+
 def test_short_restart_is_not_reported_but_a_lasting_warning_is(site):
     start(site, RESTARTING)
     site.wait(60)
@@ -106,6 +151,21 @@ def test_failure_that_becomes_a_warning_is_still_one_incident(site):
     site.report("n1", RESTARTING)
     site.wait(400)
     assert len(site.titles) == 1
+
+
+def test_container_that_starts_again_is_resolved_only_when_it_is_healthy(site):
+    start(site, UNHEALTHY)
+    site.wait_for_message()
+    site.report("n1", WEB._replace(is_starting=True))
+    site.wait(RESOLUTION_SECONDS)
+    site.report("n1", UNHEALTHY)
+    site.wait(70)
+    site.report("n1", WEB._replace(is_starting=True))
+    site.wait(70)
+    assert len(site.titles) == 1
+    site.report("n1", WEB)
+    message = site.wait_for_message(RESOLUTION_SECONDS)
+    assert message["title"] == "Resolved: container web on n1 is running"
 
 
 def test_removed_container_is_resolved_as_deleted(site):
@@ -245,3 +305,19 @@ def test_blocked_collector_makes_its_items_unknown(site, monkeypatch):
     site.wait(360)
     health = site.node("n1")["health"]
     assert (health["state"], health["summary"]) == ("unknown", "containers not checked")
+
+
+def test_agent_without_root_service_saves_its_readings_when_a_state_changes(site, monkeypatch):
+    monkeypatch.setattr("priomon_node.inventory.publisher.READINGS_SAVE_SECONDS", float("inf"))
+    device = "sys/fs/btrfs/data/devinfo/1"
+    site.host("n1").write(f"{device}/missing", "0")
+    site.host("n1").write(f"{device}/error_stats", "read_errs 0")
+    site.start("n1")
+    site.wait(15)
+    change_marker = site.inventories["n1"].health.state_file.change_marker
+    before = change_marker()
+    site.wait(70)
+    assert change_marker() == before
+    site.host("n1").write(f"{device}/error_stats", "read_errs 1")
+    site.wait(70)
+    assert change_marker() != before
