@@ -53,8 +53,10 @@ class HeartbeatAlerts:
         if heartbeat.paused:
             return Reason.PAUSED
         if incident.rule == FAILED:
-            outcome = self._service.pings(heartbeat).outcome
-            return {SUCCESS: Reason.RECOVERED, RESUMED: Reason.PAUSED}.get(outcome)
+            pings = self._service.pings(heartbeat)
+            if pings.is_new:
+                return Reason.DELETED  # an earlier heartbeat with this name failed
+            return {SUCCESS: Reason.RECOVERED, RESUMED: Reason.PAUSED}.get(pings.outcome)
         status = self._service.status(heartbeat)
         has_recovered = status.due_in_seconds is not None and not status.lateness
         return Reason.RECOVERED if has_recovered else None

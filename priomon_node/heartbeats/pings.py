@@ -2,7 +2,8 @@
 
 A heartbeat has up to three entries, each of which any agent may overwrite:
 
-    reset ID    the heartbeat was added, resumed or given a new schedule
+    reset ID    the heartbeat was added, resumed or given a new schedule; the text is "added", or
+                "reset" if the original entry was lost
     start ID    the latest run began
     end ID      the latest run ended; the text is "ok", "fail" or an exit code, or "resumed" if
                 resuming the heartbeat has cleared a failure
@@ -19,6 +20,7 @@ from priomon_core.errors import SettingError
 from priomon_core.shared.store import Store
 
 START, SUCCESS, FAILURE, RESUMED = "start", "ok", "fail", "resumed"
+ADDED, RESET = "added", "reset"
 MAX_EXIT_CODE = 255
 # An age loses up to a second on each hop, so ages this close do not show which ping came first.
 AGE_TOLERANCE_SECONDS = 5
@@ -31,6 +33,7 @@ class Pings(NamedTuple):
     end_age: int | None = None
     outcome: str = ""  # `SUCCESS`, `FAILURE`, an exit code other than 0, or `RESUMED`
     running_seconds: int | None = None  # the age of a start that no end has followed
+    is_new: bool = False  # whether no run has ended since the heartbeat was added
 
     @property
     def has_failed(self) -> bool:
@@ -82,6 +85,7 @@ class PingLog:
             end_age=None if end is None or end.text == RESUMED else end.age,
             outcome="" if end is None else end.text,
             running_seconds=running_seconds,
+            is_new=end is None and reset is not None and reset.text == ADDED,
         )
 
     def record(self, job: str, event: str, now: int) -> None:
@@ -89,10 +93,16 @@ class PingLog:
         _, start_key, end_key = _keys(job)
         self._store.put({start_key if event == START else end_key: event}, now, None)
 
+    def add(self, job: str, now: int) -> None:
+        """Start waiting for the first ping of a new heartbeat."""
+        reset_key, _, _ = _keys(job)
+        self._store.put({reset_key: ADDED}, now, None)
+
     def reset(self, job: str, now: int) -> None:
         """Start waiting for the job's next ping from now."""
         reset_key, _, _ = _keys(job)
-        self._store.put({reset_key: "reset"}, now, None)
+        previous = self._store.get(reset_key, now)
+        self._store.put({reset_key: RESET if previous is None else previous.text}, now, None)
 
     def clear_problems(self, job: str, now: int) -> None:
         """Clear a job's failed or unfinished run, so that the run no longer raises an alert."""

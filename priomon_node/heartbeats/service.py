@@ -116,7 +116,10 @@ class HeartbeatService:
             heartbeat = replace(heartbeat, token=previous.token, paused=previous.paused)
         if heartbeat != previous:
             self._table.put(heartbeat.name, heartbeat.to_stored())
-        if previous is None or previous.schedule != heartbeat.schedule:
+        if previous is None:
+            self._log.add(heartbeat.id, self._agent.now_ns())
+            self._agent.flush()
+        elif previous.schedule != heartbeat.schedule:
             self._log.reset(heartbeat.id, self._agent.now_ns())
             self._agent.flush()
         return heartbeat

@@ -205,6 +205,33 @@ def test_resuming_resolves_a_failure_even_if_no_agent_saw_the_pause(site):
     assert site.titles == [FAILED, "Resolved: job was paused"]
 
 
+@pytest.mark.parametrize("changes_schedule", [False, True])
+def test_removing_and_adding_again_resolves_a_failure(site, changes_schedule):
+    site.add()
+    site.ping("/3")
+    site.wait(8)
+    site.services["n0"].remove("job")
+    site.add()
+    if changes_schedule:
+        site.add(every="2h")
+    site.wait(70)
+    assert site.titles == [FAILED, "Resolved: job was removed"]
+    site.ping("/3")
+    site.wait(8)
+    assert site.titles[2:] == [FAILED]
+
+
+def test_lost_pings_do_not_resolve_a_failure(site, monkeypatch):
+    monkeypatch.setattr(service_module, "LOST_PINGS_NS", 5 * 10**9)
+    site.add()
+    site.ping("/3")
+    site.wait(8)
+    agent = site.agents["n0"]
+    agent.node.stores.pings.remove([f"reset {site.job.id}", f"end {site.job.id}"], agent.now_ns())
+    site.wait(100)
+    assert site.titles == [FAILED]
+
+
 def test_quick_job_that_pings_two_agents_is_not_left_running(site):
     site.add()
     site.ping("/0", node="n1")
