@@ -31,11 +31,14 @@ class HeartbeatAlerts:
         """Return a problem for each job that has failed or is late."""
         problems = []
         late = set()
+        may_lack_pings = self._service.may_lack_pings()
         for name, heartbeat in self._service.heartbeats.items():
             status = self._service.status(heartbeat)
             if status.failure:
                 problems.append(Problem(FAILED, _subject(name), Statement(name, status.failure)))
             if status.lateness:
+                if may_lack_pings and Incident(LATE, _subject(name)).key not in context.active:
+                    continue  # only new alerts wait for the machines that are booting
                 late.add(name)
                 statement = _describe_late(heartbeat, status.lateness)
                 problems.append(Problem(LATE, _subject(name), statement))

@@ -193,6 +193,13 @@ class HeartbeatService:
         """Return a job's latest pings."""
         return self._log.read(heartbeat.id, self._agent.now_ns())
 
+    def may_lack_pings(self) -> bool:
+        """Return whether a machine that may still be booting could have newer pings on its disk."""
+        registry, now = self._agent.registry, self._agent.now_ns()
+        if not registry.others_may_be_booting(now):
+            return False
+        return any(not registry.is_missed(member.name, now) for member in registry.absent())
+
     def status(self, heartbeat: Heartbeat) -> JobStatus:
         """Return a job's state according to the pings that this agent has."""
         return job_status(heartbeat, self.pings(heartbeat), time.time())

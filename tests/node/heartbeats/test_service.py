@@ -147,6 +147,31 @@ def test_isolated_agent_raises_no_alert_and_tells_the_job_to_ping_another(site):
     assert site.job_titles == []
 
 
+def restart_without_the_agent_that_has_the_last_ping(site):
+    site.add(every="60s")
+    site.crash("n0")
+    site.crash("n1")
+    site.wait(5)
+    site.services["n2"].ping(site.job, "ok")
+    site.crash("n2")
+    site.start("n0", "n1")
+    site.wait(90)
+    assert site.services["n1"].rows()[0]["state"] == "down"
+
+
+def test_job_is_not_late_while_the_agent_with_its_last_ping_may_be_booting(site):
+    restart_without_the_agent_that_has_the_last_ping(site)
+    site.start("n2")  # the test site does not count the downtime, so the ping is still fresh
+    site.wait(30)
+    assert (site.services["n1"].rows()[0]["state"], site.job_titles) == ("up", [])
+
+
+def test_job_is_late_if_the_absent_agent_does_not_return(site):
+    restart_without_the_agent_that_has_the_last_ping(site)
+    site.wait(120)
+    assert site.job_titles == ["job is late: it has never reported"]
+
+
 def test_restarted_agent_with_old_pings_raises_no_alert(site):
     site.add()
     site.ping("/fail")
