@@ -1,11 +1,12 @@
 """Raises the built-in alerts about shared checks, as an alert source.
 
-An unknown verdict never ends an alert, and neither does a worse problem of the same check.
+An unknown verdict never ends an alert, and neither does a worse problem of the same check. Nor
+does the loss of the machine whose votes raised the alert.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
 
 from priomon_core.cluster.incidents import Incident, Subject
@@ -51,6 +52,8 @@ class CheckAlerts:
 
     `read` returns the current check definitions and verdicts, by name. `exists` returns whether a
     check exists, even if this agent cannot decrypt its definition, as during a key change.
+    `departed_ballots` returns the last votes of the machines that went down during an incident,
+    for the given checks.
     """
 
     rules = (*_RECOVERIES, NO_INTERNET)
@@ -59,7 +62,9 @@ class CheckAlerts:
         self,
         read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]],
         exists: Callable[[str], bool],
+        departed_ballots: Callable[[Incident, Iterable[CheckDefinition]], Iterable[Ballot]],
     ) -> None:
+        self._departed_ballots = departed_ballots
         self._exists = exists
         self._read = read
         self._checks: Mapping[str, CheckDefinition] = {}
@@ -138,14 +143,30 @@ class CheckAlerts:
         if incident.rule == NO_INTERNET:
             by_check = self._ballots_by_location().get(name)
             if by_check is None:
-                return Reason.DELETED
+                return None if self._has_offline_machine_departed(incident) else Reason.DELETED
             ballots = chain.from_iterable(by_check.values())
             return Reason.RECOVERED if any(map(_shows_connection, ballots)) else None
         if name not in self._checks:
             return None if self._exists(name) else Reason.DELETED
         if self._checks[name].paused:
             return Reason.PAUSED
+        if incident.rule == CHECK_PARTIAL and self._has_failing_machine_departed(incident):
+            return None
         return Reason.RECOVERED if _has_recovered(incident.rule, self._verdicts[name]) else None
+
+    def _has_offline_machine_departed(self, incident: Incident) -> bool:
+        """Return whether a machine in the incident's location was offline when it went down."""
+        checks = [check for check in self._checks.values() if not check.paused]
+        return any(
+            ballot.outcome == Outcome.OFFLINE
+            and _location_subject(ballot.location) == incident.subject
+            for ballot in self._departed_ballots(incident, checks)
+        )
+
+    def _has_failing_machine_departed(self, incident: Incident) -> bool:
+        """Return whether the incident's check was failing from a machine when it went down."""
+        ballots = self._departed_ballots(incident, [self._checks[incident.subject.name]])
+        return any(ballot.outcome == Outcome.FAILING for ballot in ballots)
 
     def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
         """Return the text that announces the end of a check's or location's incident."""

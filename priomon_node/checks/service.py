@@ -4,15 +4,23 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 
-from priomon_core.cluster.verdict import Status, Verdict
-from priomon_core.cluster.votes import Outcome, publish_opt_out, publish_votes, vote_stamp
+from priomon_core.cluster.incidents import Incident, open_incidents, record_age
+from priomon_core.cluster.verdict import Ballot, Status, Verdict
+from priomon_core.cluster.votes import (
+    Outcome,
+    publish_opt_out,
+    publish_votes,
+    read_vote,
+    vote_stamp,
+)
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.checks.alerts import CheckAlerts, down_incident
+from priomon_node.checks.candidates import is_running, location_of
 from priomon_node.checks.catalog import CheckCatalog
 from priomon_node.checks.connectivity import ConnectivityTester
 from priomon_node.checks.definitions import CheckDefinition
@@ -66,7 +74,7 @@ class CheckService:
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
-        evaluator.sources.add(CheckAlerts(self._read, self.catalog.exists))
+        evaluator.sources.add(CheckAlerts(self._read, self.catalog.exists, self._departed_ballots))
 
     def set_policy(self, policy: NetworkPolicy) -> None:
         """Apply a new value of the setting `check_networks`."""
@@ -142,6 +150,36 @@ class CheckService:
         """
         alert = self._evaluator.alerts.get(down_incident(name))
         return None if alert is None or alert.state == "resolved" else alert.since
+
+    def _departed_ballots(
+        self, incident: Incident, checks: Iterable[CheckDefinition]
+    ) -> Iterator[Ballot]:
+        """Yield the last votes on `checks` of the machines that went down during an incident.
+
+        These votes no longer count towards a verdict, but remain in the status store.
+        """
+        began = self._start_of(incident)
+        departed = [
+            machine
+            for machine in self._evaluator.machines.values()
+            if not is_running(machine)
+            # A live machine that is not running may still be booting after a power cut.
+            and (machine.is_live or (machine.state_since_ns or 0) >= began)
+        ]
+        status = self._agent.node.stores.status
+        for check in checks:
+            for machine in departed:
+                stamp = vote_stamp(check.revision, machine.generation)
+                if vote := read_vote(status, machine.name, check.name, stamp):
+                    yield Ballot(machine.name, location_of(machine), vote)
+
+    def _start_of(self, incident: Incident) -> int:
+        """Return when an incident began (ns), or when it was notified if this agent missed it."""
+        if alert := self._evaluator.alerts.get(incident.key):
+            return alert.since
+        now = self._agent.now_ns()
+        record = open_incidents(self._agent.node, now).get(incident.key)
+        return now if record is None else now - record_age(record)
 
     # Rows
 

@@ -146,7 +146,8 @@ class CheckingCluster(VirtualCluster):
     def power_cycle(self, *names):
         """Crash all agents, and restart these with the state that they had."""
         for name, agent in list(self.agents.items()):
-            self._saved[name] = agent.node.stores.snapshot(agent.now_ns()), agent.registry.members
+            members = {each.name: each for each in agent.registry.snapshot(int(time.time()))}
+            self._saved[name] = agent.node.stores.snapshot(agent.now_ns()), members
             self.crash(name)
         self.start(*names, generation=2)
 

@@ -2,6 +2,7 @@
 
 import time
 from contextlib import closing
+from dataclasses import replace
 from itertools import pairwise
 
 import pytest
@@ -14,6 +15,8 @@ from priomon_node.checks.definitions import MAX_CHECKS, parse_definition
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, Certificate
+from priomon_node.settings.rules import BUILT_IN_RULES
+from tests.support import checking_cluster
 from tests.support.checking_cluster import CheckingCluster
 from tests.support.virtual_cluster import VirtualLoop
 
@@ -21,6 +24,7 @@ START_TIME = 1_800_000_000  # Unix seconds
 DAY = 86_400
 SHOP_IS_DOWN = "shop is down: HTTP 502 (seen from 3 of 3 machines)"
 SHOP_IS_UP = "Resolved: shop is up again"
+SHOP_WORKS_EVERYWHERE = "Resolved: shop works from all probing machines again"
 
 
 @pytest.fixture
@@ -154,6 +158,72 @@ def test_failure_from_one_machine_is_a_warning_after_ten_minutes(cluster):
     ]
 
 
+def stop(cluster, name):
+    cluster.run(cluster.leave(name))
+    cluster.crash(name)
+
+
+def start_partial_failure(cluster, site):
+    """Let the site fail from one machine until that is notified, and return the machine."""
+    machine = cluster.probers("shop")[0]
+    site.failures_by_machine[machine] = Cause.STATUS
+    (title,) = wait_for_alerts(cluster, 1, 100)
+    assert title.startswith(f"shop fails from {machine}")
+    return machine
+
+
+@pytest.fixture
+def quick_partial_rule(monkeypatch):
+    rules = [
+        replace(rule, wait=30) if rule.name == "check_partial" else rule for rule in BUILT_IN_RULES
+    ]
+    monkeypatch.setattr(checking_cluster, "BUILT_IN_RULES", rules)
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("quick_partial_rule")
+@pytest.mark.parametrize("ending", ["recovers", "is_removed"])
+def test_partial_failure_stays_open_while_the_failing_machine_is_down(cluster, ending):
+    site = start(cluster, 4)
+    machine = start_partial_failure(cluster, site)
+    stop(cluster, machine)
+    cluster.wait(200)
+    assert len(cluster.check_alerts) == 1
+    if ending == "recovers":
+        site.failures_by_machine.clear()
+        cluster.start(machine, generation=2)
+    else:
+        agent = next(iter(cluster.agents.values()))
+        agent.registry.remove(machine, agent.now_ns())
+    assert wait_for_alerts(cluster, 2, 150)[1:] == [SHOP_WORKS_EVERYWHERE]
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("quick_partial_rule")
+def test_partial_failure_stays_open_if_the_failing_machine_misses_a_restart(cluster):
+    machine = start_partial_failure(cluster, start(cluster, 3))
+    cluster.wait(10)
+    cluster.power_cycle(*sorted(cluster.agents.keys() - {machine}))
+    cluster.wait(600)
+    assert len(cluster.check_alerts) == 1
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("quick_partial_rule")
+def test_unrelated_machines_that_are_down_do_not_keep_a_partial_failure_open(cluster):
+    site = start(cluster, 5)
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 60)
+    stop(cluster, cluster.probers("shop")[0])  # its last vote is a failure, from an earlier outage
+    site.failure = None
+    assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
+    cluster.channel.messages.clear()
+    start_partial_failure(cluster, site)
+    stop(cluster, cluster.probers("shop")[1])  # its last vote passes
+    site.failures_by_machine.clear()
+    assert wait_for_alerts(cluster, 2, 200)[1:] == [SHOP_WORKS_EVERYWHERE]
+
+
 @pytest.mark.verify
 def test_dead_machines_are_replaced_and_their_votes_do_not_count(cluster):
     site = start(cluster, 5)
@@ -259,6 +329,25 @@ def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
     assert wait_for_alerts(cluster, 1, 90) == ["the location lab seems to be offline"]
     assert cluster.channel.messages[0]["severity"] == "warning"
     assert [row["state"] for row in cluster.any_service.rows()] == ["up", "up"]
+
+
+@pytest.mark.verify
+def test_location_stays_offline_while_its_machine_is_down_until_the_checks_are_removed(cluster):
+    cluster.start("n0", "n1", tags={"location": "office"})
+    cluster.start("n2", tags={"location": "lab"})
+    cluster.internet.offline.add("n2")
+    cluster.wait(5)
+    cluster.add_check("shop")
+    cluster.add_check("blog")
+    wait_for_alerts(cluster, 1, 90)
+    stop(cluster, "n2")
+    cluster.wait(200)
+    assert cluster.check_alerts == ["the location lab seems to be offline"]
+    for name in ("shop", "blog"):
+        cluster.call(cluster.any_service.catalog.remove, name)
+    assert wait_for_alerts(cluster, 2, 150)[1:] == [
+        "Resolved: the location lab no longer probes public addresses"
+    ]
 
 
 @pytest.mark.verify
