@@ -31,11 +31,14 @@ class HeartbeatAlerts:
         """Return a problem for each job that has failed or is late."""
         problems = []
         late = set()
+        may_lack_pings = self._service.may_lack_pings()
         for name, heartbeat in self._service.heartbeats.items():
             status = self._service.status(heartbeat)
             if status.failure:
                 problems.append(Problem(FAILED, _subject(name), Statement(name, status.failure)))
             if status.lateness:
+                if may_lack_pings and Incident(LATE, _subject(name)).key not in context.active:
+                    continue  # only new alerts wait for the machines that are booting
                 late.add(name)
                 statement = _describe_late(heartbeat, status.lateness)
                 problems.append(Problem(LATE, _subject(name), statement))
@@ -53,8 +56,10 @@ class HeartbeatAlerts:
         if heartbeat.paused:
             return Reason.PAUSED
         if incident.rule == FAILED:
-            outcome = self._service.pings(heartbeat).outcome
-            return {SUCCESS: Reason.RECOVERED, RESUMED: Reason.PAUSED}.get(outcome)
+            pings = self._service.pings(heartbeat)
+            if pings.is_new:
+                return Reason.DELETED  # an earlier heartbeat with this name failed
+            return {SUCCESS: Reason.RECOVERED, RESUMED: Reason.PAUSED}.get(pings.outcome)
         status = self._service.status(heartbeat)
         has_recovered = status.due_in_seconds is not None and not status.lateness
         return Reason.RECOVERED if has_recovered else None

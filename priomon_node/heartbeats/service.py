@@ -116,7 +116,10 @@ class HeartbeatService:
             heartbeat = replace(heartbeat, token=previous.token, paused=previous.paused)
         if heartbeat != previous:
             self._table.put(heartbeat.name, heartbeat.to_stored())
-        if previous is None or previous.schedule != heartbeat.schedule:
+        if previous is None:
+            self._log.add(heartbeat.id, self._agent.now_ns())
+            self._agent.flush()
+        elif previous.schedule != heartbeat.schedule:
             self._log.reset(heartbeat.id, self._agent.now_ns())
             self._agent.flush()
         return heartbeat
@@ -189,6 +192,13 @@ class HeartbeatService:
     def pings(self, heartbeat: Heartbeat) -> Pings:
         """Return a job's latest pings."""
         return self._log.read(heartbeat.id, self._agent.now_ns())
+
+    def may_lack_pings(self) -> bool:
+        """Return whether a machine that may still be booting could have newer pings on its disk."""
+        registry, now = self._agent.registry, self._agent.now_ns()
+        if not registry.others_may_be_booting(now):
+            return False
+        return any(not registry.is_missed(member.name, now) for member in registry.absent())
 
     def status(self, heartbeat: Heartbeat) -> JobStatus:
         """Return a job's state according to the pings that this agent has."""
