@@ -53,7 +53,7 @@ class CheckAlerts:
     `read` returns the current check definitions and verdicts, by name. `exists` returns whether a
     check exists, even if this agent cannot decrypt its definition, as during a key change.
     `departed_ballots` returns the last votes of the machines that went down during an incident,
-    for the given checks.
+    for the given checks. `is_pending` returns whether an incident has not fired yet.
     """
 
     rules = (*_RECOVERIES, NO_INTERNET)
@@ -63,7 +63,9 @@ class CheckAlerts:
         read: Callable[[], tuple[Mapping[str, CheckDefinition], Mapping[str, Verdict]]],
         exists: Callable[[str], bool],
         departed_ballots: Callable[[Incident, Iterable[CheckDefinition]], Iterable[Ballot]],
+        is_pending: Callable[[Incident], bool],
     ) -> None:
+        self._is_pending = is_pending
         self._departed_ballots = departed_ballots
         self._exists = exists
         self._read = read
@@ -152,7 +154,11 @@ class CheckAlerts:
             return Reason.PAUSED
         if incident.rule == CHECK_PARTIAL and self._has_failing_machine_departed(incident):
             return None
-        return Reason.RECOVERED if _has_recovered(incident.rule, self._verdicts[name]) else None
+        verdict = self._verdicts[name]
+        if incident.rule == CHECK_UNKNOWN and _is_offline(verdict) and self._is_pending(incident):
+            # `no_internet` covers this time, so it must not count towards this rule's wait.
+            return Reason.RECOVERED
+        return Reason.RECOVERED if _has_recovered(incident.rule, verdict) else None
 
     def _has_offline_machine_departed(self, incident: Incident) -> bool:
         """Return whether a machine in the incident's location was offline when it went down."""

@@ -74,7 +74,9 @@ class CheckService:
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
-        evaluator.sources.add(CheckAlerts(self._read, self.catalog.exists, self._departed_ballots))
+        evaluator.sources.add(
+            CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
+        )
 
     def set_policy(self, policy: NetworkPolicy) -> None:
         """Apply a new value of the setting `check_networks`."""
@@ -172,6 +174,13 @@ class CheckService:
                 stamp = vote_stamp(check.revision, machine.generation)
                 if vote := read_vote(status, machine.name, check.name, stamp):
                     yield Ballot(machine.name, location_of(machine), vote)
+
+    def _is_pending(self, incident: Incident) -> bool:
+        """Return whether an incident is pending on this agent, and no agent has reported it."""
+        alert = self._evaluator.alerts.get(incident.key)
+        if alert is None or alert.state != "pending":
+            return False
+        return incident.key not in open_incidents(self._agent.node, self._agent.now_ns())
 
     def _start_of(self, incident: Incident) -> int:
         """Return when an incident began (ns), or when it was notified if this agent missed it."""

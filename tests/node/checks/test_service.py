@@ -509,6 +509,22 @@ def test_check_that_no_machine_may_run_is_unknown_after_five_minutes(cluster):
 
 
 @pytest.mark.verify
+def test_internet_outage_restarts_the_wait_for_an_unknown_check(cluster):
+    site = start(cluster, 2)
+    cluster.add_check("blog")  # a single failing site counts as down, not as an internet outage
+    public_address = site.address
+    site.address = "127.0.0.1"
+    cluster.wait(200)
+    site.address, cluster.internet.outage = public_address, Cause.TIMEOUT
+    cluster.wait(120)
+    site.address, cluster.internet.outage = "127.0.0.1", None
+    cluster.wait(200)
+    assert not any("has no verdict" in title for title in cluster.check_alerts)
+    cluster.wait(170)
+    assert cluster.check_alerts[-1].startswith("shop has no verdict")
+
+
+@pytest.mark.verify
 def test_slow_site_is_a_warning(cluster):
     site = start(cluster, 2, slow="2s")
     site.seconds = 3.1
