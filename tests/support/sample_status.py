@@ -47,7 +47,8 @@ def publish_status(agent, machine, problems=PROBLEMS, consumers=CONSUMERS):
     for item in problems:
         states.setdefault(item.kind, Counter())[item.state.value] += 1
     counts = {kind: Counts(**by_state) for kind, by_state in states.items()}
-    publish_health(theirs, counts, problems, now)
+    identity = agent.replica.latest.current(machine)
+    publish_health(theirs, counts, problems, now, identity.generation if identity else 0)
     publish_busiest(theirs, rank_consumers(consumers, 3), now)
 
 
