@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from pathlib import Path
 from typing import Any
 from urllib.request import Request, urlopen
@@ -196,4 +196,5 @@ def test_dead_agent_and_lost_connection_are_shown(
         visitor.until("#connection", "no connection to the orchestrator")
         visitor.keep("disconnected")
         for agent in agents:
-            agent.kill()  # faster than waiting for their timeout
+            with suppress(psutil.NoSuchProcess):
+                agent.kill()  # faster than waiting for their timeout
