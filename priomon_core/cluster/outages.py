@@ -102,9 +102,9 @@ class Outages:
         missing = self._missing(now)
         self._settled &= missing.keys()
         results: dict[str, bool | None] = {}
-        is_early = self._registry is not None and self._registry.others_may_be_booting(now)
+        may_be_booting = self._registry is not None and self._registry.others_may_be_booting(now)
         for name, state, since in missing.values():
-            is_overdue = state == State.LEFT and now - since >= MAX_AWAY_NS and not is_early
+            is_overdue = state == State.LEFT and now - since >= MAX_AWAY_NS and not may_be_booting
             is_down = state == State.DEAD or is_overdue
             results[f"{DOWN} {name}"] = True if is_down else None
         records = open_incidents(self._node, now)

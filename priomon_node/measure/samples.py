@@ -178,7 +178,7 @@ class Machine:
         Slow collectors may block for seconds.
         """
         if not quick and STORAGE.name not in wanted:
-            self.storage.filesystems = ()  # they would never be updated again
+            self.storage.filesystems = ()  # storage is disabled, so drop the outdated readings
         for cls, collector in list(self._collectors.items()):
             if quick in (None, cls.is_quick) and not cls.names().isdisjoint(wanted):
                 self._readings[cls] = self._read_collector(collector, now)

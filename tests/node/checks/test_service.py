@@ -318,14 +318,19 @@ def test_location_without_internet_causes_one_alert_and_no_outage(cluster, cause
     assert wait_for_alerts(cluster, 2, 120)[1:] == ["Resolved: the local network is online again"]
 
 
-@pytest.mark.verify
-def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
+def start_with_offline_lab(cluster):
+    """Start two checks in two locations. The only machine of the lab, n2, is offline."""
     cluster.start("n0", "n1", tags={"location": "office"})
     cluster.start("n2", tags={"location": "lab"})
     cluster.internet.offline.add("n2")
     cluster.wait(5)
     cluster.add_check("shop")
     cluster.add_check("blog")
+
+
+@pytest.mark.verify
+def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
+    start_with_offline_lab(cluster)
     assert wait_for_alerts(cluster, 1, 90) == ["the location lab seems to be offline"]
     assert cluster.channel.messages[0]["severity"] == "warning"
     assert [row["state"] for row in cluster.any_service.rows()] == ["up", "up"]
@@ -333,12 +338,7 @@ def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
 
 @pytest.mark.verify
 def test_location_stays_offline_while_its_machine_is_down_until_the_checks_are_removed(cluster):
-    cluster.start("n0", "n1", tags={"location": "office"})
-    cluster.start("n2", tags={"location": "lab"})
-    cluster.internet.offline.add("n2")
-    cluster.wait(5)
-    cluster.add_check("shop")
-    cluster.add_check("blog")
+    start_with_offline_lab(cluster)
     wait_for_alerts(cluster, 1, 90)
     stop(cluster, "n2")
     cluster.wait(200)
