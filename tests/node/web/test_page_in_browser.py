@@ -148,6 +148,15 @@ def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_pa
     )
     visitor.site = f"http://127.0.0.2:{port}"
     until(lambda: is_listening("127.0.0.2", port))
+    # A result reaches the list of checks up to a second after the metrics, so wait for the list.
+    visitor.open("/")
+    until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
+    visitor.until("#checks a", "shop on ")
+    visitor.keep("own-checks")
+    visitor.driver.find_element(By.CSS_SELECTOR, "#checks a").click()
+    visitor.until("#check .actions", "To change or remove this check, edit the settings of")
+    visitor.until("#silence", "Silence shop")
+
     visitor.open(f"/#machine={socket.gethostname()}")
     until(lambda: "Blog\nok" in visitor.read("main") and "Shop\nfailing" in visitor.read("main"))
     assert visitor.read("#metrics").count("failing") == 1  # the unit of a check is not shown
@@ -162,13 +171,6 @@ def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_pa
         line.split()[2:4] for line in values.splitlines() if "blog" in line or "shop" in line
     ] == [["ok", "-"], ["failing", "-"]]
     assert "✗ shop on " in checks
-    visitor.open("/")
-    until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
-    visitor.until("#checks a", "shop on ")
-    visitor.keep("own-checks")
-    visitor.driver.find_element(By.CSS_SELECTOR, "#checks a").click()
-    visitor.until("#check .actions", "To change or remove this check, edit the settings of")
-    visitor.until("#silence", "Silence shop")
 
 
 def test_page_reloads_after_a_script_fails_to_load(visitor: Visitor, start: Start) -> None:
