@@ -192,6 +192,7 @@ class DemoCluster:
             self.machines[name] = Machine(identity, profile, metrics, random, restless)
         self.own = next(iter(self.machines.values()))
         self.agent._sample = lambda now: self.own.values
+        program.samples.machine.storage.filesystems = ()  # a full disk on this host would alert
 
     def _deliver(self, machine: Machine) -> None:
         """Store a machine's next update in the agent."""
