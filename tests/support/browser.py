@@ -2,23 +2,31 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
+import time
 from base64 import b64decode
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import pytest
 from selenium import webdriver
-from selenium.common.exceptions import StaleElementReferenceException
+from selenium.common.exceptions import (
+    ElementClickInterceptedException,
+    ElementNotInteractableException,
+    NoSuchElementException,
+    StaleElementReferenceException,
+    WebDriverException,
+)
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.wait import WebDriverWait
 
-from tests.support.waiting import WAIT_SECONDS, until
+from tests.support.waiting import POLL_SECONDS, WAIT_SECONDS, until
 
 OPTIONS = [  # the second group turns off Chromium's own network requests
     *("headless=new", "disable-gpu", "no-first-run", "window-size=1280,900"),
@@ -57,9 +65,67 @@ while (words.nextNode()) {
 return found;
 """
 
+# The driver first finds an element's position and then clicks there, so the click misses if the
+# layout shifts in between. This script cancels such a click. `pendingClick` is set until one hits.
+GUARD_CLICK_SCRIPT = """
+const [element] = arguments;
+window.pendingClick?.abort();
+window.pendingClick = new AbortController();
+const guard = (event) => {
+  if (!element.contains(event.target)) {
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  } else if (event.type === "click") {
+    pendingClick.abort();
+    window.pendingClick = null;
+  }
+};
+for (const type of ["mousedown", "click"]) {
+  addEventListener(type, guard, { capture: true, signal: pendingClick.signal });
+}
+"""
+# Describes the focused element in one step, because the page may replace it at any time.
+FOCUS_SCRIPT = """
+const element = document.activeElement;
+if (element === document.body) return null;
+const { outlineStyle } = getComputedStyle(element);
+return { text: element.innerText.trim(), outline: outlineStyle, html: element.outerHTML };
+"""
+NEXT_FRAME_SCRIPT = "requestAnimationFrame(() => requestAnimationFrame(arguments[0]));"
+
+# The errors for an element that the page has not drawn yet, or has just replaced or moved.
+REDRAW_ERRORS = (
+    ElementClickInterceptedException,
+    ElementNotInteractableException,
+    NoSuchElementException,
+    StaleElementReferenceException,
+)
+# ChromeDriver has no error class for a command that a navigation interrupts.
+NAVIGATION_MESSAGES = ("aborted by navigation", "does not belong to the document")
+
+Result = TypeVar("Result")
+
+
+def retry_while_page_changes(action: Callable[[], Result]) -> Result:
+    """Return the result of `action`, and repeat it if a redraw or a navigation makes it fail."""
+    deadline = time.monotonic() + WAIT_SECONDS
+    while True:
+        try:
+            return action()
+        except WebDriverException as error:
+            is_navigating = any(message in str(error) for message in NAVIGATION_MESSAGES)
+            is_temporary = is_navigating or isinstance(error, REDRAW_ERRORS)
+            if not is_temporary or time.monotonic() > deadline:
+                raise
+        time.sleep(POLL_SECONDS)
+
 
 class Visitor:
-    """A browser that opens the pages at `site` and saves screenshots in `folder`."""
+    """A browser that opens the pages at `site` and saves screenshots in `folder`.
+
+    Methods that look for an element wait until it exists. A click returns before the page has
+    reacted to it, so wait for the result instead of asserting it.
+    """
 
     def __init__(self, driver: webdriver.Chrome, folder: Path) -> None:
         self.driver = driver
@@ -69,36 +135,56 @@ class Visitor:
     def open(self, path: str) -> None:
         self.driver.get(self.site + path)
 
+    def click(self, selector: str, by: str = By.CSS_SELECTOR) -> None:
+        """Click an element with the mouse, exactly once."""
+
+        def send_click() -> None:
+            element = self.driver.find_element(by, selector)
+            self.driver.execute_script(GUARD_CLICK_SCRIPT, element)
+            element.click()
+
+        def try_click() -> bool:
+            retry_while_page_changes(send_click)
+            return self.evaluate("return !window.pendingClick")
+
+        until(try_click)
+
     def press(self, words: str) -> None:
         """Click the link or button with this text."""
-        self.driver.find_element(
-            By.XPATH, f"//main//*[(self::a or self::button) and normalize-space()='{words}']"
-        ).click()
+        self.click(
+            f"//main//*[(self::a or self::button) and normalize-space()='{words}']", By.XPATH
+        )
+
+    def evaluate(self, script: str) -> Any:
+        """Return the result of a script that has no side effects, even during a navigation."""
+        return retry_while_page_changes(lambda: self.driver.execute_script(script))
 
     def read(self, selector: str) -> str:
-        return self.driver.find_element(By.CSS_SELECTOR, selector).text
+        """Return the visible text of an element."""
+        return retry_while_page_changes(
+            lambda: self.driver.find_element(By.CSS_SELECTOR, selector).text
+        )
 
     def until(self, selector: str, words: str) -> None:
         """Wait until the text of an element begins with `words`."""
-        # The page may replace the element at any time.
-        wait = WebDriverWait(
-            self.driver, WAIT_SECONDS, ignored_exceptions=[StaleElementReferenceException]
-        )
-        wait.until(
+        WebDriverWait(self.driver, WAIT_SECONDS).until(
             lambda driver: self.read(selector).startswith(words), f"{selector} never said {words!r}"
         )
+
+    def until_focused(self, selector: str) -> None:
+        """Wait until an element that matches `selector` has the focus."""
+        script = f"return document.activeElement?.matches({json.dumps(selector)})"
+        until(lambda: self.evaluate(script))
 
     def tab_to(self, words: str) -> None:
         """Press Tab until the element with this text is focused. The focus must stay visible."""
         for _ in range(60):
             self.strike(Keys.TAB)
-            focused = self.driver.switch_to.active_element
-            if focused.tag_name == "body":
+            focused = self.evaluate(FOCUS_SCRIPT)
+            if focused is None:
                 continue  # from the last element to the first
-            assert focused.value_of_css_property("outline-style") != "none", focused.get_attribute(
-                "outerHTML"
-            )
-            if focused.text == words:
+            assert focused["outline"] != "none", focused["html"]
+            if focused["text"] == words:
                 return
         raise AssertionError(f"no press of Tab leads to {words!r}")
 
@@ -124,6 +210,8 @@ class Visitor:
         )
         if device:
             self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", device)
+            # Charts keep their previous width until the next frame has been drawn.
+            self.driver.execute_async_script(NEXT_FRAME_SCRIPT)
 
     def until_legible(self) -> None:
         """Wait until all text has enough contrast. Colour transitions take a moment."""
