@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
-
-from selenium.webdriver.common.by import By
 
 from priomon_node.network.keys import Key
 from priomon_node.network.tokens import Permission, derive_token
 from tests.support.browser import Visitor
+from tests.support.waiting import until
 
 Start = Callable[..., Any]
+
+HOST_RULES = ("alarm", "disk_filling", "disk_full", "memory_full", "not_measured")
 
 
 def is_listening(host: str, port: int) -> bool:
@@ -20,9 +22,26 @@ def is_listening(host: str, port: int) -> bool:
         return client.connect_ex((host, port)) == 0
 
 
+def ignore_host_usage(folder: Path) -> tuple[str, str]:
+    """Return options with which an agent is fine even if this host's disk or memory is full."""
+    settings = folder / "no-host-alerts.yaml"
+    settings.write_text("alerts:\n" + "".join(f"  {rule}: off\n" for rule in HOST_RULES))
+    return "--config", str(settings)
+
+
+def enter_password(visitor: Visitor, password: str) -> None:
+    """Submit the login form. Its field must get the focus by itself, which takes a frame."""
+    visitor.until_focused("[name=password]")
+    visitor.strike(f"{password}\n")
+
+
 def log_in_as_admin(visitor: Visitor, key: Key) -> None:
     """Log in with the admin password of a cluster key, which leads to the front page."""
     visitor.open("/login")
-    password = derive_token(key, Permission.COMMAND)
-    visitor.driver.find_element(By.NAME, "password").send_keys(f"{password}\n")
+    enter_password(visitor, derive_token(key, Permission.COMMAND))
     visitor.until("#session", "Logged in as admin")
+
+
+def until_rule_form_closes(visitor: Visitor) -> None:
+    """Wait until a rule has been saved. A periodic refresh can list the rule before that."""
+    until(lambda: not visitor.read("#alerting form:has([name=rule])"))

@@ -44,10 +44,6 @@ def key(tmp_path):
     return key
 
 
-def click(visitor, selector):
-    visitor.driver.find_element(By.CSS_SELECTOR, selector).click()
-
-
 def check_appearance(visitor, name):
     """Save screenshots, and check the contrast and that the page does not scroll sideways."""
     for device, colours, size in (("desktop", "light", DESKTOP), ("phone", "dark", PHONE)):
@@ -76,12 +72,12 @@ def test_admin_adds_silences_pauses_and_removes_a_check_on_a_phone(
     visitor.open("/")
     until(lambda: "3 machines" in visitor.read("#headline"))
     assert not visitor.read("#checks")
-    click(visitor, "#add-check summary")
+    visitor.click("#add-check summary")
     visitor.until("#add-check form", "Log in as admin")
 
     log_in_as_admin(visitor, key)
     visitor.until("#add-check", "Add a check")
-    click(visitor, "#add-check summary")
+    visitor.click("#add-check summary")
     visitor.until("#add-check form", "Add check")
     field = visitor.driver.switch_to.active_element
     field.send_keys("gopher://shop\n")
@@ -96,17 +92,18 @@ def test_admin_adds_silences_pauses_and_removes_a_check_on_a_phone(
     visitor.until("#notices", f"{name} is down: 127.0.0.1")
     visitor.until("#lead", "Down")
     check_appearance(visitor, "check")
-    click(visitor, "#back")
+    visitor.click("#back")
     until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
     visitor.until("#checks td.verdict", "Down: 127.0.0.1")
     until(lambda: "(seen from 3 of 3 machines)" in visitor.read("#checks"))
     assert len(visitor.driver.find_elements(By.CSS_SELECTOR, "#checks .results .state")) == 3
     check_appearance(visitor, "checks")
 
-    click(visitor, "#notices button")
+    visitor.click("#notices button")
     until(lambda: "1 hour" in visitor.read("#silence"))
     visitor.press("1 hour")
     visitor.until("#silence", f"{name} is silenced for 60 min")
+    visitor.until_focused("#silence summary")
     visitor.tab_to("Pause")
     visitor.strike(Keys.ENTER)
     visitor.until("#lead", "Paused")

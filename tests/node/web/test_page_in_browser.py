@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -16,7 +15,13 @@ from selenium.webdriver.common.keys import Keys
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from tests.support.browser import PHONE, Visitor
-from tests.support.page_browser import Start, is_listening
+from tests.support.page_browser import (
+    Start,
+    enter_password,
+    ignore_host_usage,
+    is_listening,
+    until_rule_form_closes,
+)
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
@@ -35,6 +40,7 @@ def test_page_shows_failures_and_fails_over_to_another_agent(
     password.chmod(0o600)
     gossip, http = free_port(), free_port()
     agents = {}
+    config = ignore_host_usage(tmp_path)
     # All on this machine, each with an address of its own.
     for number, name in enumerate(("pi", "nas", "web", "db", "gpu"), 2):
         places = (
@@ -55,21 +61,21 @@ def test_page_shows_failures_and_fails_over_to_another_agent(
             "--http-token-file",
             str(password),
         )
-        agents[name] = start("-m", "priomon_node", "run", *places, *options)
+        agents[name] = start("-m", "priomon_node", "run", *places, *options, *config)
     visitor.site = f"http://127.0.0.2:{http}"
 
     until(lambda: is_listening("127.0.0.2", http))
     visitor.open("/")
-    visitor.driver.switch_to.active_element.send_keys("guess\n")
+    enter_password(visitor, "guess")
     visitor.until("#wrong", "Wrong password")
     visitor.keep("login")
-    visitor.driver.switch_to.active_element.send_keys("reader\n")
+    enter_password(visitor, "reader")
     visitor.until("#headline", "All 5 machines are fine")
-    assert visitor.driver.title == "All 5 machines are fine"
+    until(lambda: visitor.driver.title == "All 5 machines are fine")
 
     agents["web"].kill()
     visitor.until("#headline", "4 of 5 machines are fine")
-    assert visitor.driver.title == "4 of 5 machines are fine"
+    until(lambda: visitor.driver.title == "4 of 5 machines are fine")
     visitor.keep("down")
     said = "web answers, but PrioMon does not run there."
     until(lambda: said in visitor.read("#notices"))  # a moment later, because an alert has to last
@@ -79,7 +85,7 @@ def test_page_shows_failures_and_fails_over_to_another_agent(
     visitor.keep("machine")
 
     agents["pi"].kill()
-    until(lambda: not visitor.driver.current_url.startswith(visitor.site))
+    until(lambda: visitor.evaluate("return location.origin") != visitor.site)
     visitor.until("#headline", "web")  # the same machine is open, and nobody asked for the password
     visitor.until("#back", "3 of 5 machines are fine")
     for colours in ("light", "dark"):
@@ -97,7 +103,9 @@ def test_page_shows_failures_and_fails_over_to_another_agent(
         visitor.until("#headline", "web")
 
 
-def test_machine_named_dot_dot_shows_its_details(visitor: Visitor, start: Start) -> None:
+def test_machine_named_dot_dot_shows_its_details(
+    visitor: Visitor, start: Start, tmp_path: Path
+) -> None:
     gossip, port = free_port(), free_port()
     start(
         "-m",
@@ -105,6 +113,7 @@ def test_machine_named_dot_dot_shows_its_details(visitor: Visitor, start: Start)
         "run",
         "--name",
         "desk",
+        *ignore_host_usage(tmp_path),
         "--bind",
         f"127.0.0.2:{gossip}",
         "--http",
@@ -127,7 +136,7 @@ def test_machine_named_dot_dot_shows_its_details(visitor: Visitor, start: Start)
     until(lambda: is_listening("127.0.0.2", port))
     visitor.open("/")
     visitor.until("#headline", "Both machines are fine")
-    visitor.driver.find_element(By.LINK_TEXT, "..").click()
+    visitor.press("..")
     visitor.until("#headline", "..")
     until(lambda: "Last contact" in visitor.read("main"))
 
@@ -139,6 +148,8 @@ def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_pa
         "-m",
         "priomon_node",
         "run",
+        "--name",
+        "desk",
         "--config",
         str(settings),
         "--bind",
@@ -153,11 +164,11 @@ def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_pa
     until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
     visitor.until("#checks a", "shop on ")
     visitor.keep("own-checks")
-    visitor.driver.find_element(By.CSS_SELECTOR, "#checks a").click()
+    visitor.click("#checks a")
     visitor.until("#check .actions", "To change or remove this check, edit the settings of")
     visitor.until("#silence", "Silence shop")
 
-    visitor.open(f"/#machine={socket.gethostname()}")
+    visitor.open("/#machine=desk")
     until(lambda: "Blog\nok" in visitor.read("main") and "Shop\nfailing" in visitor.read("main"))
     assert visitor.read("#metrics").count("failing") == 1  # the unit of a check is not shown
     shown = subprocess.run(
@@ -192,9 +203,20 @@ def test_page_waits_for_a_restarting_agent(visitor: Visitor, start: Start) -> No
     until(lambda: is_listening("127.0.0.1", port))
     visitor.driver.execute_cdp_cmd("Network.enable", {})
     visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/format.js"]})
+    # Hold the page's requests, or it might be in the middle of a reload when the agent is killed.
+    hold_requests = """{
+      const originalFetch = fetch;
+      const released = new Promise((resolve) => (window.releaseRequests = resolve));
+      window.fetch = (url, options) => released.then(() => originalFetch(url, options));
+    }"""
+    script = visitor.driver.execute_cdp_cmd(
+        "Page.addScriptToEvaluateOnNewDocument", {"source": hold_requests}
+    )
     visitor.driver.get(f"http://127.0.0.1:{port}")
+    visitor.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
     agent.kill()
     agent.wait()
+    visitor.driver.execute_script("releaseRequests()")
     visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": []})
     tried = (
         "return performance.getEntriesByType('resource').filter(({ name }) => "
@@ -297,7 +319,7 @@ def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
     def log_in(password: str) -> None:
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
-        visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
+        enter_password(visitor, password)
         visitor.until("#notices", "web-3 is down.")
         assert not visitor.read("#silence")  # only once the alert is open
         visitor.press("web-3 is down.")
@@ -310,7 +332,8 @@ def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
     visitor.keep("silence-command")
     visitor.press("Copy")
     visitor.until("#silence button", "Copied")
-    visitor.driver.find_element(By.ID, "back").click()
+    visitor.click("#back")
+    until(visitor.driver.find_element(By.ID, "find").is_displayed)
     visitor.driver.find_element(By.ID, "find").send_keys(Keys.CONTROL, "v")
     assert (
         visitor.driver.find_element(By.ID, "find").get_property("value")
@@ -322,7 +345,7 @@ def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
     visitor.tab_to("1 day")
     visitor.strike(Keys.ENTER)
     visitor.until("#silence", "web-3 is silenced for 24 h")
-    assert visitor.driver.switch_to.active_element.text == visitor.read("#silence summary")
+    visitor.until_focused("#silence summary")
     visitor.strike(Keys.ENTER)
     for colours in ("light", "dark"):
         visitor.emulate(colours, **PHONE)
@@ -355,16 +378,16 @@ def test_machine_link_survives_login_and_timeline_lists_events(
     visitor.until("#wrong", "Wrong password")
     visitor.driver.find_element(By.NAME, "password").send_keys("reader\n")
     visitor.until("#headline", "web-3")
-    visitor.driver.find_element(By.ID, "back").click()
+    visitor.click("#back")
     visitor.until("#day", "Last 24 hours")
     until(lambda: "web-3 is down." in visitor.read("#day"))
     for colours in ("light", "dark"):
         visitor.emulate(colours)
         visitor.until_legible()
         visitor.keep(f"day-{colours}")
-    visitor.driver.find_element(By.CSS_SELECTOR, "#day a").click()
+    visitor.click("#day a")
     until(lambda: "machine=" in visitor.driver.current_url)
-    assert not visitor.read("#day")
+    until(lambda: not visitor.read("#day"))
 
 
 def test_admin_can_remove_a_dead_machine(visitor: Visitor, start: Start, tmp_path: Path) -> None:
@@ -383,7 +406,7 @@ def test_admin_can_remove_a_dead_machine(visitor: Visitor, start: Start, tmp_pat
     def log_in(password: str) -> None:
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
-        visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
+        enter_password(visitor, password)
         until(lambda: "web-3 is down." in visitor.read("#notices"))
         assert "of 6 machines" in visitor.read("#headline")
         assert not visitor.read("#forget")
@@ -431,9 +454,9 @@ def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_p
     def log_in(password: str) -> None:
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
-        visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
+        enter_password(visitor, password)
         visitor.until("#alerting", "Notifications")
-        visitor.driver.find_element(By.CSS_SELECTOR, "#alerting summary").click()
+        visitor.click("#alerting summary")
         visitor.until("#alerting ul", "No channels yet")
 
     log_in("reader")
@@ -453,16 +476,18 @@ def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_p
     for name, words in {"rule": "memory_full", "above": "90", "nodes": "db-*"}.items():
         visitor.driver.find_element(By.NAME, name).send_keys(words)
     visitor.press("Save rule")
+    until_rule_form_closes(visitor)
     until(
         lambda: (
             "warning: memory is 90% or above, for 5 min (db-*)"
             in visitor.read("#alerting").replace("\n", " ")
         )
     )
-    visitor.driver.find_element(By.XPATH, "//li[contains(., 'db-*')]/button[.='Edit']").click()
+    visitor.click("//li[contains(., 'db-*')]/button[.='Edit']", By.XPATH)
     assert visitor.driver.find_element(By.NAME, "nodes").get_property("value") == "db-*"
     visitor.driver.find_element(By.NAME, "severity").send_keys("critical")
     visitor.press("Save rule")
+    until_rule_form_closes(visitor)
     until(lambda: "critical: memory is 90% or above, for 5 min (db-*)" in visitor.read("#alerting"))
     visitor.press("Add rule")
     for colours in ("light", "dark"):
@@ -525,7 +550,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.emulate("light", **PHONE)
     visitor.open("/")
     visitor.until("#session", "Log in as admin")
-    visitor.driver.find_element(By.CSS_SELECTOR, "#session a").click()
+    visitor.click("#session a")
     visitor.until("#hint", "Enter the read-only password")
     visitor.driver.find_element(By.NAME, "password").send_keys(
         f"{derive_token(key, Permission.COMMAND)}\n"
@@ -538,9 +563,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
         )
     )
     visitor.keep("admin-phone-list")
-    visitor.driver.find_element(
-        By.XPATH, "//ul[@id='notices']/li[contains(., '/srv/films')]/button"
-    ).click()
+    visitor.click("//ul[@id='notices']/li[contains(., '/srv/films')]/button", By.XPATH)
     until(lambda: "1 day" in visitor.read("#silence") and "3.9 TB of 4 TB" in visitor.read("#one"))
     for colours in ("light", "dark"):
         visitor.emulate(colours, **PHONE)
@@ -565,9 +588,9 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     }
     assert (silenced["/srv/films"], silenced["/srv/photos"]) == (True, False)
 
-    visitor.driver.find_element(By.ID, "back").click()
+    visitor.click("#back")
     visitor.until("#invite", "Add a machine")
-    visitor.driver.find_element(By.CSS_SELECTOR, "#invite summary").click()
+    visitor.click("#invite summary")
     visitor.press("Create invitation")
     # This agent gossips on loopback, where no other machine can reach it.
     visitor.until("#invite [role=alert]", "That did not work")

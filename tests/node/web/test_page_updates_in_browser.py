@@ -6,7 +6,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
-from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.page_browser import is_listening, log_in_as_admin, until_rule_form_closes
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
@@ -102,7 +102,7 @@ def test_values_stay_under_their_headings_when_metrics_change(visitor, demo):
         for (const node of json.nodes) node.values.unshift([1, 0, 2]);""",
     )
     visitor.until("#metrics", "Blog\nfailing")
-    find(visitor, "#back").click()
+    visitor.click("#back")
     until(lambda: "failing" in visitor.read("#machines tbody"))
 
 
@@ -125,8 +125,14 @@ def test_pointing_at_a_value_shows_its_error_bound(visitor, demo):
     visitor.open("/#find=gateway")
     visitor.until("#found", "1 found")
     row = find(visitor, "#machines tbody tr:not([hidden])")
-    ActionChains(visitor.driver).move_to_element(row.find_element(By.TAG_NAME, "td")).perform()
-    until(lambda: row.get_attribute("title").startswith("between "))
+    cell = row.find_element(By.TAG_NAME, "td")
+
+    def point_at_value():
+        ActionChains(visitor.driver).move_to_element(cell).perform()
+        return row.get_attribute("title")
+
+    # The pointer misses if a new notice moves the table at that moment.
+    until(lambda: point_at_value().startswith("between "))
 
 
 def test_sizes_are_rounded_up_to_the_next_prefix(visitor, demo):
@@ -149,7 +155,7 @@ def test_links_with_unknown_names_or_invalid_options(visitor, demo):
         visitor.open(f"/#{kind}=gone")
         visitor.until("#lead", f"There is no such {kind}.")
         assert visitor.read("#headline") == "gone"
-    find(visitor, "#back").click()
+    visitor.click("#back")
     until(lambda: "machines" in visitor.read("#headline"))
 
     visitor.open("/#machine=web-1&span=soon")
@@ -188,7 +194,7 @@ def test_read_only_commands_follow_the_check_and_report_a_failed_copy(visitor, d
     edit_responses(visitor, "?once", "for (const check of json.checks) check.paused = true;")
     visitor.until("#check code", "priomon check resume blog")
     visitor.driver.execute_script("document.execCommand = () => false")
-    find(visitor, "#check .actions button").click()
+    visitor.click("#check .actions button")
     visitor.until("#check .actions button", "Could not copy")
 
 
@@ -196,10 +202,11 @@ def test_refreshes_keep_the_focus_and_typed_text(visitor, demo, key):
     log_in_as_admin(visitor, key)
     visitor.until("#notices", "web-3 is down.")
     assert find(visitor, "#notices button").accessible_name == "Silence: web-3 is down."
-    find(visitor, "#alerting summary").click()
+    visitor.click("#alerting summary")
     visitor.until("#alerting ul", "No channels yet")
     find(visitor, "[name=add]").send_keys(f"http://127.0.0.1:{free_port()}/\n")
     visitor.until("#alerting ul", "http 127.0.0.1")
+    until(lambda: not find(visitor, "[name=add]").get_property("value"))  # the form is reset last
     find(visitor, "[name=add]").send_keys("unfinished")
 
     for selector in ("#alerting ul button", "#alerting ul:last-of-type button"):
@@ -218,7 +225,7 @@ def test_refreshes_keep_the_focus_and_typed_text(visitor, demo, key):
 
     # The demo agent is on loopback and refuses to invite, so the response is replaced.
     edit_responses(visitor, "v1/invitations", "json.invitation = { line: 'priomon join' };")
-    find(visitor, "#invite summary").click()
+    visitor.click("#invite summary")
     visitor.press("Create invitation")
     visitor.until("#invite code", "priomon join")
     assert focused(visitor).text == "Copy"
@@ -226,18 +233,19 @@ def test_refreshes_keep_the_focus_and_typed_text(visitor, demo, key):
 
 def test_editing_a_rule_changes_only_the_edited_fields(visitor, demo, key):
     def edit(rule):
-        visitor.driver.find_element(By.XPATH, f"//li[b='{rule}']/button[.='Edit']").click()
+        visitor.click(f"//li[b='{rule}']/button[.='Edit']", By.XPATH)
 
     def type_into(name, text):
         find(visitor, f"[name={name}]").send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.DELETE, text)
 
     log_in_as_admin(visitor, key)
     visitor.until("#alerting", "Notifications")
-    find(visitor, "#alerting summary").click()
+    visitor.click("#alerting summary")
     visitor.until("#alerting ul", "No channels yet")
 
     edit("away")
     type_into("for", "30m\n")
+    until_rule_form_closes(visitor)
     until(lambda: "has not come back, for 30 min" in visitor.read("#alerting"))
     assert requests_to(visitor, "v1/alerts/rules")[-1]["body"] == {"rule": "away", "for": "30m"}
     assert visitor.read("#alerting").count("has not come back") == 1  # the default is overridden

@@ -15,7 +15,7 @@ from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from tests.support.browser import Visitor
 from tests.support.certificates import Authority
-from tests.support.page_browser import Start
+from tests.support.page_browser import Start, enter_password, ignore_host_usage
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
@@ -118,6 +118,7 @@ def test_page_works_through_a_proxy(
         "-m",
         "priomon_node",
         "run",
+        *ignore_host_usage(tmp_path),
         "--key-file",
         str(tmp_path / "key"),
         "--seeds",
@@ -140,7 +141,7 @@ def test_page_works_through_a_proxy(
             stranger.request("GET", "/v1/nodes", "nodes")
 
     visitor.open(path)
-    visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
+    enter_password(visitor, password)
     visitor.until("#headline", "This machine is fine")
     visitor.driver.execute_script("window.unchanged = true")
     start(*agent, "b", "--bind", "127.0.0.1:0", "--http", "off")
