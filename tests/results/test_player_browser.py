@@ -25,6 +25,17 @@ faults:
   - {kind: crash, at: 25 s, nodes: 1}
 workload: {kind: synthetic}
 """
+# Stops the frame clock once the player has passed 0.5 s, until `holdsClock` is cleared. The player
+# would otherwise reach the next chapter less than two seconds later.
+HOLD_CLOCK_SCRIPT = """{
+  window.holdsClock = true;
+  const requestFrame = requestAnimationFrame;
+  let clock = 0;
+  window.requestAnimationFrame = (draw) => requestFrame((now) => {
+    if (!(holdsClock && window.player?.time > 0.5)) clock = now;
+    draw(clock);
+  });
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -54,11 +65,15 @@ def open_page(page: Visitor, motion: str = "no-preference", colours: str = "ligh
 
 
 def test_player_autoplays_and_responds_to_the_keyboard(page: Visitor) -> None:
+    page.driver.execute_cdp_cmd(
+        "Page.addScriptToEvaluateOnNewDocument", {"source": HOLD_CLOCK_SCRIPT}
+    )
     open_page(page)
     time = "return player.time"
     WebDriverWait(page.driver, WAIT_SECONDS).until(lambda driver: driver.execute_script(time) > 0.5)
     page.strike(" ")
     assert page.driver.execute_script("return player.isPlaying") is False
+    page.driver.execute_script("holdsClock = false")
     before = page.driver.execute_script(time)
     page.strike(Keys.ARROW_RIGHT)
     assert page.driver.execute_script(time) == pytest.approx(before + 0.4)

@@ -16,6 +16,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from tests.support.browser import NOT_FOUND, PHONE, Visitor
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
 
@@ -30,6 +31,7 @@ gossip: {{period: 500 ms, sealed: true}}
 workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 500 ms, spread_every: 500 ms}}
 """
+LONG_RUN = "duration=10 min"  # for tests that act while the run is in progress
 
 
 @pytest.fixture(scope="module")
@@ -77,26 +79,8 @@ def test_user_can_start_a_run_and_open_its_report_in_the_browser(
         assert "Four nodes for the browser tests." in visitor.read("fieldset")
         assert "real agents start with no state" in visitor.read(".problems")
         visitor.keep("start")
-        first = visitor.driver.current_window_handle
-        visitor.driver.switch_to.new_window("tab")
-        visitor.open("/start")
-        second = visitor.driver.current_window_handle
-        visitor.driver.switch_to.window(first)
         visitor.press("Start")
         visitor.until("#title", "four")
-
-        visitor.driver.switch_to.window(second)  # this tab still shows the form
-        visitor.press("Start")
-        visitor.until("h1", "Conflict")
-        assert (
-            visitor.read("[role=alert]")
-            == "four is already running; stop it, or wait for it to finish"
-        )
-        visitor.keep("start-again")
-        (complaint,) = visitor.complaints()
-        assert "status of 409" in complaint
-
-        visitor.driver.switch_to.window(first)
         visitor.until("#coverage", "100%")
         visitor.keep("live")
         visitor.until("#phase", "Complete")
@@ -114,10 +98,34 @@ def test_user_can_start_a_run_and_open_its_report_in_the_browser(
         visitor.driver.back()
         visitor.until("#phase", "Complete")
         visitor.press("Comparison")
-        assert "bytes per node" in visitor.read("table")
+        until(lambda: "bytes per node" in visitor.read("table"))  # the live page has a table too
         assert visitor.pictures() > 3
         visitor.keep("comparison")
         assert visitor.complaints() == []
+
+
+def test_second_start_is_refused_during_a_run(user: Visitor) -> None:
+    user.open("/start")
+    first = user.driver.current_window_handle
+    user.driver.switch_to.new_window("tab")
+    user.open("/start")
+    second = user.driver.current_window_handle
+    user.driver.switch_to.window(first)
+    user.driver.find_element(By.ID, "set").send_keys(LONG_RUN)
+    user.press("Start")
+    user.until("#phase", "Running the scenario on real agents")
+
+    user.driver.switch_to.window(second)  # this tab still shows the form
+    user.press("Start")
+    user.until("h1", "Conflict")
+    assert user.read("[role=alert]") == "four is already running; stop it, or wait for it to finish"
+    user.keep("start-again")
+    (complaint,) = user.complaints()
+    assert "status of 409" in complaint
+
+    user.driver.switch_to.window(first)
+    user.press("Stop")
+    user.until("#phase", "Stopped")
 
 
 def test_run_can_be_started_and_stopped_by_keyboard(user: Visitor) -> None:
@@ -126,6 +134,7 @@ def test_run_can_be_started_and_stopped_by_keyboard(user: Visitor) -> None:
     user.tab_to("Start")  # in the navigation
     user.strike(Keys.ENTER)
     user.until("h1", "Start a run")
+    user.driver.execute_script("document.getElementById('set').value = arguments[0]", LONG_RUN)
     user.tab_to("Start")  # in the navigation again
     user.tab_to("Start")  # the form's button
     user.keep("keyboard")
@@ -179,7 +188,7 @@ def test_dead_agent_and_lost_connection_are_shown(
     with orchestrating(folder, "--results", "deadly") as process:
         visitor.site = f"http://127.0.0.1:{process.port}"
         visitor.open("/start")
-        visitor.driver.find_element(By.ID, "set").send_keys("duration=10 min")
+        visitor.driver.find_element(By.ID, "set").send_keys(LONG_RUN)
         visitor.press("Start")
         visitor.until("#coverage", "100%")
         agents = psutil.Process(process.pid).children()
@@ -187,9 +196,8 @@ def test_dead_agent_and_lost_connection_are_shown(
         visitor.until("#answering", "3 of 4")
         assert " (silent)" in visitor.read("#nodes tr.silent")
         visitor.until("#coverage", "100%")  # among the remaining nodes
-        assert re.search(
-            r"node\d at 127.0.0.1:\d+ has not responded for \d s", visitor.read("#log")
-        )
+        logged = r"node\d at 127.0.0.1:\d+ has not responded for \d+ s"
+        until(lambda: re.search(logged, visitor.read("#log")))  # it may come in a later update
         visitor.keep("silent")
         assert visitor.complaints() == []
         process.kill()
