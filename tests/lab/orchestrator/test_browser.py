@@ -32,6 +32,16 @@ workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 500 ms, spread_every: 500 ms}}
 """
 LONG_RUN = "duration=10 min"  # for tests that act while the run is in progress
+# Holds back the page's first response until the test calls `releaseResponse`.
+HOLD_RESPONSE_SCRIPT = """{
+  const originalFetch = fetch;
+  window.fetch = async (...request) => {
+    window.fetch = originalFetch;
+    const response = await originalFetch(...request);
+    await new Promise((resolve) => (window.releaseResponse = resolve));
+    return response;
+  };
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -144,6 +154,22 @@ def test_run_can_be_started_and_stopped_by_keyboard(user: Visitor) -> None:
     user.strike(Keys.ENTER)
     user.until("#phase", "Stopped")
     assert user.complaints() == []
+
+
+def test_slow_response_does_not_hide_the_end_of_a_run(user: Visitor) -> None:
+    user.driver.execute_cdp_cmd(
+        "Page.addScriptToEvaluateOnNewDocument", {"source": HOLD_RESPONSE_SCRIPT}
+    )
+    user.open("/start")
+    user.driver.execute_script("document.getElementById('set').value = arguments[0]", LONG_RUN)
+    user.press("Start")
+    user.until("#phase", "Running the scenario on real agents")
+    until(lambda: user.evaluate("return Boolean(window.releaseResponse)"))
+    urlopen(Request(f"{user.site}/stop", method="POST")).close()  # the button would reload the page
+    user.until("#phase", "Stopped")
+    user.driver.execute_script("releaseResponse()")
+    user.until("#connection", "connected")  # the page has handled the response
+    assert user.read("#phase") == "Stopped"
 
 
 @pytest.mark.usefixtures("finished")

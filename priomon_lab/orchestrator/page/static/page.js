@@ -20,6 +20,7 @@ const PHASES = {
 const byId = (id) => document.getElementById(id);
 let runNumber = null;
 let source = null;
+let lastEvent = null;
 let retryTimer = null;
 let views = null;
 
@@ -144,10 +145,14 @@ function showConnection(text, isLost) {
 }
 
 async function refresh() {
+  const eventBefore = lastEvent;
   const answer = await fetch("/api/state", { headers: { accept: "application/json" } });
   if (answer.status === 401) location.assign("/login");
   if (!answer.ok) throw new Error((await answer.json()).error);
-  showFullState(await answer.json());
+  const state = await answer.json();
+  // The response may predate an event that arrived meanwhile, and no event follows a run's last.
+  if (lastEvent !== eventBefore && lastEvent.phase !== state.phase) await refresh();
+  else showFullState(state);
 }
 
 function disconnect() {
@@ -173,6 +178,7 @@ function connect() {
   stream.onerror = onLost;
   stream.addEventListener("state", (event) => {
     const state = JSON.parse(event.data);
+    lastEvent = state;
     const needsFullState =
       state.number !== runNumber || (state.nodes.length > 0 && !views?.topology.graph);
     if (needsFullState) refresh().catch(onLost);
