@@ -184,9 +184,9 @@ def event_stream(events: EventSource) -> Stream:
             yield ": connected\n\n"
             while True:
                 try:
-                    number, kind, fields = await asyncio.wait_for(
-                        subscription.get(), HEARTBEAT_SECONDS
-                    )
+                    # In Python 3.11, `wait_for` ignores a cancellation if an event is ready.
+                    async with asyncio.timeout(HEARTBEAT_SECONDS):
+                        number, kind, fields = await subscription.get()
                     yield f"id: {number}\nevent: {kind}\ndata: {fields}\n\n"
                 except TimeoutError:
                     yield ": alive\n\n"

@@ -480,6 +480,25 @@ def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) 
     assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 1}
 
 
+def test_stream_ends_if_a_burst_of_events_overflows_its_queue(virtual_loop: Any) -> None:
+    events, sent = EventSource(limit=3), list[Any]()
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        sent.append(message)
+
+    async def scenario() -> bool:
+        stream = streams.event_stream(events)
+        streaming = asyncio.ensure_future(stream({"headers": []}, asyncio.Future, send))
+        await asyncio.sleep(1)
+        for _ in range(4):
+            events.publish("tick")
+        await asyncio.sleep(1)
+        return streaming.done()
+
+    assert virtual_loop.run_until_complete(scenario())
+    assert not sent[-1].get("more_body")
+
+
 def test_idle_stream_sends_heartbeats(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(streams, "HEARTBEAT_SECONDS", 0.001)
 
