@@ -106,8 +106,8 @@ def terminal() -> Iterator[Open]:
 
 
 @contextmanager
-def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
-    """Serve only /v1/overview, and yield the port."""
+def agent(overview: dict[str, Any], port: int) -> Iterator[None]:
+    """Serve only /v1/overview."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -125,7 +125,7 @@ def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
     with ThreadingHTTPServer(("127.0.0.1", port), Handler) as server:
         thread = Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
-        yield server.server_port
+        yield
         server.shutdown()
         thread.join(WAIT_SECONDS)
 
@@ -133,28 +133,29 @@ def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
 def test_screen_survives_suspend_resize_and_agent_restart(
     terminal: Open, make_overview: Make
 ) -> None:
-    overview = make_overview(200)
-    with agent(overview) as port:
+    overview, port = make_overview(200), free_port()
+    with agent(overview, port):
         shell = (
             'set -m; "$@"; echo stopped; read typed; test "$typed" = "a line" && fg; '
             'echo "ended $?"'
         )
         screen = terminal("sh", "-c", shell, "sh", *TOP, PRIOMON_URL=f"http://127.0.0.1:{port}")
         screen.shows("198 of 200 machines are fine")
-        assert screen.text[-1].endswith("1 to 17 of 200")
+        # A frame can arrive in several parts.
+        until(lambda: screen.text[-1].endswith("1 to 17 of 200"))
         screen.press("/b-15\x1b[B\r")
         screen.shows("/b-15 11 of 200 machines")
         screen.press("\x1a")
         screen.shows("stopped")
         screen.press("a line\r")  # a shell can read it only if the terminal is sane
         screen.resize(100, 30)
-        screen.shows("/b-15 11 of 200 machines")
-        assert "/b-15" in screen.text[-1]
+        # A frame of the old size may come first.
+        until(lambda: "/b-15 11 of 200 machines" in screen.text[-1])
     screen.shows("no agent is responding at")
     overview["headline"] = "All is well again"
     with agent(overview, port):
         screen.shows("All is well again")
-        assert not [line for line in screen.text if "no updates" in line]
+        until(lambda: not any("no updates" in line for line in screen.text))
         screen.press("q")
         screen.shows("ended 0")
     assert termios.tcgetattr(screen.end) == screen.modes
@@ -183,7 +184,9 @@ def test_top_prints_once_without_a_terminal(still_agent: Callable[..., Any]) -> 
         assert alone.stdout == run("top", "--once", "--url", service.url).stdout
 
 
-def test_default_view_shows_this_machine_without_an_agent() -> None:
+def test_default_view_shows_this_machine_without_an_agent(monkeypatch: pytest.MonkeyPatch) -> None:
+    # The test machine's memory or disk may be nearly full.
+    monkeypatch.setattr("priomon_node.top.this_machine.BUILT_IN_RULES", ())
     shown = CliRunner(env={"PRIOMON_URL": f"http://127.0.0.1:{free_port()}"}).invoke(main).stdout
     assert "This machine is fine" in shown
     assert "`priomon up`" in shown
