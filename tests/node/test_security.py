@@ -531,6 +531,7 @@ def test_log_escapes_control_characters(monkeypatch) -> None:
 @pytest.fixture
 def service(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) -> Iterator[Service]:
     """Serve an agent that knows idle machines with hostile names, and the busy web-1."""
+    monkeypatch.setattr("priomon_node.cli.common.COMPLETION_TIMEOUT_SECONDS", WAIT_SECONDS)
     agent = still_agent()
     for name in [*HOSTILE_NAMES, "web-1"]:
         agent.add_node(

@@ -369,6 +369,7 @@ def test_startup_banner_trusts_the_agents_own_certificate_regardless_of_host_nam
 def test_completion_uses_ca_file_from_environment(
     agent: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("priomon_node.cli.common.COMPLETION_TIMEOUT_SECONDS", WAIT_SECONDS)
     authority, parameter = Authority(tmp_path), cast(Any, None)
     with Service(
         agent, None, Certificate(authority.certificate, authority.key)
@@ -469,6 +470,7 @@ def test_client_subcommands_do_not_import_the_server() -> None:
 def test_shell_completion_lists_only_shell_safe_machine_names(
     service: Service, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("priomon_node.cli.common.COMPLETION_TIMEOUT_SECONDS", WAIT_SECONDS)
     monkeypatch.setenv("PRIOMON_URL", service.url)
     parameter: Any = None
     # "a/b c" is left out, because a shell would misread it.

@@ -10,13 +10,13 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BATTERY, GPU, LOAD, TEMPERATURE
-from priomon_node.concurrency import TimedWorker
 from priomon_node.measure import Collector, Value
 from priomon_node.measure import samples as frame
 from priomon_node.measure.samples import Machine
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
 from tests.support.waiting import until
+from tests.support.workers import OneTimeoutWorker
 
 
 class Kernel(Collector):
@@ -103,7 +103,7 @@ def test_only_collectors_of_wanted_metrics_are_read(machine: Machine) -> None:
 def test_hanging_collector_does_not_block_others(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(machine, "_worker", TimedWorker(0.2))
+    monkeypatch.setattr(machine, "_worker", OneTimeoutWorker("Card", 0.2))
     machine.read(SECOND, {"temperature", *ALL})
     assert machine.missing == {"temperature": "it does not answer within 0.2 s"}
     assert machine.values["battery"] == 1

@@ -13,13 +13,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from priomon_node.concurrency import TimedWorker
 from priomon_node.logs import Log
 from priomon_node.measure import AccessDenied, samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, group_mount_points, parse_mounts
 from priomon_node.settings.agent import AgentSettings
 from tests.support.fake_sysfs import WriteFiles
 from tests.support.waiting import until
+from tests.support.workers import OneTimeoutWorker
 
 KINDS = (
     "nodev\tsysfs\nnodev\ttmpfs\nnodev\toverlay\nnodev\tnfs4\nnodev\tfuse\n\text4\n\txfs\n"
@@ -257,14 +257,15 @@ def test_hanging_file_system_is_waited_for_only_once(
         return disks.ask(path)
 
     monkeypatch.setattr(storage, "stat_filesystem", ask)
-    monkeypatch.setattr(disks.storage, "_worker", TimedWorker(0.2))
+    monkeypatch.setattr(disks.storage, "_worker", OneTimeoutWorker("/", 0.2))
     assert disks.storage.read(0) == {
         "/": "it does not answer within 0.2 s",
         "storage_var": 30,
         "storage": 30,
     }
     assert disks.storage.read(0) == {"/": "it does not answer", "storage_var": 30, "storage": 30}
-    assert asked == ["/", "/var", "/var"]
+    until(lambda: "/" in asked)  # its thread may start only after the timeout
+    assert sorted(asked) == ["/", "/var", "/var"]
     repaired.set()
     until(lambda: "/" not in disks.storage.read(0))
     assert disks.storage.read(0) == {"storage_rootfs": 20, "storage_var": 30, "storage": 30}
