@@ -27,6 +27,7 @@ from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
 from priomon_node.network.udp import UdpTransport
+from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
@@ -70,7 +71,8 @@ class Cluster:
         """Start an agent on a free port."""
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         bound = socket.socket(family, socket.SOCK_DGRAM)
-        bound.bind((host, 0))
+        # Port 0 could yield the port of a stopped agent, to which its peers still send.
+        bound.bind((host, free_port()))
         address = Address(*bound.getsockname()[:2])
         peers = Peers([address], [agent.identity.address for agent in self.agents[:1]])
         await peers.resolve(resolve_literal)
@@ -210,16 +212,19 @@ def test_every_strategy_spreads_changes_and_departures(strategy: str) -> None:
 @pytest.mark.verify
 def test_different_strategies_interoperate_and_are_reported_once() -> None:
     async def scenario(cluster: Cluster) -> None:
+        values = list(VALUES)
         for name in STRATEGIES.built_in:
-            await cluster.start(name, strategy=name)
+            await cluster.start(name, values=values, strategy=name)
         await cluster.until(
             lambda: all(knows_all(agent, [*STRATEGIES.built_in]) for agent in cluster.agents)
         )
-        await cluster.until(
-            lambda: all(
-                agent.counters["peers_of_other_strategies"] == 2 for agent in cluster.agents
-            )
-        )
+
+        def have_all_reported() -> bool:
+            # Keep the values changing: `rumor` is recognizable only while it exchanges updates.
+            values[0] = 10.0 * (cluster.agents[0].counters["samples"] % 10)
+            return all(agent.counters["peers_of_other_strategies"] == 2 for agent in cluster.agents)
+
+        await cluster.until(have_all_reported)
         heard = sum(agent.counters["datagrams_received"] for agent in cluster.agents)
         await cluster.until(
             lambda: (

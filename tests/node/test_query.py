@@ -30,6 +30,8 @@ from priomon_node.web.streams import EventSource
 from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
+# Each agent samples only once. A later sample would republish its values as a new version.
+SAMPLE_INTERVAL = 86_400 * SECOND
 
 
 async def resolve_literal(seed: Address) -> Sequence[Address]:
@@ -60,7 +62,7 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
                 "test",
                 peers,
                 lambda _, values=values: values,  # type: ignore[misc]
-                SECOND,
+                SAMPLE_INTERVAL,
                 None,
                 lambda *_, **__: None,
                 Random(i),
