@@ -88,13 +88,20 @@ class Worker:
         """
         if self._is_busy:
             raise OSError(EBUSY, _STILL_HANGING)
-        future = self.submit(work)
-        self._is_busy = True
-        future.add_done_callback(self._mark_idle)
-        return await asyncio.wrap_future(future)
 
-    def _mark_idle(self, _: Future[Any]) -> None:
-        self._is_busy = False
+        def run() -> Result:
+            try:
+                return work()
+            finally:
+                self._is_busy = False  # before the caller can see the result and call again
+
+        self._is_busy = True
+        try:
+            future = self.submit(run)
+        except BaseException:
+            self._is_busy = False
+            raise
+        return await asyncio.wrap_future(future)
 
     def submit(self, work: Callable[[], Result]) -> Future[Result]:
         """Queue `work` and return its future. Raises `OSError` if the thread cannot be started."""
