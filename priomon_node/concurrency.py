@@ -274,7 +274,8 @@ async def _run_command(
         process = await starting
         kill()
         with suppress(TimeoutError):  # pipes close only after they have been read to the end
-            await asyncio.wait_for(process.communicate(), KILL_TIMEOUT_SECONDS)
+            # Before Python 3.11.3, `asyncio.timeout` does not work in a cancelled task.
+            await asyncio.wait_for(process.communicate(), KILL_TIMEOUT_SECONDS)  # noqa: TID251
         # A child that has left the process group may hold the pipes open forever.
         process._transport.close()  # type: ignore[attr-defined]
         if process.returncode is not None:

@@ -205,7 +205,8 @@ class Program:
             announced = await self._resolve_advertised(settings.advertise)
         else:
             with suppress(TimeoutError):
-                await asyncio.wait_for(peers.resolve(lookup), SEED_LOOKUP_TIMEOUT_SECONDS)
+                async with asyncio.timeout(SEED_LOOKUP_TIMEOUT_SECONDS):
+                    await peers.resolve(lookup)
             loopback = Address(LOOPBACK_HOSTS[family(bound)], bound.port)
             announced = self.own_address.find(peers.list) or loopback
         peers.set_own_addresses(bound, bound, announced)

@@ -161,7 +161,8 @@ async def look_up_seeds(agent: AgentView, log: Log) -> None:
             log.warning("seed does not resolve", seed=str(seed), advice="trying again")
         interval = LOOKUP_INTERVAL_ALONE_SECONDS if agent.is_alone else LOOKUP_INTERVAL_SECONDS
         with suppress(TimeoutError):
-            await asyncio.wait_for(peers.seeds_changed.wait(), interval)
+            async with asyncio.timeout(interval):
+                await peers.seeds_changed.wait()
 
 
 class PeerClient:

@@ -184,7 +184,6 @@ def event_stream(events: EventSource) -> Stream:
             yield ": connected\n\n"
             while True:
                 try:
-                    # In Python 3.11, `wait_for` ignores a cancellation if an event is ready.
                     async with asyncio.timeout(HEARTBEAT_SECONDS):
                         number, kind, fields = await subscription.get()
                     yield f"id: {number}\nevent: {kind}\ndata: {fields}\n\n"
