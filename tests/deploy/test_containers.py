@@ -70,7 +70,8 @@ class Project:
             flags=re.M,
         )
         assert changes == 2
-        scenario.write_text(text)
+        # An agent whose snapshot is late by `spread_every` (100 ms by default) counts as down.
+        scenario.write_text(text + "\nmeasure: {spread_every: 900 ms}\n")
         (folder / "results").mkdir()
         if os.geteuid() == 0:
             os.chown(folder / "results", OWNER, OWNER)
@@ -134,6 +135,12 @@ def start(seed: int, *settings: str) -> int:
             return error.code
 
 
+def last_run_has_full_coverage(database: Path) -> bool:
+    """Return whether the last run has committed a row in which all nodes know each other."""
+    with Store(database, readonly=True) as store:
+        return 1 in store.rows(store.runs()[-1].id, "sample")["coverage"]
+
+
 def test_compose_from_up_to_down(project: Project) -> None:
     results = project.folder / "results/live10"
     project.compose("up", "--detach", "--build", "--scale", "node=4")
@@ -155,15 +162,16 @@ def test_compose_from_up_to_down(project: Project) -> None:
     }
 
     project.compose("up", "--detach", "--scale", "node=6")
-    assert start(2, "nodes=6", "duration=25 s", "detection.detector=swim") == 202
-    assert start(3) == 409
-    nodes = until(lambda: state()["coverage"] == 1.0 and state()["nodes"])
+    # Compose is slow, and the agents need the time of the run to detect the killed node.
     addresses = {
         net["IPAddress"]: container["Id"]
         for container in project.containers("node")
         for name, net in container["NetworkSettings"]["Networks"].items()
         if name.endswith("_control")
     }
+    assert start(2, "nodes=6", "duration=25 s", "detection.detector=swim") == 202
+    assert start(3) == 409
+    nodes = until(lambda: state()["coverage"] == 1.0 and state()["nodes"])
     taking_part = [addresses[node["agent"].partition(":")[0]] for node in nodes]
     assert len(set(taking_part)) == 6
     victim = nodes[1]["name"]
@@ -201,8 +209,8 @@ def test_compose_from_up_to_down(project: Project) -> None:
     )  # the agents gossip normally again after the run
 
     assert start(4, "nodes=5", "duration=10 min") == 202
-    reached = until(lambda: (now := state())["coverage"] == 1.0 and now["t_seconds"])
-    until(lambda: state()["t_seconds"] >= reached + 3)  # rows are committed about once a second
+    until(lambda: state()["coverage"] == 1.0)  # the new run is now the last one in the database
+    until(lambda: last_run_has_full_coverage(results / "live10.db"))
     (orchestrator,) = project.containers("orchestrator")
     run("docker", "kill", orchestrator["Id"])
     with Store(results / "live10.db") as store:  # the next writer finds what was abandoned
