@@ -130,9 +130,11 @@ def test_debian_packages_leave_nothing_behind(tmp_path: Path) -> None:
     architecture = run("dpkg", "--print-architecture", folder=tmp_path).strip()
     isolated = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
     trial = [*isolated, "bash", "-euc", TRIAL, str(tmp_path), package(f"_{architecture}.deb")]
+    # The agent sees the test machine's swap, and is not "fine" if that is full.
+    environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "PRIOMON_DISABLE": "swap"}
     done = subprocess.run(
         trial,
-        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"} | NO_INSPECTION,
+        env=environment | NO_INSPECTION,
         capture_output=True,
         text=True,
         timeout=WAIT_SECONDS,

@@ -39,6 +39,7 @@ def cluster(request, tmp_path_factory):
             "page": {"check": f"{linux.url}/healthz"},
             "port": {"check": f"127.0.0.1:{free_port()}"},
         },
+        "scope": "machine",  # like psutil, ignore the memory limit of a container
         "check_networks": "loopback",
         "alerts": {"long_queue": {"metric": "queue", "above": 100, "for": "0 s"}},
         "notify": [f"http://{webhook.address}/hook"],  # the Linux agent has no channel
@@ -120,6 +121,7 @@ def test_agent_sends_an_alert(cluster):
 
 def test_page_and_prometheus_metrics_are_served(cluster):
     guest = cluster.guest
+    guest.until(lambda: guest.node("linux"))
     assert "uPlot" in guest.fetch("/static/vendor/uPlot.iife.min.js")
     assert "linux" in guest.fetch("/text")
     assert "\nprocess_resident_memory_bytes " in guest.fetch("/metrics")
@@ -127,6 +129,7 @@ def test_page_and_prometheus_metrics_are_served(cluster):
 
 def test_client_commands_work(cluster):
     guest = cluster.guest
+    guest.until(lambda: guest.node("linux"))
     assert "linux" in guest.priomon()
     assert "memory" in guest.priomon("history", "linux")
     assert "Settings reloaded" in guest.priomon("reload")
