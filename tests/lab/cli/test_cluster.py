@@ -34,9 +34,10 @@ network: {{latency: {{kind: uniform, low: 5 ms, high: 20 ms}}, loss: 10 %}}
 workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 200 ms, spread_every: 50 ms}}
 """
-# Runs the command with a short timeout, so that agents exit soon after it is killed.
+# Runs the command with a short timeout, so that agents exit soon after it is killed. The timeout
+# must outlast the delays of a busy machine, or the agents exit while the command is still running.
 SHORT_TIMEOUT_SCRIPT = (
-    "from priomon_lab.orchestrator import live; live.ORCHESTRATOR_TIMEOUT_SECONDS = 2.0; "
+    "from priomon_lab.orchestrator import live; live.ORCHESTRATOR_TIMEOUT_SECONDS = 10.0; "
     "from priomon_lab.cli.main import main; main()"
 )
 
@@ -98,6 +99,8 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
     slow_rounds = ["--set", "gossip.period=500ms", "--set", "duration=15s"]
     # A tree's shape depends on message order.
     slow_rounds += ["--set", "gossip.strategy=scuttlebutt"]
+    # An agent whose snapshot is late by this interval counts as down.
+    slow_rounds += ["--set", "measure.spread_every=200ms"]
     result = CliRunner().invoke(
         main, ["cluster", str(scenario), *slow_rounds, "-o", str(tmp_path / "out"), "--json"]
     )

@@ -17,6 +17,8 @@ from priomon_lab.orchestrator import agents as module
 from priomon_lab.orchestrator.agents import AgentError, find_agents
 from priomon_node.client import ClientError
 from priomon_sim.runner.experiment import InterruptedRunError
+from tests.support.ports import free_port
+from tests.support.waiting import WAIT_SECONDS
 
 TOKEN = "s3cret"
 Serve = Callable[..., Address]
@@ -50,6 +52,12 @@ def serving(status: dict[str, Any]) -> Iterator[Address]:
         thread.join()
 
 
+@pytest.fixture(autouse=True)
+def long_request_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Wait longer for each response, because most tests make only one attempt."""
+    monkeypatch.setattr(module, "REQUEST_TIMEOUT_SECONDS", WAIT_SECONDS)
+
+
 @pytest.fixture
 def agent() -> Iterator[Serve]:
     """Return a function that starts a fake agent and returns its HTTP address."""
@@ -61,9 +69,7 @@ def agent() -> Iterator[Serve]:
 
 def unused_address() -> Address:
     """Return a local address that nothing listens on."""
-    with socket.socket() as bound:
-        bound.bind(("127.0.0.1", 0))
-        return Address(*bound.getsockname())
+    return Address("127.0.0.1", free_port())
 
 
 def test_agents_are_sorted_by_name(agent: Serve) -> None:
