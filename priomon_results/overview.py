@@ -64,6 +64,12 @@ def sentences(run: Run) -> list[str]:
     if summary[BYTES_KEY] is not None:
         result.append(_traffic_sentence(run))
     result += _bottleneck_sentences(summary)
+    timers = summary.get("timers") or {}
+    if skipped := timers.get("skipped_snapshots"):
+        result.append(
+            f"The agents skipped {skipped:,} of their snapshots because they were late; "
+            "each agent's previous snapshot was used instead."
+        )
     if reason := overload_reason([summary]):
         result.append(f"This run is inconclusive: {reason}.")
     if examination := summary.get("examination"):

@@ -16,6 +16,8 @@ A trace is a list of entries. The first element of an entry is its type:
         `probe_every`, and null while the node is down.
     ["late", ns, delay]
         The probe at this time ran `delay` ns late, and no fault explains it.
+    ["skipped", ns, generation]
+        This generation was running, but its probe was too late to be taken.
     ["sampled", [value, ...]]
         A sample of the machine, if the assignment has no samples.
     ["over", ns, {...}]
@@ -24,7 +26,8 @@ A trace is a list of entries. The first element of an entry is its type:
         The final snapshot of the run, or null.
 
 Times are nanoseconds since the start of the run. A probe that is late by a whole interval or more
-is skipped.
+is skipped. It gets a "skipped" entry unless the node counts as down at that time: a fault had
+stopped or paused the node, or the process did not run for more than `MAX_STALL_NS`.
 """
 
 from __future__ import annotations
@@ -61,6 +64,9 @@ if TYPE_CHECKING:
 Sampler = Callable[[int], Sequence[float]]
 # A snapshot delayed by more than this is late. It is roughly the live scenarios' network latency.
 LATE_NS = 20_000_000
+# A process that stalls for longer counts as down for the whole stall, for example after SIGSTOP.
+# The orchestrator waits equally long for an agent that does not respond.
+MAX_STALL_NS = 3 * SECOND
 
 
 def replace_agent(program: Program, agent: Agent, transport: asyncio.DatagramTransport) -> None:
@@ -120,6 +126,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._node_indexes = {address: number for number, address in enumerate(assignment.nodes)}
         self._closed = False
         self._resumed_at = 0  # the end of the last pause fault
+        self._suspended_until = 0  # the end of the last stall that exceeded MAX_STALL_NS
         self._last_probe_at = max(0, self._assigned_at)
         self._pending_actions: deque[TimedAction] = deque(
             [(0, StartNode(assignment.node, 1)), *assignment.actions]
@@ -274,7 +281,9 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         delay = self.now() - due
         if delay > LATE_NS and due > self._resumed_at:
             self.trace.append(["late", due, delay])
-        if self.now() - due < min(assignment.follow_every, assignment.probe_every):
+        if delay > MAX_STALL_NS:
+            self._suspended_until = due + delay
+        if delay < min(assignment.follow_every, assignment.probe_every):
             state: dict[str, Any] | None
             if agent is None:
                 state = None
@@ -283,5 +292,31 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             else:
                 state = {"held": agent.known_versions()}
             self.trace.append(["look", due, state])
+        elif due > self._suspended_until:
+            generation = self._scheduled_generation(due)
+            if generation is not None:
+                self.trace.append(["skipped", due, generation])
         self._last_probe_at = due
         self._schedule_probe()
+
+    def _scheduled_generation(self, instant: int) -> int | None:
+        """Return the generation that should run at `instant`, or None if it is stopped or paused.
+
+        After a stall, overdue faults and probes run out of order, so the node's current state may
+        not be its state at `instant`.
+        """
+        generation: int | None = 1
+        is_paused = False
+        for when, action in self.assignment.actions:
+            if when > instant:
+                break
+            match action:
+                case StartNode():
+                    generation, is_paused = action.generation, False
+                case StopNode():
+                    generation = None
+                case PauseNode():
+                    is_paused = True
+                case ResumeNode():
+                    is_paused = False
+        return None if is_paused else generation

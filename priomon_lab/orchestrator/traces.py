@@ -1,8 +1,11 @@
 """Merges the agents' traces and feeds them to the observer in time order, like the simulator.
 
 A *probe* is a snapshot that every agent takes of its own state at a scheduled time. The probes for
-one time are complete once every responsive node has reported that time or a later one. A node that
-skipped a probe is treated as not running at that time.
+one time are complete once every responsive node has reported that time or a later one.
+
+A node that reports a probe as skipped was running, but its data for that time is missing. It stays
+live, keeps the versions and counters of its previous probe, and has no sample to measure errors
+against. A node that reports nothing for a time counts as down.
 
 Nodes take their probes a few milliseconds late, and not simultaneously. The origin's own probe
 defines what it had published. If another node took its probe later and holds a newer version, that
@@ -83,6 +86,8 @@ class TraceMerger:
         self._probed_slots = np.array(self._trace_slots)  # as of the last merged probe
         # For each node, time -> (slot, state).
         self._pending_probes: list[dict[int, tuple[int, Any]]] = [{} for _ in range(nodes)]
+        # For each node, time -> slot.
+        self._pending_skips: list[dict[int, int]] = [{} for _ in range(nodes)]
         self._reported_until = [0] * nodes
         # One row and one column per generation.
         self._versions: NDArray[np.int64] = np.zeros((origins, origins), np.int64)
@@ -98,6 +103,7 @@ class TraceMerger:
         self.merged_until = 0
         self._probe_count = 0
         self._late_probe_count = 0
+        self._skipped_probe_count = 0
         self._longest_delay = 0  # ns
         # Final snapshots only count once all earlier probes have been merged.
         self._is_drained = False
@@ -132,6 +138,13 @@ class TraceMerger:
                 case "late":
                     self._late_probe_count += 1
                     self._longest_delay = max(self._longest_delay, content[1])
+                case "skipped":
+                    self._skipped_probe_count += 1
+                    instant, generation = content
+                    self._reported_until[node] = instant
+                    if instant > self.merged_until:
+                        slots = self._generations.slots[node]
+                        self._pending_skips[node][instant] = slots[generation - 1]
                 case "look":
                     self._probe_count += 1
                     instant, state = content
@@ -161,8 +174,9 @@ class TraceMerger:
                 for node, until in enumerate(self._reported_until)
             ):
                 return
-            live = self._apply_probes(due)
-            cluster = self._cluster_snapshot(due, live)
+            probed = self._apply_probes(due)
+            skipped = self._apply_skips(due)
+            cluster = self._cluster_snapshot(due, probed, skipped)
             self._recorder.record_versions(
                 due, self._versions[np.ix_(self._probed_slots, self._recorder.tracks)]
             )
@@ -172,20 +186,20 @@ class TraceMerger:
                 self._dispatch_events(due)
                 observer.probe(cluster, self._truth, self.traffic())
                 self._recorder.record_snapshot(cluster, self._truth)
-                self._history.record(due, self._probed_slots[live].tolist(), self._snapshots)
+                self._history.record(due, self._probed_slots[probed].tolist(), self._snapshots)
             self.merged_until = due
 
     def _apply_probes(self, instant: int) -> NDArray[np.bool_]:
         """Merge the state reports (probes) for the time `instant` into the cluster state.
 
-        The result has one boolean per node. A node without a report counts as not running.
+        The result has one boolean per node, which is true if the node reported its state.
         """
-        live = np.zeros(len(self._pending_probes), np.bool_)
+        probed = np.zeros(len(self._pending_probes), np.bool_)
         for node, probes in enumerate(self._pending_probes):
             slot, state = probes.pop(instant, (0, None))
             if state is None:
                 continue
-            live[node] = True
+            probed[node] = True
             self._probed_slots[node] = slot
             if instant % self._probe_every == 0:
                 self._snapshots[slot] = state
@@ -199,7 +213,19 @@ class TraceMerger:
         for slot, (ended, snapshot) in self._last_snapshots.items():
             if ended <= instant:
                 self._snapshots[slot] = snapshot
-        return live
+        return probed
+
+    def _apply_skips(self, instant: int) -> NDArray[np.bool_]:
+        """Merge the skipped probes for `instant`, and return which nodes skipped theirs."""
+        skipped = np.zeros(len(self._pending_skips), np.bool_)
+        for node, skips in enumerate(self._pending_skips):
+            if instant not in skips:
+                continue
+            skipped[node] = True
+            self._probed_slots[node] = skips.pop(instant)
+            if instant % self._probe_every == 0:
+                self._truth[node] = np.nan  # peers may have newer values than the previous sample
+        return skipped
 
     def _record_live_count(self, node: int, live: int | None) -> None:
         """Record how many nodes a node considers alive. None means no failure detection."""
@@ -215,22 +241,26 @@ class TraceMerger:
             now, events, lambda slot: np.flatnonzero(self._versions[:, slot]).tolist()
         )
 
-    def _cluster_snapshot(self, instant: int, live: NDArray[np.bool_]) -> ClusterSnapshot:
+    def _cluster_snapshot(
+        self, instant: int, probed: NDArray[np.bool_], skipped: NDArray[np.bool_]
+    ) -> ClusterSnapshot:
         """Build a snapshot of the cluster from the latest generation of each node."""
         log, slots = self._publications, self._probed_slots
         published = count_published(log, instant)
         versions = self._versions[np.ix_(slots, slots)]
-        published[slots] = np.where(live, versions.diagonal(), published[slots])
+        published[slots] = np.where(probed, versions.diagonal(), published[slots])
         self._newest = np.maximum(self._newest, published)
         # An update published between the scheduled and the actual probe time has age zero.
         times = np.minimum(log.times, instant)
         publications = Publications(self._newest, times, log.last_change, log.levels).select(slots)
+        # A node has its own updates, even those published since its previous probe.
+        versions[skipped, skipped] = publications.newest[skipped]
         current_slots = slots.copy() if self._generations.has_restarts else None
         return ClusterSnapshot(
             instant,
             np.minimum(versions, publications.newest),
             publications,
-            live,
+            probed | skipped,
             current_slots,
             self._live_counts,
         )
@@ -264,12 +294,14 @@ class TraceMerger:
         """Return statistics on how late the agents took their scheduled snapshots.
 
         A very late snapshot is skipped, so there can be more late snapshots than recorded ones.
+        `skipped_snapshots` counts those of nodes that were running.
         """
         probes = max(1, self._probe_count, self._late_probe_count)
         return {
             "late_after_seconds": LATE_NS / 1e9,
             "late_share": self._late_probe_count / probes,
             "longest_delay_seconds": self._longest_delay / 1e9,
+            "skipped_snapshots": self._skipped_probe_count,
         }
 
     def check_invariants(self) -> CheckResult:

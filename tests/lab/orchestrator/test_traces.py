@@ -145,7 +145,7 @@ def test_traces_are_merged_only_up_to_the_time_that_all_nodes_have_reached() -> 
     run = Run()
     run.feed(0, published(1, 40), run.held(1, 1, 0))
     assert run.observer.follows == []
-    run.feed(1, run.held(2, 1, 0))  # it skipped the first probe
+    run.feed(1, run.held(2, 1, 0))  # it reported nothing for the first probe
     (first,) = run.observer.follows
     assert (first["now"], first["live"], first["newest"]) == (100, [True, False], [1, 0])
     assert run.traces.merged_until == 100
@@ -180,6 +180,24 @@ def test_unresponsive_node_is_skipped_and_counts_as_down() -> None:
     assert len(run.observer.follows) == 1
     run.feed(0, run.held(2, 1, 0))
     assert run.observer.follows[1]["live"] == [True, True]
+
+
+def test_node_that_skips_a_probe_stays_live_with_its_previous_versions() -> None:
+    run = Run()
+    run.feed(0, published(1, 10), run.probe(1, 1, 1), published(2, 550), ["skipped", 2 * PROBE, 1])
+    run.feed(1, published(1, 10), run.probe(1, 1, 1), published(2, 560), run.probe(2, 2, 2))
+    _, probe = run.observer.probes
+    assert (probe["live"], probe["versions"]) == ([True, True], [[2, 1], [2, 2]])
+    assert np.isnan(probe["truth"][0]).all()
+    assert run.record.probes[-1][1] == [1]  # the invariant checkers know that data is missing
+    assert run.traces.timers()["skipped_snapshots"] == 1
+
+
+def test_node_that_is_killed_after_skipping_a_probe_counts_as_down() -> None:
+    run = Run()
+    run.feed(0, ["skipped", FOLLOW, 1])
+    run.feed(1, run.held(1, 0, 0), run.held(2, 0, 0), silent=(0,))
+    assert [snapshot["live"] for snapshot in run.observer.follows] == [[True, True], [False, True]]
 
 
 def test_nothing_is_merged_while_all_nodes_are_unresponsive() -> None:

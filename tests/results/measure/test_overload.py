@@ -33,3 +33,16 @@ def test_overloaded_host_makes_a_live_versus_simulated_comparison_inconclusive(
     )
     assert (found.findings().document["inconclusive"] is not None) is overloaded
     assert ("inconclusive" in " ".join(sentences(live))) is overloaded
+
+
+@pytest.mark.parametrize(
+    ("count", "is_reported"),
+    [({"skipped_snapshots": 2}, True), ({"skipped_snapshots": 0}, False), ({}, False)],
+    ids=["some", "none", "stored by an earlier release"],
+)
+def test_report_mentions_skipped_snapshots(make_run, count, is_reported):
+    run = make_run().run
+    timers = {"late_after_seconds": 0.02, "late_share": 0.01, "longest_delay_seconds": 0.2, **count}
+    text = " ".join(sentences(replace(run, mode="live", summary={**run.summary, "timers": timers})))
+    assert ("skipped" in text) is is_reported
+    assert ("skipped 2 of their snapshots" in text) is is_reported
