@@ -70,8 +70,7 @@ class Project:
             flags=re.M,
         )
         assert changes == 2
-        # An agent whose snapshot is late by `spread_every` (100 ms by default) counts as down.
-        scenario.write_text(text + "\nmeasure: {spread_every: 900 ms}\n")
+        scenario.write_text(text)
         (folder / "results").mkdir()
         if os.geteuid() == 0:
             os.chown(folder / "results", OWNER, OWNER)

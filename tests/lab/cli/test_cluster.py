@@ -99,8 +99,6 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
     slow_rounds = ["--set", "gossip.period=500ms", "--set", "duration=15s"]
     # A tree's shape depends on message order.
     slow_rounds += ["--set", "gossip.strategy=scuttlebutt"]
-    # An agent whose snapshot is late by this interval counts as down.
-    slow_rounds += ["--set", "measure.spread_every=200ms"]
     result = CliRunner().invoke(
         main, ["cluster", str(scenario), *slow_rounds, "-o", str(tmp_path / "out"), "--json"]
     )

@@ -75,10 +75,7 @@ def wait_for_end(runs: RunManager) -> RunManager:
 def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) -> None:
     with run_manager(local_agents, tmp_path) as runs:
         # Slow rounds keep the test reliable on a busy machine.
-        settings = [("gossip.period", "500 ms"), ("duration", "10 s")]
-        # An agent whose snapshot is late by one of these intervals counts as down.
-        settings += [("measure.every", "1 s"), ("measure.spread_every", "1 s")]
-        runs.start(scenario, settings)
+        runs.start(scenario, [("gossip.period", "500 ms"), ("duration", "10 s")])
         progress = wait_for_end(runs).progress
     assert progress.phase == "complete", progress.log
     assert progress.inside is not None
