@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
 
 from priomon_core.cluster.incidents import Incident, Subject
-from priomon_core.cluster.verdict import Ballot, Status, Verdict
+from priomon_core.cluster.verdict import Ballot, Status, Verdict, decide
 from priomon_core.cluster.votes import Outcome
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
@@ -155,6 +155,8 @@ class CheckAlerts:
         if incident.rule == CHECK_PARTIAL and self._has_failing_machine_departed(incident):
             return None
         verdict = self._verdicts[name]
+        if incident.rule == CHECK_DOWN and self._is_down_with_departed_votes(incident, verdict):
+            return None
         if incident.rule == CHECK_UNKNOWN and _is_offline(verdict) and self._is_pending(incident):
             # `no_internet` covers this time, so it must not count towards this rule's wait.
             return Reason.RECOVERED
@@ -173,6 +175,15 @@ class CheckAlerts:
         """Return whether the incident's check was failing from a machine when it went down."""
         ballots = self._departed_ballots(incident, [self._checks[incident.subject.name]])
         return any(ballot.outcome == Outcome.FAILING for ballot in ballots)
+
+    def _is_down_with_departed_votes(self, incident: Incident, verdict: Verdict) -> bool:
+        """Return whether a partial failure is an outage if departed machines' last votes count."""
+        if verdict.status != Status.PARTIAL:
+            return False  # old votes must not keep the alert open once no running machine fails
+        departed = self._departed_ballots(incident, [self._checks[incident.subject.name]])
+        # For a short time, a departed machine also has an empty ballot in the verdict.
+        ballots = {ballot.machine: ballot for ballot in chain(verdict.ballots, departed)}
+        return decide(list(ballots.values())) == Status.DOWN
 
     def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
         """Return the text that announces the end of a check's or location's incident."""

@@ -224,6 +224,44 @@ def test_unrelated_machines_that_are_down_do_not_keep_a_partial_failure_open(clu
     assert wait_for_alerts(cluster, 2, 200)[1:] == [SHOP_WORKS_EVERYWHERE]
 
 
+@pytest.mark.parametrize("ending", ["site_recovers", "machine_is_removed"])
+def test_outage_stays_open_while_a_machine_of_the_failing_majority_is_down(cluster, ending):
+    site = start(cluster, 3)
+    site.failures_by_machine.update(n1=Cause.STATUS, n2=Cause.STATUS)
+    is_down = "shop is down: HTTP 502 (seen from 2 of 3 machines)"
+    assert wait_for_alerts(cluster, 1, 60) == [is_down]
+    stop(cluster, "n2")
+    cluster.wait(120)
+    assert cluster.check_alerts == [is_down]
+    if ending == "site_recovers":
+        site.failures_by_machine.clear()
+    else:
+        agent = cluster.agents["n0"]
+        agent.registry.remove("n2", agent.now_ns())
+    assert wait_for_alerts(cluster, 2, 150) == [is_down, SHOP_IS_UP]
+
+
+def test_outage_ends_if_the_only_running_machine_sees_the_recovery(cluster):
+    site = start(cluster, 3)
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 60)
+    stop(cluster, "n1")
+    stop(cluster, "n2")
+    site.failure = None
+    assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
+
+
+def test_outage_ends_if_the_last_vote_of_a_stopped_machine_makes_no_majority(cluster):
+    site = start(cluster, 4)
+    site.failure = Cause.STATUS
+    wait_for_alerts(cluster, 1, 60)
+    stopped, still_failing, _ = cluster.probers("shop")
+    stop(cluster, stopped)
+    site.failure = None
+    site.failures_by_machine[still_failing] = Cause.STATUS
+    assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
+
+
 @pytest.mark.verify
 def test_dead_machines_are_replaced_and_their_votes_do_not_count(cluster):
     site = start(cluster, 5)
