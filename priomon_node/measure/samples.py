@@ -337,7 +337,7 @@ class Sampler:
         """The reason why each metric or file system was missing from the last sample."""
         self.configure(settings)
         # Rates need two readings, so take one before the first sample.
-        self.machine.read(now_ns(), self._enabled)
+        self.machine.read(now_ns(), self._collected)
 
     def configure(self, settings: AgentSettings) -> None:
         """Measure the metrics in these settings from now on."""
@@ -346,8 +346,9 @@ class Sampler:
         self._enabled = {metric.name for metric in settings.declared} - set(settings.disable)
         self.machine.storage.excluded = settings.disable
         self.machine.storage.expect(self._enabled)
+        self._collected = set(self._enabled)  # may include a metric that is read but not published
         if any(name.startswith(STORAGE_PREFIX) for name in self._enabled):
-            self._enabled.add(STORAGE.name)  # its collector also provides the per-disk metrics
+            self._collected.add(STORAGE.name)  # its collector also provides the per-disk metrics
         sources: dict[str, MetricSource] = {}
         for custom in settings.custom:
             source = self._sources.get(custom.metric.name)
@@ -401,7 +402,7 @@ class Sampler:
 
     def __call__(self, now: int) -> list[float]:
         """Take a sample, using the last value of sources that are read in the background."""
-        self.machine.read(now, self._enabled, quick=True)
+        self.machine.read(now, self._collected, quick=True)
         self._start_background_reads(now)
         # A custom metric overrides a detected one with the same name.
         readings = self.machine.readings | self._custom_readings
@@ -435,7 +436,7 @@ class Sampler:
     def _start_background_reads(self, now: int) -> None:
         if now >= self._next_slow_read:
             self._next_slow_read = now + SLOW_INTERVAL_NS
-            read_slow = partial(self.machine.read, now, self._enabled, quick=False)
+            read_slow = partial(self.machine.read, now, self._collected, quick=False)
             self._start_task(_SLOW_COLLECTORS, partial(self._worker.call, read_slow))
         for name, source in self._sources.items():
             self._start_task(name, partial(self._read_custom, name, source))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 
 import pytest
@@ -17,6 +18,7 @@ from priomon_core.cluster.incidents import (
 from priomon_core.config import SECOND
 from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel_sender import BACKOFF_NS
 from priomon_node.alerts.message import make_test_part
@@ -450,3 +452,15 @@ def test_incident_can_be_parsed_from_its_key(mount):
     incident = Incident("disk_full", Subject.part("old name", FILESYSTEM, mount))
     assert Incident.parse(incident.key) == incident
     assert incident.key.isprintable() and len(incident.key.encode()) < 120
+
+
+def test_disk_full_fires_and_resolves_while_the_storage_metric_is_disabled(site):
+    site.values["n3"] = (12.0, 40.0, 2e5, math.nan)
+    site.start("n3")
+    agent = site.agents["n3"]
+    for percent in (99, 50):
+        disk = FileSystem("/", 100 * 10**9, percent * 10**9, percent, None, "")
+        publish_filesystems(agent.node.stores.status, [disk], agent.now_ns())
+        agent.flush()
+        site.wait(90)
+    assert site.titles == ["/ on n3 is 99% full", "Resolved: / on n3 is no longer full"]
