@@ -47,6 +47,8 @@ _IPV4_ALIASES = (
     IPv6Network("64:ff9b::/96"),  # the well-known NAT64 prefix (RFC 6052)
 )
 _LOCAL_NAT64 = IPv6Network("64:ff9b:1::/48")  # RFC 8215
+# The byte at which the IPv4 address starts after a /48, /56, /64 or /96 prefix, without byte 8.
+_LOCAL_NAT64_OFFSETS = (6, 7, 8, 11)
 _ISATAP_MARKERS = (b"\x00\x00\x5e\xfe", b"\x02\x00\x5e\xfe")  # in bits 64 to 95 (RFC 5214)
 
 
@@ -64,7 +66,12 @@ def is_own_machine(address: IpAddress) -> bool:
 
 
 def is_public(address: IpAddress) -> bool:
-    """Return whether an address may lead to a host on the internet."""
+    """Return whether an address may lead to a host on the internet.
+
+    The result for a local-use NAT64 address is a guess, so do not use it for access control.
+    """
+    if address in _LOCAL_NAT64:
+        address = _guess_local_nat64_destination(address) or address
     return "public" in map(classify_address, _find_destinations(address))
 
 
@@ -94,6 +101,20 @@ def _find_destinations(address: IpAddress) -> list[IpAddress]:
     return destinations
 
 
+def _guess_local_nat64_destination(address: IpAddress) -> IPv4Address | None:
+    """Return the most likely IPv4 address behind an address in `_LOCAL_NAT64`, or None.
+
+    The bits after the IPv4 address should be zero (RFC 6052). This assumes the shortest prefix for
+    which they are, and for which the IPv4 address is outside 0.0.0.0/8.
+    """
+    octets = address.packed[:8] + address.packed[9:]
+    for start in _LOCAL_NAT64_OFFSETS:
+        ipv4, suffix = octets[start : start + 4], octets[start + 4 :]
+        if ipv4[0] != 0 and not any(suffix):
+            return IPv4Address(ipv4)
+    return None
+
+
 def _decode_local_nat64(address: IPv6Address) -> list[IPv4Address]:
     """Return the IPv4 addresses that an address in `_LOCAL_NAT64` may stand for.
 
@@ -101,7 +122,7 @@ def _decode_local_nat64(address: IPv6Address) -> list[IPv4Address]:
     translator knows whether its prefix has 48, 56, 64 or 96 bits, so each length gives one result.
     """
     octets = address.packed[:8] + address.packed[9:]
-    decoded = [IPv4Address(octets[start : start + 4]) for start in (6, 7, 8, 11)]
+    decoded = [IPv4Address(octets[start : start + 4]) for start in _LOCAL_NAT64_OFFSETS]
     # The wrong lengths often give an address in 0.0.0.0/8 or a multicast address. NAT64 forwards to
     # neither, so these are no reason to block an ordinary site.
     forwarded = [each for each in decoded if each.packed[0] != 0 and not each.is_multicast]

@@ -164,3 +164,27 @@ def test_special_ipv6_addresses(setting, address, is_allowed):
 def test_invalid_network_is_rejected():
     with pytest.raises(SettingsError, match="expected public, private, loopback, link-local, a"):
         allowed_by("lan")
+
+
+@pytest.mark.parametrize(
+    "template",
+    [
+        "64:ff9b:1:{a}{b}:{c}:{d}00::",  # 64:ff9b:1::/48
+        "64:ff9b:1:{a}:{b}:{c}{d}::",  # 64:ff9b:1::/56
+        "64:ff9b:1:b{a}:{b}:{c}{d}::",  # 64:ff9b:1:b00::/56
+        "64:ff9b:1:0:{a}:{b}{c}:{d}00:0",  # 64:ff9b:1::/64
+        "64:ff9b:1:1:{a}:{b}{c}:{d}00:0",  # 64:ff9b:1:1::/64
+        "64:ff9b:1::{a}{b}:{c}{d}",  # 64:ff9b:1::/96
+        "64:ff9b:1:abcd::{a}{b}:{c}{d}",  # 64:ff9b:1:abcd::/96
+        "64:ff9b:1:fffe::{a}{b}:{c}{d}",  # 64:ff9b:1:fffe::/96
+    ],
+)
+def test_local_nat64_address_is_public_only_if_its_ipv4_address_is(template):
+    for ipv4 in ("11.12.13.14", "11.10.127.1", "11.12.13.0"):
+        assert is_public(embed(template, ipv4)), ipv4
+    for ipv4 in ("10.1.2.3", "192.168.1.5", "127.0.0.1"):
+        assert not is_public(embed(template, ipv4)), ipv4
+
+
+def test_public_local_nat64_address_with_a_short_suffix_is_public():
+    assert is_public(embed("64:ff9b:1:{a}{b}:{c}:{d}00:0:1", "11.12.13.14"))
