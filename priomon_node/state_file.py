@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Generic, TypeVar
 
 from priomon_core.errors import PriomonError
-from priomon_node.platform.files import set_permission_bits, sync_folder
+from priomon_node.platform.files import replace_with_retries, set_permission_bits, sync_folder
 
 Content = TypeVar("Content", covariant=True)
 
@@ -86,7 +86,7 @@ def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600
             opened.flush()
             if durable:
                 os.fsync(descriptor)
-        temporary.replace(file)
+        replace_with_retries(temporary, file)
     except OSError:
         with suppress(OSError):
             temporary.unlink()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import stat
 import sys
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -18,6 +19,8 @@ from priomon_node.platform import IS_WINDOWS
 SYSTEM_FOLDERS = Path("/etc/priomon"), Path("/var/lib/priomon")  # root's configuration and state
 # Flags for `os.open`. Without O_NONBLOCK, opening a named pipe would wait for a writer.
 READ_WITHOUT_BLOCKING = os.O_RDONLY | getattr(os, "O_NONBLOCK", 0) | getattr(os, "O_BINARY", 0)
+REPLACE_RETRIES = 20
+REPLACE_RETRY_DELAY_SECONDS = 0.05
 
 
 def user_folders(home: Path, environment: Mapping[str, str]) -> tuple[Path, Path]:
@@ -60,6 +63,22 @@ def is_on_read_only_mount(descriptor: int) -> bool:
     if sys.platform == "win32":
         return False
     return bool(os.fstatvfs(descriptor).f_flag & os.ST_RDONLY)
+
+
+def replace_with_retries(source: Path, target: Path) -> None:
+    """Rename `source` to `target`, replacing it. Raises `OSError`.
+
+    Windows refuses this while another process, such as a virus scanner, has either file open. The
+    call then blocks and retries for about a second.
+    """
+    if IS_WINDOWS:
+        for _ in range(REPLACE_RETRIES):
+            try:
+                source.replace(target)
+                return
+            except PermissionError:
+                time.sleep(REPLACE_RETRY_DELAY_SECONDS)
+    source.replace(target)
 
 
 def sync_folder(folder: Path) -> None:
