@@ -244,14 +244,17 @@ class Agent(asyncio.DatagramProtocol):
         self.cluster = cluster
         self._codec = Codec(cluster)
 
-    def set_description(self, metrics: Sequence[Metric], about: str) -> None:
+    def set_description(
+        self, metrics: Sequence[Metric], about: str, drop_values: bool = False
+    ) -> None:
         """Publish these metrics from now on, and announce the node's new description.
 
-        `about` is the description: the node's metrics and tags, encoded as text.
+        `about` is the description: the node's metrics and tags, encoded as text. If it has changed,
+        or if `drop_values` is true, all nodes forget the values that this node has published.
         """
         self.metrics = tuple(metrics)
         self.node.set_metrics(metrics)
-        if about != self.identity.about:
+        if drop_values or about != self.identity.about:
             # A new description starts a new generation, and with it a new node key.
             self.former_names[self.identity.key] = self.identity.name
             self._resolver.set_description(about, self.now_ns())

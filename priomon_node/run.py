@@ -512,8 +512,13 @@ class Program:
 
     def _apply_metrics(self, settings: AgentSettings) -> None:
         """Measure the metrics in these settings, and announce them together with the tags."""
+        previous = self.samples.enabled
         self.samples.configure(settings)
-        self.agent.set_description(settings.declared, settings.about)
+        # A disabled built-in metric stays in the description, so its last value would remain.
+        newly_disabled = previous - self.samples.enabled
+        self.agent.set_description(
+            settings.declared, settings.about, drop_values=bool(newly_disabled)
+        )
 
     def _apply_keys_and_cluster(self, settings: AgentSettings) -> None:
         if self.seal is not None:

@@ -363,6 +363,11 @@ class Sampler:
         self._measured: set[str] = set()
 
     @property
+    def enabled(self) -> frozenset[str]:
+        """The names of the declared metrics that are not disabled."""
+        return frozenset(self._enabled)
+
+    @property
     def checks(self) -> dict[str, HealthCheck]:
         """The health checks, by name."""
         return {name: source.check for name, source in self._sources.items() if source.check}
