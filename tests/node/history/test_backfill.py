@@ -150,9 +150,11 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
     urls: list[str] = []
 
     def peer(url: str, token: str | None) -> AppClient:
+        nonlocal behind
         urls.append(url)
         if len(urls) < 3:
             raise client.UnreachableError("the peer is restarting too")
+        behind = 0  # the clock is corrected while the first successful request is under way
         return AppClient(theirs, url)
 
     monkeypatch.setattr(client, "Client", peer)
@@ -162,7 +164,6 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
     begun = EXACT.span_start(NOW)
 
     async def scenario() -> None:
-        nonlocal behind
         await ours.add([block(begun - 3600, 10)], [])
         await their_history.add(
             [block(begun - i * 300, 20) for i in range(1, 20)],
@@ -172,9 +173,8 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
             Backfill(program.agent, ours, peer_client, program.log).run()
         )
         async with asyncio.timeout(WAIT_SECONDS):
-            while behind and len(urls) < 3:
+            while behind:
                 await asyncio.sleep(0)
-            behind = 0
             while True:
                 await ours.write()
                 found = await ours.query_node("b", begun - 4200, begun, 14)
