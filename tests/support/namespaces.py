@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.agent_process import NO_HOST_ALERTS
 from tests.support.waiting import WAIT_SECONDS
 
 
@@ -32,13 +33,16 @@ class Machine:
             program.parent.mkdir()
             program.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -m priomon "$@"\n')
             program.chmod(0o755)
+        config = folder / name / "config"
+        config.mkdir(parents=True, exist_ok=True)
+        (config / "agent.yaml").write_text(NO_HOST_ALERTS)
         clean = {
             variable: value
             for variable, value in os.environ.items()
             if not variable.startswith("PRIOMON_")
         }
         own = {
-            "CONFIGURATION_DIRECTORY": f"{folder / name}/config",
+            "CONFIGURATION_DIRECTORY": str(config),
             "STATE_DIRECTORY": f"{folder / name}/state",
             "PRIOMON_NAME": name,
             "PRIOMON_DISABLE_HEALTH": "all",

@@ -13,23 +13,29 @@ from priomon_node.logs import NO_AGENT, Log
 from priomon_node.network.keys import Key, write_key
 from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
+from tests.support.agent_process import NO_HOST_ALERTS
 from tests.support.agent_server import run
 from tests.support.fake_agent import FakeAgent
+from tests.support.ports import free_port
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.verify
 
 
 @pytest.mark.verify  # a resolution takes a minute
-def test_killing_and_restarting_an_agent_each_send_one_notification(start, hook) -> None:
-    options = ("--period", "0.5", "--notify", f"http://{hook.address}/")
+def test_killing_and_restarting_an_agent_each_send_one_notification(start, hook, tmp_path) -> None:
+    settings = tmp_path / "agent.yaml"
+    settings.write_text(NO_HOST_ALERTS)
+    options = ("--config", str(settings), "--period", "0.5", "--notify", f"http://{hook.address}/")
     first = start("first", *options)
     seeds = ("--seeds", first.address)
-    others = [start(name, *options, *seeds) for name in ("second", "third")]
+    start("second", *options, *seeds)
+    # The port must stay closed after the kill, so no other test may get it.
+    third = start("third", *options, *seeds, "--bind", f"127.0.0.1:{free_port()}")
     first.complete("first", "second", "third")
     # An agent sends nothing in its first 10 s.
     until(lambda: first.get("/v1/status")["uptime_seconds"] > 12)
-    others[1].process.kill()
+    third.process.kill()
     until(lambda: hook.requests)
     start("third", *options, *seeds)
     until(lambda: len(hook.requests) > 1)
