@@ -24,7 +24,12 @@ NAMES = ("db-1", "db-2", "web-1")
 SAMPLES = 60
 SETTINGS = """
 metrics: {{queue: {{unit: jobs, bound: 2, priority: high, file: "{0}/queue"}}}}
-alerts: {{long_queue: {{metric: queue, above: 10, severity: critical}}}}
+alerts:
+  long_queue: {{metric: queue, above: 10, severity: critical}}
+  # The test machine's own disks, memory, swap and temperature must not raise alerts.
+  disk_full: off
+  memory_full: off
+  alarm: off
 notify: command:sh '{0}/note.sh'
 """
 
@@ -49,13 +54,12 @@ class Machines:
         before = self.agents.get(name)
         if before is not None:
             assert before.end() == 0, before.log
-        place = (
-            ["--bind", before.address]
-            if before
-            else ["--seeds", next(iter(self.agents.values())).address]
-            if self.agents
-            else []
-        )
+            place = ["--bind", before.address]
+        else:
+            # Another test could take an ephemeral port while the agent restarts.
+            place = ["--bind", f"127.0.0.1:{free_port()}"]
+            if self.agents:
+                place += ["--seeds", next(iter(self.agents.values())).address]
         own = [
             "--config",
             str(self.folder / "agent.yaml"),
@@ -101,9 +105,9 @@ class Machines:
     def messages(self) -> list[tuple[str, str]]:
         """Return the notifications that have been sent, with their machines."""
         file = self.folder / "messages"
-        notifications: list[dict[str, Any]] = (
-            [json.loads(line) for line in file.read_text().splitlines()] if file.exists() else []
-        )
+        text = file.read_text() if file.exists() else ""
+        *lines, _ = text.split("\n")  # the last one may be incomplete
+        notifications: list[dict[str, Any]] = [json.loads(line) for line in lines]
         return sorted(
             (alert["node"], alert["state"])
             for message in notifications
@@ -173,7 +177,7 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
             for agent in machines.agents.values()
         )
     )
-    assert machines.see_each_other()
+    until(machines.see_each_other)  # a busy machine may be suspected for a moment
     for agent in machines.agents.values():
         counters = agent.get("/v1/status")["counters"]
         assert [

@@ -1,6 +1,6 @@
 """Upgrades real agents from release 0.2.0 one at a time, while incidents are open."""
 
-import socket
+import signal
 import subprocess
 import sys
 
@@ -9,6 +9,7 @@ import pytest
 from priomon_core import __version__
 from priomon_node.network.keys import Key
 from tests.support.agent_process import UNCOMMON, Running
+from tests.support.ports import free_port
 from tests.support.waiting import until
 from tests.support.webhook_server import WebhookServer, serving
 
@@ -17,6 +18,8 @@ DEAD = "web-2"
 # An agent sends nothing in its first 10 s and then waits for its turn. 50 samples take 25 s, so a
 # duplicate would have arrived by then.
 SAMPLES_UNTIL_SETTLED = 50
+# Polling faster would keep the agents busy for minutes.
+POLL_SECONDS = 0.3
 
 # Python imports this at start-up. It makes / as full as the file in DISK_PERCENT_FILE says, and all
 # other file systems nearly empty.
@@ -83,8 +86,11 @@ class Cluster:
         options = ["--state-dir", str(self.folder / name), "--period", "0.5"]
         if name in self.agents:
             options += ["--bind", self.agents[name].address]
-        elif self.agents:
-            options += ["--seeds", self.agents[SURVIVORS[0]].address]
+        else:
+            # Another test could take an ephemeral port while the agent restarts.
+            options += ["--bind", f"127.0.0.1:{free_port()}"]
+            if self.agents:
+                options += ["--seeds", self.agents[SURVIVORS[0]].address]
         self.agents[name] = Running(
             self.folder, name, *options, environment=self.environment(name, old)
         )
@@ -129,7 +135,7 @@ class Cluster:
     def wait_for_shared_state(self, expected):
         for name in SURVIVORS:
             try:
-                until(lambda name=name: self.shared_state(name) == expected)
+                until(lambda name=name: self.shared_state(name) == expected, POLL_SECONDS)
             except AssertionError:
                 assert self.shared_state(name) == expected, name  # shows the difference
 
@@ -137,14 +143,13 @@ class Cluster:
         until(
             lambda: (
                 self.agents[name].get("/v1/status")["counters"]["samples"] >= SAMPLES_UNTIL_SETTLED
-            )
+            ),
+            POLL_SECONDS,
         )
 
 
 @pytest.fixture
-def cluster(tmp_path, last_source, monkeypatch):
-    # Polling faster would keep the agents busy for minutes.
-    monkeypatch.setattr("tests.support.waiting.POLL_SECONDS", 0.3)
+def cluster(tmp_path, last_source):
     webhook = WebhookServer()
     cluster = Cluster(tmp_path, last_source, webhook)
     with serving(webhook):
@@ -162,41 +167,41 @@ def test_rolling_upgrade_keeps_shared_state_and_sends_nothing_twice(cluster):
     until(lambda: all(len(agent.nodes()) == 4 for agent in cluster.agents.values()))
     cluster.run_old_cli("alerts", "silence", "db-2", "--for", "2h", "--reason", "full by design")
     cluster.run_old_cli("alerts", "notify", f"http://127.0.0.1:{cluster.webhook.server_port}/hook")
+    cluster.run_old_cli("alerts", "rule", "alarm", "off")
     cluster.run_old_cli("alerts", "rule", "memory_full", "off")
     cluster.run_old_cli("alerts", "rule", "disk_full", "--above", "90", "--for", "2s")
 
-    cluster.agents[DEAD].process.kill()
-    cluster.agents[DEAD].process.wait()
-    host, port = cluster.agents[DEAD].address.split(":")
-    # A dead machine does not answer with "port unreachable".
-    with socket.socket(type=socket.SOCK_DGRAM) as dead_machine:
-        dead_machine.bind((host, int(port)))
-        firing = [("disk_full", "db-1", "firing"), ("down", DEAD, "firing")]
-        expected = {
-            "rules": [("disk_full", "critical", 2), ("memory_full", "off", 300)],
-            "channels": 1,
-            "silences": [("db-2", "full by design")],
-            "members": dict.fromkeys(SURVIVORS, "alive") | {DEAD: "dead"},
-            "incidents": [
-                ("disk_full", "db-1", False, True),
-                ("disk_full", "db-2", True, False),
-                ("down", DEAD, False, True),
-            ],
-        }
-        cluster.wait_for_shared_state(expected)
-        assert sorted(cluster.received) == firing
+    # Like a dead machine, a stopped process never answers with "port unreachable". After one such
+    # answer, the alert would start as a warning and be sent again when it becomes critical.
+    cluster.agents[DEAD].process.send_signal(signal.SIGSTOP)
+    firing = [("disk_full", "db-1", "firing"), ("down", DEAD, "firing")]
+    expected = {
+        "rules": [("alarm", "off", 60), ("disk_full", "critical", 2), ("memory_full", "off", 300)],
+        "channels": 1,
+        "silences": [("db-2", "full by design")],
+        "members": dict.fromkeys(SURVIVORS, "alive") | {DEAD: "dead"},
+        "incidents": [
+            ("disk_full", "db-1", False, True),
+            ("disk_full", "db-2", True, False),
+            ("down", DEAD, False, True),
+        ],
+    }
+    cluster.wait_for_shared_state(expected)
+    assert sorted(cluster.received) == firing
 
-        for name in SURVIVORS:
-            assert cluster.agents[name].end() == 0
-            cluster.start(name, old=False)
-            assert cluster.agents[name].get("/v1/status")["version"] == __version__
-            cluster.wait_until_settled(name)
-            cluster.wait_for_shared_state(expected)
-            assert sorted(cluster.received) == firing, f"after the upgrade of {name}"
+    for name in SURVIVORS:
+        assert cluster.agents[name].end() == 0
+        cluster.start(name, old=False)
+        assert cluster.agents[name].get("/v1/status")["version"] == __version__
+        cluster.wait_until_settled(name)
+        cluster.wait_for_shared_state(expected)
+        assert sorted(cluster.received) == firing, f"after the upgrade of {name}"
 
     # The new agents resolve the incidents that the old ones opened, through the channel that the
     # old ones stored.
     cluster.fill_disk("db-1", 50)
+    cluster.agents[DEAD].process.kill()
+    cluster.agents[DEAD].process.wait()
     cluster.start(DEAD, old=False)
     resolved = [("disk_full", "db-1", "resolved"), ("down", DEAD, "resolved")]
     until(lambda: len(cluster.received) >= len(firing + resolved))
