@@ -39,10 +39,8 @@ def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None
         0,
         True,
     ), stderr
-    for machine in machines:
-        assert until(
-            lambda: len(seen := machine.node_states()) == len(NAMES) and seen  # noqa: B023
-        ) == dict.fromkeys(NAMES, "alive")
+    alive = dict.fromkeys(NAMES, "alive")
+    until(lambda: all(machine.node_states() == alive for machine in machines))
     # And two pasted lines.
     print(f"three machines saw each other after {time.monotonic() - began:.1f} s")
     assert "clocks agree" in fresh.run("priomon doctor")

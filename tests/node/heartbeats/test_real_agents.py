@@ -64,7 +64,8 @@ def test_failed_and_missed_jobs_are_sent_and_pings_survive_their_agent(start, tm
         url = f"http://127.0.0.1:{second.http}{path}"
         build_opener(ProxyHandler({})).open(url, b"log " * 10_000, WAIT_SECONDS).close()
         assert saved_outcomes("second") == ["3", "ok"]  # on disk before the answer
-        until(lambda: states(first)["fine"] == "up")
+        # Both pings must reach first before the only agent that has them is killed.
+        until(lambda: states(first).items() >= {("broken", "down"), ("fine", "up")})
         second.process.kill()
         second.process.wait()
 

@@ -54,12 +54,18 @@ def test_degraded_array_raises_an_alert_that_a_peer_can_show_and_accept(tmp_path
         report_as_root_service(root, [degraded], BUSIEST)
         until(lambda: "md0 on nas is degraded: 1 of 2 disks" in _titles(webhook))
 
-        until(lambda: seen("health")["items"])
+        # nas may have sent the notification. desk can resolve only an alert that it has seen fire.
+        until(lambda: _array_alerts(desk) == [("firing", "condition")])
         url = f"http://127.0.0.1:{desk.http}"
         result = run("accept", "nas", "md0", "--url", url, "--key-file", str(key_file))
         assert result.exit_code == 0, result.output
         assert seen("health")["items"][0]["accepted"]
-        until(lambda: "accepted" in [alert["reason"] for alert in desk.get("/v1/alerts")["alerts"]])
+        until(lambda: _array_alerts(desk) == [("resolved", "accepted")])
+
+
+def _array_alerts(agent):
+    alerts = agent.get("/v1/alerts")["alerts"]
+    return [(each["state"], each["reason"]) for each in alerts if each["rule"] == "array_degraded"]
 
 
 def _titles(webhook):

@@ -21,6 +21,11 @@ def knows(machine: Machine, name: str, host: str) -> bool:
     return (node.get("address"), node.get("state")) == (f"{host}:7946", "alive")
 
 
+def is_watching(machine: Machine) -> bool:
+    """Return whether the agent has answered `priomon watch`, which must be its only client."""
+    return "bytes_received" in machine.run("ss --tcp --info state established dport = :7947")
+
+
 @pytest.mark.verify
 def test_peers_learn_the_new_addresses_of_machines_that_moved(tmp_path: Path) -> None:
     with on_one_switch(tmp_path, NAMES) as machines:
@@ -47,7 +52,9 @@ def test_peers_learn_the_new_addresses_of_machines_that_moved(tmp_path: Path) ->
             until(lambda: all(knows(other, machine.name, host) for other in machines))  # noqa: B023
             print(f"all knew {machine.name} again after {time.monotonic() - began:.1f} s")
 
-        agents.pop().terminate()
+        stopping = agents.pop()
+        stopping.terminate()
+        stopping.communicate(timeout=WAIT_SECONDS)  # it holds its port until it has saved its state
         until(lambda: first.node_states()["web-4"] == "left")
         late.ip("addr del 10.0.0.4/24 dev eth0")
         agents.append(late.start("priomon up --log-format text"))
@@ -76,7 +83,7 @@ def test_reconnected_machine_declares_no_peer_dead(tmp_path: Path) -> None:
         events = [tmp_path / f"{name}.jsonl" for name in names]
         for machine, file in zip(machines, events, strict=True):
             machine.start(f"priomon watch --json > {file}")
-        until(lambda: all(file.exists() for file in events))
+        until(lambda: all(map(is_watching, machines)))
         for number in range(CUTS):
             kind, count = (("suspected", 1), ("suspected", 4), ("died", 1), ("died", 4))[number % 4]
             before = events[-1].read_text().count(f"node {kind}")
