@@ -28,7 +28,9 @@ os.execv(sys.executable, [sys.executable, *sys.argv[1:]])
 # Keeps an agent from inspecting, and alerting on, the test machine's containers, units and disks.
 NO_INSPECTION = {"PRIOMON_DISABLE_HEALTH": "all"}
 # A settings file that keeps the test machine's disks, memory, swap and temperature from alerting.
-NO_HOST_ALERTS = "alerts: {disk_full: off, disk_filling: off, memory_full: off, alarm: off}\n"
+NO_HOST_ALERTS = (
+    "alerts: {disk_full: off, disk_filling: off, memory_full: off, alarm: off, not_measured: off}\n"
+)
 # The environment for subprocesses: the current one, with no PrioMon setting but `NO_INSPECTION`.
 UNCOMMON = {
     name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")

@@ -9,12 +9,11 @@ from typing import Any
 
 from priomon_node.network.keys import Key
 from priomon_node.network.tokens import Permission, derive_token
+from tests.support.agent_process import NO_HOST_ALERTS
 from tests.support.browser import Visitor
 from tests.support.waiting import until
 
 Start = Callable[..., Any]
-
-HOST_RULES = ("alarm", "disk_filling", "disk_full", "memory_full", "not_measured")
 
 
 def is_listening(host: str, port: int) -> bool:
@@ -25,7 +24,7 @@ def is_listening(host: str, port: int) -> bool:
 def ignore_host_usage(folder: Path) -> tuple[str, str]:
     """Return options with which an agent is fine even if this host's disk or memory is full."""
     settings = folder / "no-host-alerts.yaml"
-    settings.write_text("alerts:\n" + "".join(f"  {rule}: off\n" for rule in HOST_RULES))
+    settings.write_text(NO_HOST_ALERTS)
     return "--config", str(settings)
 
 
