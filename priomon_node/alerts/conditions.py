@@ -310,6 +310,8 @@ class Conditions:
                 return None if is_measured else Reason.NOT_MEASURED
             if filesystem is None:
                 return Reason.UNMOUNTED
+            if rule.within and reading is None and filesystem.metric not in machine.readings:
+                return Reason.NOT_MEASURED  # no metric records this file system's history
         else:
             if reading is None or not is_measured:
                 return Reason.NOT_MEASURED

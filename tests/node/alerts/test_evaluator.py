@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.cluster.incidents import CUT_OFF
+from priomon_core.cluster.incidents import CUT_OFF, Incident
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS, Member
 from priomon_core.compat.notes import Note, note_error
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
@@ -25,9 +25,12 @@ from priomon_core.identity import Address, Identity, origin_key
 from priomon_core.messages import Claim, State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.repair import Scuttlebutt
+from priomon_core.shared.filesystems import FileSystem
 from priomon_node.alerts.conditions import Conditions
 from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.filesystems import subject_of
 from priomon_node.alerts.forecasts import Trend
+from priomon_node.alerts.wording import Reason
 from priomon_node.logs import NO_AGENT
 from priomon_node.machines import Machine, Reading, build_overview
 from priomon_node.network.errors import UNREADABLE
@@ -468,6 +471,32 @@ def test_forecast_alert_stays_active_once_the_disk_is_full() -> None:
         False,
     ]
     assert not is_filling_alert_active(100, None, before=False)
+
+
+@pytest.mark.parametrize(
+    ("measured", "predicted", "expected"),
+    [
+        ("storage", False, None),
+        ("storage", True, Reason.RECOVERED),
+        ("storage_srv", True, Reason.RECOVERED),
+        ("storage_home", False, Reason.NOT_MEASURED),
+    ],
+)
+def test_forecast_alert_ends_when_no_metric_covers_its_disk(measured, predicted, expected) -> None:
+    rule = Rule("disk_filling", metric="storage", above=100, within=12 * 3600)
+    disk = FileSystem("/srv", 10**11, 9 * 10**10, 90, None, "storage_srv")
+    machine = Machine(
+        "db-1",
+        1,
+        Address("10.0.0.2", 7946),
+        version=1,
+        readings={measured: Reading(replace(STORAGE, name=measured), STORAGE.level(90), 0)},
+        filesystems=(disk,),
+    )
+    incident = Incident(rule.name, subject_of(machine, disk))
+    conditions = Conditions({rule.name: [rule]}, {}, set(), {"db-1"}, 0)
+    computed = {incident.key} if predicted else set()
+    assert conditions.resolution_reason(incident, machine, [rule], computed) == expected
 
 
 def test_storage_notice_names_the_full_disk_found_by_querying_the_machine(
