@@ -25,6 +25,7 @@ def test_peers_forget_a_metric_that_a_reload_disables(tmp_path: Path) -> None:
         count = first.log.count("reloaded")
         first.process.send_signal(signal.SIGHUP)
         until(lambda: first.log.count("reloaded") > count)
+        assert "not reloaded" not in first.log
         return first.nodes()["first"]["generation"]
 
     def seen_by_second() -> set[str]:

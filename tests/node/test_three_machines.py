@@ -41,6 +41,8 @@ def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None
     ), stderr
     alive = dict.fromkeys(NAMES, "alive")
     until(lambda: all(machine.node_states() == alive for machine in machines))
+    for machine in machines:
+        assert "noticed_died" not in json.loads(machine.run("priomon status --json"))["counters"]
     # And two pasted lines.
     print(f"three machines saw each other after {time.monotonic() - began:.1f} s")
     assert "clocks agree" in fresh.run("priomon doctor")

@@ -101,7 +101,8 @@ REDRAW_ERRORS = (
     StaleElementReferenceException,
 )
 # ChromeDriver has no error class for a command that a navigation interrupts.
-NAVIGATION_MESSAGES = ("aborted by navigation", "does not belong to the document")
+ABORTED_MESSAGE = "aborted by navigation"
+NAVIGATION_MESSAGES = (ABORTED_MESSAGE, "does not belong to the document")
 
 Result = TypeVar("Result")
 
@@ -141,7 +142,11 @@ class Visitor:
         def send_click() -> None:
             element = self.driver.find_element(by, selector)
             self.driver.execute_script(GUARD_CLICK_SCRIPT, element)
-            element.click()
+            try:
+                element.click()
+            except WebDriverException as error:
+                if ABORTED_MESSAGE not in str(error):  # otherwise the click has loaded another page
+                    raise
 
         def try_click() -> bool:
             retry_while_page_changes(send_click)
