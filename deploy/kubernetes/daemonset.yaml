@@ -39,7 +39,7 @@ spec:
             - {name: PRIOMON_SCOPE, value: machine}  # measure the node, not the limits below
             - {name: PRIOMON_SEEDS, value: priomon}
             - {name: PRIOMON_STATE_DIR, value: /var/lib/priomon}
-            - {name: PRIOMON_TAGS, value: guest=yes}  # no alert when a node is scaled away
+            - {name: PRIOMON_TAGS, value: guest=yes}  # no alert if the agent stops cleanly
           ports:
             - {name: gossip, containerPort: 7946, protocol: UDP}
             - {name: http, containerPort: 7947, protocol: TCP}

@@ -15,7 +15,7 @@ services:
       PRIOMON_SCOPE: machine  # measure the node, not the limits below
       PRIOMON_SEEDS: tasks.node  # the plain service name resolves to a load balancer
       PRIOMON_STATE_DIR: /var/lib/priomon
-      PRIOMON_TAGS: guest=yes  # no alert when a machine is scaled away
+      PRIOMON_TAGS: guest=yes  # no alert if the agent stops cleanly
     networks: [gossip]
     ports:
       - {target: 7947, published: 7947, mode: host}
