@@ -390,12 +390,13 @@ class AlertEvaluator:
         }
         for incident, reason in self._end_reasons.items():
             alert = self.alerts.get(incident)
-            # A recovery that this agent saw still counts after the machine has died. A check whose
-            # state is unknown, on the other hand, may be about to fail again.
+            # A recovery that this agent saw still counts while data is missing. But if the machine
+            # is down, or the subject is a check, the condition may have returned unseen.
             saw_recovery = (
                 alert is not None
                 and alert.state == "resolved"
                 and not alert.subject.is_cluster_wide
+                and (alert.node not in self.machines or self.machines[alert.node].is_live)
                 and cut_off is False
                 and incident not in outages
             )

@@ -82,6 +82,27 @@ def test_alert_is_not_resolved_using_data_from_before_a_system_suspend(site):
     assert len(site.titles) == 1
 
 
+@pytest.mark.parametrize(("percent_on_return", "expected"), [(99, [FULL]), (40, [FULL, FREED])])
+def test_brief_recovery_is_not_reported_while_its_machine_is_down(
+    site, percent_on_return, expected
+):
+    def memory_titles():
+        parts = [part for message in site.channels[0].messages for part in message["alerts"]]
+        return [part["title"] for part in parts if part["rule"] == "memory_full"]
+
+    site.set_memory(99)
+    site.wait(20)
+    site.set_memory(40)
+    site.wait(15)
+    site.crash("n1")
+    site.wait(150)
+    assert memory_titles() == [FULL]
+    site.start("n1")
+    site.set_memory(percent_on_return)
+    site.wait(150)
+    assert memory_titles() == expected
+
+
 def test_pending_and_firing_alerts_survive_a_restart(site):
     site.use_rules({"memory_full": {"for": "60s"}})
     site.set_memory(99)
