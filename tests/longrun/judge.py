@@ -36,6 +36,7 @@ DISK_INTERVAL = 10  # between two measurements of a file system
 # for detection and sending.
 STALE_SECONDS = 30
 TICK_SECONDS = 5
+TRANSIT_SECONDS = 1  # from a sender to the receiver
 
 # Times from docs/checks.md. Agents learn of a site's state only when they probe it, so alerts about
 # checks get one interval more for delivery, and may lag behind the truth by one interval more.
@@ -212,6 +213,11 @@ class Truth:
         start, end = self.last_pause
         return end if start <= changed <= end else changed
 
+    def time_sent(self, arrived):
+        """Return when a notification was sent. One that arrives as a pause ends predates it."""
+        start, end = self.last_pause
+        return start if end <= arrived < end + TRANSIT_SECONDS else arrived
+
     def may_be_booting(self, alert):
         """Return whether an alert is about a machine that went off in the current power cut."""
         machine = self.machines.get(alert.machine)
@@ -376,7 +382,7 @@ class Judge:
             self.report(time, "duplicate", alert, what)
 
         if notification.firing and not track.known_firing:
-            if previous is not None and time - previous.time > FLAP_MEMORY:
+            if previous is not None and self.truth.time_sent(time) - previous.time > FLAP_MEMORY:
                 track.times_fired = 0
             track.times_fired += 1
             self.verdict.incidents[alert.rule] += 1

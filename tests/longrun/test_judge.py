@@ -129,6 +129,18 @@ CASES = {
 }
 
 
+@pytest.mark.parametrize(("arrival", "expected"), [(0.1, []), (10, ["lost"])])
+def test_alert_that_was_sent_before_a_pause_counts_as_a_recurrence(arrival, expected):
+    """A recurrence doubles the delay, so its resolution may take 270 s instead of 210 s."""
+    resumed = 2 * DAY
+    pause = [Fact(565, "blocked", "quiet days"), Fact(resumed, "unblocked", "quiet days")]
+    facts = [*SET_UP, Fact(0, "joined", "web"), *FULL_THEN_FREED, *pause]
+    facts += [disk(500, 99), disk(resumed + 100, 40)]
+    notifications = [fired(170), resolved(470), fired(resumed + arrival), resolved(resumed + 350)]
+    verdict = judge(facts, notifications, resumed + 1000)
+    assert [finding.kind for finding in verdict.findings] == expected
+
+
 @pytest.mark.parametrize(("facts", "notifications", "expected"), CASES.values(), ids=CASES)
 def test_judge_reports_the_expected_findings_for_given_events_and_notifications(
     facts, notifications, expected
