@@ -107,9 +107,9 @@ def _guess_local_nat64_destination(address: IpAddress) -> IPv4Address | None:
     The bits after the IPv4 address should be zero (RFC 6052). This assumes the shortest prefix for
     which they are, and for which the IPv4 address is outside 0.0.0.0/8.
     """
-    octets = address.packed[:8] + address.packed[9:]
+    packed = address.packed[:8] + address.packed[9:]
     for start in _LOCAL_NAT64_OFFSETS:
-        ipv4, suffix = octets[start : start + 4], octets[start + 4 :]
+        ipv4, suffix = packed[start : start + 4], packed[start + 4 :]
         if ipv4[0] != 0 and not any(suffix):
             return IPv4Address(ipv4)
     return None
@@ -121,8 +121,8 @@ def _decode_local_nat64(address: IPv6Address) -> list[IPv4Address]:
     The IPv4 address follows the translator's prefix, and skips bits 64 to 71 (RFC 6052). Only the
     translator knows whether its prefix has 48, 56, 64 or 96 bits, so each length gives one result.
     """
-    octets = address.packed[:8] + address.packed[9:]
-    decoded = [IPv4Address(octets[start : start + 4]) for start in _LOCAL_NAT64_OFFSETS]
+    packed = address.packed[:8] + address.packed[9:]
+    decoded = [IPv4Address(packed[start : start + 4]) for start in _LOCAL_NAT64_OFFSETS]
     # The wrong lengths often give an address in 0.0.0.0/8 or a multicast address. NAT64 forwards to
     # neither, so these are no reason to block an ordinary site.
     forwarded = [each for each in decoded if each.packed[0] != 0 and not each.is_multicast]
