@@ -23,6 +23,16 @@ def get_requires_for_build_editable(config_settings: Any = None) -> list[str]:
     return [*build_meta.get_requires_for_build_editable(config_settings), *_compiler()]
 
 
+def build_wheel(
+    wheel_directory: str, config_settings: Any = None, metadata_directory: str | None = None
+) -> str:
+    """See PEP 517."""
+    # Setuptools packs everything in these folders, including modules left by an earlier release.
+    for folder in [*Path("build").glob("lib*"), *Path("build").glob("bdist.*")]:
+        shutil.rmtree(folder)
+    return build_meta.build_wheel(wheel_directory, config_settings, metadata_directory)
+
+
 def _compiler() -> list[str]:
     if (
         not os.environ.get("PRIOMON_COMPILE")

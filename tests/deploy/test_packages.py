@@ -123,6 +123,17 @@ def test_wheel_upgrades_the_previous_release(last_source: Path, tmp_path: Path) 
         )
 
 
+def test_wheel_has_no_module_that_an_earlier_build_left_behind(tmp_path: Path) -> None:
+    shutil.unpack_archive(package(".tar.gz"), tmp_path, filter="data")
+    (source,) = tmp_path.iterdir()
+    (source / "build/lib/priomon_core").mkdir(parents=True)
+    (source / "build/lib/priomon_core/removed.py").touch()
+    run(UV, "build", "--quiet", "--wheel", "--python", sys.executable, folder=source)
+    with ZipFile(next(source.glob("dist/*.whl"))) as wheel:
+        assert "priomon_core/node.py" in wheel.namelist()
+        assert "priomon_core/removed.py" not in wheel.namelist()
+
+
 @pytest.mark.skipif(
     os.geteuid() != 0 or not shutil.which("dpkg"), reason="only root can install Debian packages"
 )

@@ -9,6 +9,7 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes.
     release.yaml    version, commit, source hash, and the times of the commit and of this snapshot
     results/        databases of a run, a live run, a sweep and a tuning session
     state/          the state directory of an agent that was started three times in 40 days
+    alerting/       the state of a cluster with open incidents; see alerting.py
     agent.yaml      that agent's settings; cluster.key is its key
     *.rules.yml     the alerting rules for Prometheus
     recording.csv   a few seconds of recorded metrics
@@ -39,6 +40,7 @@ import yaml
 
 from priomon_core import __version__
 from tests.released import offer
+from tests.released.alerting import save_alerting_cluster
 from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[2]
@@ -97,13 +99,16 @@ class Release:
 
     @contextmanager
     def agent(
-        self, name: str, port: int, seed: int, *more: str, late: int = 0
+        self, name: str, port: int, seed: int, *more: str, late: int = 0, setup: str = ""
     ) -> Iterator[subprocess.Popen[bytes]]:
-        """Run an agent that gossips on `port` and serves HTTP on the next port."""
+        """Run an agent that gossips on `port` and serves HTTP on the next port.
+
+        The agent's process first runs the Python code `setup`.
+        """
         wrapped = [
             self.python,
             "-c",
-            AGENT,
+            setup + AGENT,
             self.folder / "datagrams.txt",
             str(late),
             "run",
@@ -141,6 +146,8 @@ def make(commit: str, folder: Path) -> None:
         _create_history(release, port, names["verbs"])
         names |= observe_agents(release, port, names["verbs"], names["paths"])
         shutil.copytree(release.place / "db-1", folder / "state")
+        if "priomon_node heartbeat add" in names["verbs"]:
+            save_alerting_cluster(release, free_ports(8))
         _trim_datagrams(folder / "datagrams.txt")
         (folder / "names.yaml").write_text(
             yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140)

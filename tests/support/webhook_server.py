@@ -30,9 +30,9 @@ class WebhookHandler(BaseHTTPRequestHandler):
 class WebhookServer(ThreadingHTTPServer):
     """An HTTP server on a free port. `requests` has (path, headers, JSON body) for each POST."""
 
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), WebhookHandler)
-        self.address = f"127.0.0.1:{self.server_port}"
+    def __init__(self, host="127.0.0.1", port=0):
+        super().__init__((host, port), WebhookHandler)
+        self.address = f"{host}:{self.server_port}"
         self.requests = []
         self.retry_after = None
 

@@ -1,4 +1,4 @@
-"""Upgrades real agents from release 0.2.0 one at a time, while incidents are open."""
+"""Upgrades real agents from the last release one at a time, while incidents are open."""
 
 import signal
 import subprocess
@@ -73,7 +73,7 @@ class Cluster:
             "DISK_PERCENT_FILE": str(self.folder / f"{name}.percent"),
             "PYTHONPATH": ":".join(map(str, paths)),
             "PYTHONSAFEPATH": "1",
-            "PRIOMON_DISABLE_HEALTH": "" if old else "all",
+            "PRIOMON_DISABLE_HEALTH": "all",
         }
 
     def fill_disk(self, name, percent):
