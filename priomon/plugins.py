@@ -11,7 +11,7 @@ from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Strategy
 from priomon_core.swim import Detector, Means
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import Message
+from priomon_node.alerts.delivery.channel import Message
 
 __all__ = [
     "NEVER",

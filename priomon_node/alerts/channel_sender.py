@@ -14,7 +14,7 @@ from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.cluster.notifier import Change
 from priomon_core.config import SECOND
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import Message, Part, Transport
+from priomon_node.alerts.delivery.channel import Message, Part, Transport
 from priomon_node.logs import Log
 from priomon_node.settings.channels import Channel
 

@@ -19,8 +19,8 @@ from priomon_core.cluster.notifier import Change, Notifier
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import Message, Part, SubprocessTransport, Transport
 from priomon_node.alerts.channel_sender import ChannelSender
+from priomon_node.alerts.delivery.channel import Message, Part, SubprocessTransport, Transport
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.message import compose_message, describe_incident, make_test_part
 from priomon_node.concurrency import sleep_until_tick

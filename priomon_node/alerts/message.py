@@ -10,7 +10,7 @@ from priomon_core.cluster.incidents import CUT_OFF, DOWN, AlertDetails, Incident
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_node.alerts import wording
-from priomon_node.alerts.channel import Message, Part
+from priomon_node.alerts.delivery.channel import Message, Part
 from priomon_node.alerts.lifecycle import Alert
 from priomon_node.alerts.notices import subject_json
 from priomon_node.alerts.wording import Reason, Statement

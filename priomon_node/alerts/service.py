@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
 from priomon_node.agent import Agent
-from priomon_node.alerts.channel import Part, Transport
+from priomon_node.alerts.delivery.channel import Part, Transport
 from priomon_node.alerts.dispatcher import Backlogs, Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.forecasts import SeriesReader

@@ -1,6 +1,6 @@
 """Parses notification channels, such as ntfy:TOPIC, from the setting `notify`.
 
-`priomon_node.alerts.channel` sends messages through them.
+`priomon_node.alerts.delivery.channel` sends messages through them.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ from priomon_node.settings.values import RawValue, parse_text
 CHANNELS = PluginKind(
     "priomon.channels",
     {
-        "http": "priomon_node.alerts.send:webhook",
-        "https": "priomon_node.alerts.send:webhook",
-        "ntfy": "priomon_node.alerts.send:ntfy",
-        "alertmanager": "priomon_node.alerts.send:alertmanager",
-        "smtp": "priomon_node.alerts.send:mail",
-        "smtps": "priomon_node.alerts.send:mail",
-        "command": "priomon_node.alerts.send:command",
-        "apprise": "priomon_node.alerts.send:apprise",
+        "http": "priomon_node.alerts.delivery.send:webhook",
+        "https": "priomon_node.alerts.delivery.send:webhook",
+        "ntfy": "priomon_node.alerts.delivery.send:ntfy",
+        "alertmanager": "priomon_node.alerts.delivery.send:alertmanager",
+        "smtp": "priomon_node.alerts.delivery.send:mail",
+        "smtps": "priomon_node.alerts.delivery.send:mail",
+        "command": "priomon_node.alerts.delivery.send:command",
+        "apprise": "priomon_node.alerts.delivery.send:apprise",
     },
 )
 

@@ -23,7 +23,7 @@ from unittest.mock import patch
 from priomon_core.identity import Address
 from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import SubprocessTransport
+from priomon_node.alerts.delivery.channel import SubprocessTransport
 from priomon_node.checks.service import CheckService
 from priomon_node.concurrency import Worker
 from priomon_node.data_usage import DataUsage

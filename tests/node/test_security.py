@@ -27,9 +27,9 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_lab.cli.main import main as lab
+from priomon_node.alerts.delivery.send import mail
 from priomon_node.alerts.message import compose_message
 from priomon_node.alerts.message import make_test_part as trial
-from priomon_node.alerts.send import mail
 from priomon_node.cli import inspect_service, main, systemd
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.history import _rows
@@ -617,7 +617,7 @@ def test_names_are_escaped_in_csv_and_mail(monkeypatch: pytest.MonkeyPatch) -> N
             sent.append(letter)
             return {}
 
-    monkeypatch.setattr("priomon_node.alerts.send._SecureSmtpClient", Server)
+    monkeypatch.setattr("priomon_node.alerts.delivery.send._SecureSmtpClient", Server)
     mail(
         f"{CHANNEL}?to=a@example.org",
         compose_message([trial("=?utf-8?q?x=0AReply-To:_y@example.org=0AX:?=")], "c", "s", ""),

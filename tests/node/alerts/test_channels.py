@@ -15,9 +15,9 @@ from http.client import HTTPConnection
 import pytest
 
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import SubprocessTransport
+from priomon_node.alerts.delivery.channel import SubprocessTransport
+from priomon_node.alerts.delivery.send import alertmanager, mail, ntfy, webhook
 from priomon_node.alerts.message import compose_message, make_test_part
-from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
 from priomon_node.settings.channels import Channel
 from tests.support.certificates import Authority
 from tests.support.waiting import until
@@ -32,6 +32,7 @@ DOWN = {
     "text": "web-3 is down. 4 machines could not reach it.",
     "since_unix_seconds": 1.7e9,
 }
+OLD_SEND_ARGUMENTS = ("-c", "from priomon_node.alerts.send import main; main()")
 MESSAGE = compose_message([DOWN], "lab", "web-1", "http://10.0.0.1:7947")
 
 
@@ -55,12 +56,10 @@ def test_webhook_gets_the_message_as_json_with_basic_authentication(hook):
     ("arguments", "channel"),
     [
         (("-m", "priomon_node.alerts.send"), {"name": "http"}),
-        (
-            ("-c", "from priomon_node.alerts.send import main; main()"),
-            {"place": "priomon_node.alerts.send:post"},
-        ),
+        (OLD_SEND_ARGUMENTS, {"place": "priomon_node.alerts.send:post"}),
+        (OLD_SEND_ARGUMENTS, {"place": "priomon_node.alerts.send:webhook"}),
     ],
-    ids=["0.1.0", "0.2.0"],
+    ids=["0.1.0", "0.2.0", "0.3.0"],
 )
 def test_sender_subprocess_accepts_the_request_format_of_older_agents(hook, arguments, channel):
     request = channel | {"target": f"http://{hook.address}/", "message": MESSAGE}

@@ -6,8 +6,8 @@ from unittest.mock import MagicMock
 import pytest
 
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import SubprocessTransport
-from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
+from priomon_node.alerts.delivery.channel import SubprocessTransport
+from priomon_node.alerts.delivery.send import alertmanager, mail, ntfy, webhook
 from priomon_node.measure.custom import MetricSource
 from priomon_node.redaction import redact
 from priomon_node.settings.channels import Channel
@@ -93,7 +93,7 @@ def test_alertmanager_gets_a_subject_label_for_file_systems_only(hook):
 def test_mail_has_no_escape_codes(monkeypatch):
     server = MagicMock()
     server.return_value.send_message.return_value = {}
-    monkeypatch.setattr("priomon_node.alerts.send._SecureSmtpClient", server)
+    monkeypatch.setattr("priomon_node.alerts.delivery.send._SecureSmtpClient", server)
     mail(
         "smtps://mail.example/?to=a@example.org",
         message_about(1) | {"text": "\x1b[31mred\x1b[0m\x07\nnext", "url": ""},

@@ -20,7 +20,7 @@ from priomon_node.settings.channels import CHANNELS, Channel
 
 State = Literal["firing", "resolved"]
 
-SEND_COMMAND = (sys.executable, "-c", "from priomon_node.alerts.send import main; main()")
+SEND_COMMAND = (sys.executable, "-c", "from priomon_node.alerts.delivery.send import main; main()")
 SEND_TIMEOUT_SECONDS = 45.0
 DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # by URL scheme; all others use 443
 

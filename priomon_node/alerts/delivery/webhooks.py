@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 if TYPE_CHECKING:
-    from priomon_node.alerts.channel import Message
+    from priomon_node.alerts.delivery.channel import Message
 
 Body = dict[str, Any]
 

@@ -1,0 +1,1 @@
+"""Sends notifications: decides what each channel is owed, and delivers it."""
