@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dis import get_instructions
 from functools import cache
-from inspect import signature
+from inspect import getattr_static, getmembers, isfunction, signature
+from itertools import pairwise
 from typing import Any
 
 from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
@@ -65,3 +67,34 @@ def is_join_hook(join: Callable[..., Any]) -> bool:
     except TypeError:
         return False
     return True
+
+
+# The attributes that 0.2.0 assigned to every protocol, and the values that stand for "not set yet".
+_PLACEHOLDERS = {"me": (None, 0, -1), "neighbours": (None, [], ()), "random": (None,)}
+
+
+def fill_placeholders(protocol: object, base: type) -> None:
+    """Replace placeholders such as `self.neighbours = []` with the values that `base` provides.
+
+    0.2.0 overwrote these attributes, so a subclass could declare them. In other releases the names
+    are free, and a subclass keeps any other value, and any list that it fills itself.
+    """
+    subclass: type = type(protocol)
+    for name, placeholders in _PLACEHOLDERS.items():
+        provided = vars(base)[name]
+        declared = getattr_static(protocol, name)
+        is_placeholder = (
+            isinstance(declared, int | list | tuple | None) and declared in placeholders
+        )
+        if is_placeholder and not _adds_to(subclass, name):
+            setattr(protocol, name, provided.__get__(protocol))
+
+
+@cache
+def _adds_to(subclass: type, name: str) -> bool:
+    """Return whether a method of `subclass` adds items to the list in the attribute `name`."""
+    return any(
+        first.argval == name and second.argval in ("append", "extend", "insert")
+        for _, method in getmembers(subclass, isfunction)
+        for first, second in pairwise(get_instructions(method))
+    )

@@ -133,6 +133,7 @@ class Protocol(Scuttlebutt):
         if not callable(join) or not compat.is_join_hook(join):
             join = Protocol.join
         join(self, *arguments)
+        compat.fill_placeholders(self, Protocol)
 
     # Hooks for subclasses
 

@@ -1,0 +1,64 @@
+"""Protocols that were written for earlier releases, whose attribute names PrioMon also uses."""
+
+from typing import ClassVar
+
+import pytest
+
+import priomon_sim as sim
+
+
+class PushPull(sim.Protocol):
+    def begin(self, peers):
+        for peer in peers:
+            self.ask(peer)
+
+    def asked(self, peer, known):
+        self.tell(peer, known)
+        self.fetch(peer, known)
+
+
+def run(protocol, **settings):
+    return sim.run(nodes=4, duration="6 s", gossip={"strategy": protocol}, quiet=True, **settings)
+
+
+class Declares(PushPull):
+    """Declares `placeholders` in `__init__`, and records what they have become."""
+
+    placeholders: ClassVar[dict] = {}
+    seen: ClassVar[dict] = {}
+
+    def __init__(self, replica, settings):
+        super().__init__(replica, settings)
+        vars(self).update(self.placeholders)
+
+    def begin(self, peers):
+        self.seen[self.me] = sorted(self.neighbours)
+        super().begin([self.random.choice(self.neighbours)])
+
+
+@pytest.mark.parametrize("in_class", [True, False])
+@pytest.mark.parametrize(("me", "neighbours"), [(None, None), (0, []), (-1, ())])
+def test_placeholders_are_filled_in(monkeypatch, in_class, me, neighbours):
+    placeholders = {"me": me, "neighbours": neighbours, "random": None}
+    for name, value in (placeholders if in_class else {"placeholders": placeholders}).items():
+        monkeypatch.setattr(Declares, name, value)
+    Declares.seen.clear()
+    run(Declares)
+    assert Declares.seen == {0: [1, 2, 3], 1: [0, 2, 3], 2: [0, 1, 3], 3: [0, 1, 2]}
+
+
+class Collects(PushPull):
+    sizes: ClassVar[list] = []
+
+    def __init__(self, replica, settings):
+        super().__init__(replica, settings)
+        self.neighbours = []
+
+    def begin(self, peers):
+        self.sizes.append(len(self.neighbours))
+        self.neighbours.append(peers[0])
+
+
+def test_list_that_a_protocol_fills_itself_starts_empty():
+    run(Collects)
+    assert Collects.sizes.count(0) == 4
