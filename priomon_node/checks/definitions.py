@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_node.probes.target import HttpOptions, Target, parse_target, quote_target
+from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, quote_target
 from priomon_node.settings.metrics import HTTP_READERS
 from priomon_node.settings.rules import KEY_READERS
 from priomon_node.settings.values import (
@@ -180,6 +180,8 @@ def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefin
 def _default_name(target: Target) -> str:
     """Return a name such as shop.example, db-5432 or dns-shop.example."""
     name = target.host
+    if name.startswith("::"):
+        name = f"ipv6{name}"
     if target.kind in ("dns", "tls"):
         name = f"{target.kind}-{name}"
     if target.record_type not in ("", "A"):
@@ -218,7 +220,7 @@ def _to_raw_value(value: object, is_item: bool = False) -> RawValue:
 
 
 def _parse_shared_target(raw: RawValue) -> Target:
-    text = parse_text(raw)
+    text = complete_url(parse_text(raw))
     if (target := parse_target(text)) is not None:
         if target.has_split_login:  # the password would be shown as the path
             raise SettingError(

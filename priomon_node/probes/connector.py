@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
+import sys
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from itertools import chain, zip_longest
@@ -18,6 +19,8 @@ from priomon_node.probes.target import Target
 
 # The head start that each address of a name gets over the next one (RFC 8305, Happy Eyeballs).
 ATTEMPT_DELAY_SECONDS = 0.25
+# macOS reports every failed lookup as a missing name, even if it cannot reach the resolver.
+CONFIRMS_MISSING_NAMES = sys.platform != "linux"
 _NO_SUCH_NAME = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
 _NO_ROUTE = (
     errno.ENETUNREACH,
@@ -29,6 +32,8 @@ _NO_ROUTE = (
 _OUT_OF_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 
 Result = TypeVar("Result")
+FallbackResolver = Callable[[str], str | None]
+"""Returns the IP address for a name that the system cannot resolve, or None."""
 
 
 class Endpoint(NamedTuple):
@@ -41,7 +46,14 @@ class Endpoint(NamedTuple):
 class Connector:
     """Resolves names and makes connections for one probe. Name lookups run in `worker`."""
 
-    def __init__(self, target: Target, worker: Worker, guard: AddressGuard | None) -> None:
+    def __init__(
+        self,
+        target: Target,
+        worker: Worker,
+        guard: AddressGuard | None,
+        fallback: FallbackResolver | None = None,
+    ) -> None:
+        self._fallback = fallback
         self._worker = worker
         self._guard = guard
         self.timeout_cause = Cause.TIMEOUT
@@ -65,16 +77,14 @@ class Connector:
         previous_step = self.timeout_cause, self.timeout_reason
         self.timeout_cause = Cause.RESOLVER
         self.timeout_reason = f"the lookup of {host} did not finish"
-        lookup = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
         try:
-            entries = await self._worker.call(lookup)
-        except UnicodeError:
-            raise ProbeError(Cause.UNKNOWN_HOST, f"{host} is not a valid host name") from None
-        except OSError as error:
-            if isinstance(error, socket.gaierror) and error.errno in _NO_SUCH_NAME:
-                raise ProbeError(Cause.UNKNOWN_HOST, f"the name {host} does not exist") from None
-            reason = f"the lookup of {host} failed: {error.strerror}"
-            raise ProbeError(Cause.RESOLVER, reason) from None
+            entries = await self._worker.call(partial(_look_up, host, port))
+        except ProbeError:
+            if self._fallback is None or (address := self._fallback(host)) is None:
+                raise
+            entries = await self._worker.call(partial(_look_up, address, port))
+        except OSError as error:  # the worker cannot start its thread
+            raise ProbeError(Cause.UNAVAILABLE, f"cannot look up {host}: {error}") from None
         self.timeout_cause, self.timeout_reason = previous_step
         by_family: dict[socket.AddressFamily, list[Endpoint]] = {}
         for family, _, _, _, sockaddr in entries:
@@ -142,6 +152,35 @@ class Connector:
             await asyncio.wait(tasks)  # until their sockets are closed
         # An answer such as "connection refused" says more than an unreachable address.
         raise min(errors, key=lambda error: error.cause == Cause.UNREACHABLE)
+
+
+def _look_up(host: str, port: int) -> Sequence[tuple[Any, ...]]:
+    """Return the result of `getaddrinfo`. This call blocks. Raises `ProbeError`."""
+    try:
+        return socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+    except UnicodeError:
+        raise ProbeError(Cause.UNKNOWN_HOST, f"{host} is not a valid host name") from None
+    except OSError as error:
+        detail = error.strerror
+        if isinstance(error, socket.gaierror) and error.errno in _NO_SUCH_NAME:
+            if not CONFIRMS_MISSING_NAMES or _is_missing_in_dns(host):
+                raise ProbeError(Cause.UNKNOWN_HOST, f"the name {host} does not exist") from None
+            detail = "the resolver gave no usable answer"
+        raise ProbeError(Cause.RESOLVER, f"the lookup of {host} failed: {detail}") from None
+
+
+def _is_missing_in_dns(host: str) -> bool:
+    """Return whether the resolver answers that a name has no address. This call blocks."""
+    import dns.exception
+    import dns.resolver
+
+    try:
+        dns.resolver.Resolver().resolve(host, "A", search=True)
+    except (dns.resolver.NXDOMAIN, dns.resolver.NoAnswer):
+        return True
+    except dns.exception.DNSException:
+        return False
+    return False
 
 
 def _has_route(endpoint: Endpoint) -> bool:

@@ -1,11 +1,12 @@
-"""Looks up DNS records with dnspython, which retries lost queries and falls back to TCP.
+"""Looks up DNS records with dnspython, which tries each server and falls back to TCP.
 
 Importing this module costs about 4 MB, so only `prober` does it, and only when needed.
 """
 
 from __future__ import annotations
 
-import math
+import asyncio
+from copy import copy
 
 import dns.asyncresolver
 import dns.exception
@@ -22,7 +23,8 @@ from priomon_node.probes.guard import parse_address
 from priomon_node.probes.result import Cause, ProbeError
 from priomon_node.probes.target import Target, is_ip_address
 
-RESEND_INTERVAL_SECONDS = 1.0
+RESEND_INTERVAL_SECONDS = 1.0  # doubles after each query
+NO_TIMEOUT_SECONDS = 3600.0  # longer than the deadline of any probe
 
 
 async def check_records(target: Target, expected: str, connector: Connector) -> None:
@@ -34,7 +36,7 @@ async def check_records(target: Target, expected: str, connector: Connector) -> 
     query_name = _to_query_name(target)
     resolver = await _create_resolver(target, connector)
     try:
-        answer = await resolver.resolve(query_name, record_type, search=False, lifetime=math.inf)
+        answer = await _resolve(resolver, query_name, record_type)
     except dns.resolver.NXDOMAIN:
         raise ProbeError(Cause.UNKNOWN_HOST, f"the name {name} does not exist") from None
     except dns.resolver.NoAnswer:
@@ -43,6 +45,34 @@ async def check_records(target: Target, expected: str, connector: Connector) -> 
         raise _describe_failure(target, error) from None
     if expected and not any(_matches(record, expected) for record in answer):
         raise ProbeError(Cause.CONTENT, f"no {record_type} record of {name} contains {expected!r}")
+
+
+async def _resolve(
+    resolver: dns.asyncresolver.Resolver, name: dns.name.Name, record_type: str
+) -> dns.resolver.Answer:
+    """Return the first answer to a query, which is repeated to each server in turn.
+
+    Earlier queries stay open. dnspython's own retries close them, and so never hear a server whose
+    round trip is longer than the interval between two queries.
+    """
+    resolver.timeout = resolver.lifetime = NO_TIMEOUT_SECONDS
+    queries: list[asyncio.Task[dns.resolver.Answer]] = []
+    try:
+        while True:
+            interval = RESEND_INTERVAL_SECONDS * 2 ** len(queries)
+            queries.append(asyncio.create_task(resolver.resolve(name, record_type, search=False)))
+            done, _ = await asyncio.wait(
+                queries, timeout=interval, return_when=asyncio.FIRST_COMPLETED
+            )
+            if done:
+                return done.pop().result()
+            first, *others = resolver.nameservers
+            resolver = copy(resolver)
+            resolver.nameservers = [*others, first]
+    finally:
+        for query in queries:
+            query.cancel()
+        await asyncio.gather(*queries, return_exceptions=True)  # until their sockets are closed
 
 
 def _to_query_name(target: Target) -> dns.name.Name:
@@ -69,7 +99,6 @@ async def _create_resolver(target: Target, connector: Connector) -> dns.asyncres
     resolver = dns.asyncresolver.Resolver(configure=False)
     resolver.port = server.port
     resolver.nameservers = [endpoint.sockaddr[0] for endpoint in endpoints]
-    resolver.timeout = RESEND_INTERVAL_SECONDS
     connector.timeout_reason = f"the DNS server {server} did not answer"
     return resolver
 

@@ -12,10 +12,12 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import time
 from base64 import b64encode
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
+from typing import Any, NamedTuple
 from unicodedata import normalize
 from urllib.parse import quote, unquote_to_bytes, urljoin, urlsplit
 from urllib.request import getproxies, proxy_bypass
@@ -32,7 +34,8 @@ from priomon_node.probes.connector import (
     describe_connection_error,
 )
 from priomon_node.probes.guard import is_own_machine, parse_address
-from priomon_node.probes.result import Cause, Certificate, ProbeError
+from priomon_node.probes.lenient import ResponseRecorder
+from priomon_node.probes.result import Cause, Certificate, ProbeError, most_urgent
 from priomon_node.probes.target import DEFAULT_PORTS, HttpOptions, Target, is_ip_address
 from priomon_node.probes.tls import describe_tls_error, read_certificate, tls_context
 
@@ -44,6 +47,15 @@ REDIRECT_STATUSES = (301, 302, 303, 307, 308)
 HEADERS = {"User-Agent": "priomon", "Accept-Encoding": "identity"}
 
 _URL_PUNCTUATION = "%/:=&?~+!$,;'@()*[]"
+
+
+class _Response(NamedTuple):
+    """The parts of a response that a probe uses."""
+
+    status: int
+    location: str | None
+    charset: str | None
+    chunks: AsyncIterator[bytes]
 
 
 class HttpRequest:
@@ -61,6 +73,8 @@ class HttpRequest:
         # The state of the current hop.
         self._peer = str(target)  # the server's name in error messages
         self._proxy: URL | None = None
+        self._response: aiohttp.ClientResponse | None = None
+        self._recorder: ResponseRecorder | None = None
         self.certificate: Certificate | None = None
         """See `ProbeResult.certificate`."""
         self.redirected_to = ""
@@ -84,7 +98,7 @@ class HttpRequest:
             window = b""
             searched = 0
             reason = f"the response of {self._peer} does not contain {text!r}"
-            async for chunk in response.content.iter_any():
+            async for chunk in response.chunks:
                 window = window[-overlap:] + chunk[: MAX_SEARCHED_BYTES - searched]
                 if any(spelling in window for spelling in spellings):
                     return
@@ -100,7 +114,7 @@ class HttpRequest:
         async with self._open() as response:
             self._connector.timeout_reason = f"{self._peer} did not finish its response"
             body = bytearray()
-            async for chunk in response.content.iter_any():
+            async for chunk in response.chunks:
                 body += chunk
                 if len(body) > max_bytes:
                     reason = f"{self._peer} sent more than {max_bytes} bytes"
@@ -108,9 +122,10 @@ class HttpRequest:
             return bytes(body)
 
     @asynccontextmanager
-    async def _open(self) -> AsyncIterator[aiohttp.ClientResponse]:
+    async def _open(self) -> AsyncIterator[_Response]:
         """Yield the final response if its status is accepted, and convert aiohttp's errors."""
-        transport = aiohttp.TCPConnector(
+        transport = _TcpConnector(
+            self._describe_error,
             resolver=_Resolver(self._resolve),
             socket_factory=self._create_socket,
             happy_eyeballs_delay=ATTEMPT_DELAY_SECONDS,
@@ -128,8 +143,11 @@ class HttpRequest:
             max_field_size=MAX_HEADER_BYTES,
         )
         try:
-            async with session, await self._follow_redirects(session) as response:
-                yield response
+            async with session:
+                try:
+                    yield await self._follow_redirects(session)
+                finally:
+                    self._close_response()
         except (aiohttp.ClientError, aiohttp.http.HttpProcessingError, OSError) as error:
             raise self._describe_error(error) from None
         finally:
@@ -138,7 +156,7 @@ class HttpRequest:
                 with suppress(OSError):
                     sock.shutdown(socket.SHUT_RDWR)
 
-    async def _follow_redirects(self, session: aiohttp.ClientSession) -> aiohttp.ClientResponse:
+    async def _follow_redirects(self, session: aiohttp.ClientSession) -> _Response:
         first_url = url = _encode_url(self._target.url)
         for _ in range(MAX_REDIRECTS + 1):
             self.redirected_to = "" if url.host == first_url.host else url.host or ""
@@ -146,9 +164,9 @@ class HttpRequest:
             response = await self._get(session, url, headers)
             if self._options.accepts(response.status):
                 return response
-            response.close()
+            self._close_response()
             answer = f"{self._peer} answered {_describe_status(response.status)}"
-            location = response.headers.get("Location")
+            location = response.location
             if response.status not in REDIRECT_STATUSES or not location:
                 raise ProbeError(Cause.STATUS, answer)
             url = _encode_url(location, base=url)
@@ -157,9 +175,14 @@ class HttpRequest:
         reason = f"{_describe_peer(first_url)} redirected more than {MAX_REDIRECTS} times"
         raise ProbeError(Cause.REDIRECT, reason)
 
+    def _close_response(self) -> None:
+        if self._response is not None:
+            self._response.close()
+        self._response = self._recorder = None
+
     async def _get(
         self, session: aiohttp.ClientSession, url: URL, headers: dict[str, str]
-    ) -> aiohttp.ClientResponse:
+    ) -> _Response:
         self._peer = _describe_peer(url)
         self._proxy = _find_proxy(url) if self._use_proxy else None
         self._connector.timeout_cause = Cause.TIMEOUT
@@ -169,7 +192,7 @@ class HttpRequest:
         uses_tls = url.scheme == "https"
         earlier_sockets = len(self._sockets)
         try:
-            return await session.get(
+            response = self._response = await session.get(
                 url,
                 headers=headers,
                 allow_redirects=False,
@@ -185,6 +208,19 @@ class HttpRequest:
             if uses_tls and was_connecting and any(map(_has_peer, self._sockets[earlier_sockets:])):
                 self._connector.on_connected(f"{self._peer} did not finish the TLS handshake")
             raise
+        except aiohttp.ClientResponseError:
+            lenient = None if self._recorder is None else self._recorder.parse()
+            if lenient is None:
+                raise
+            chunks = self._partial_body(lenient.body)
+            return _Response(lenient.status, lenient.location, lenient.charset, chunks)
+        location = response.headers.get("Location")
+        return _Response(response.status, location, response.charset, response.content.iter_any())
+
+    async def _partial_body(self, body: bytes) -> AsyncIterator[bytes]:
+        """Yield what has arrived of a malformed response, and fail if the caller needs more."""
+        yield body
+        raise ProbeError(Cause.PROTOCOL, f"{self._peer} did not answer with valid HTTP")
 
     async def _send_once(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
@@ -192,7 +228,7 @@ class HttpRequest:
         """Keep aiohttp from silently repeating a request that the server has dropped."""
         try:
             return await send(request)
-        except aiohttp.ClientError as error:
+        except aiohttp.ClientConnectionError as error:
             raise self._describe_error(error) from None
 
     async def _resolve(self, host: str, port: int) -> list[Endpoint]:
@@ -228,11 +264,15 @@ class HttpRequest:
 
     def _on_connected(self, url: URL, connection: Connection) -> None:
         self._connector.on_connected(f"{self._peer} did not answer")
-        if url.scheme != "https" or connection.transport is None:
+        transport = connection.transport
+        if transport is None or connection.protocol is None:
             return
-        found = read_certificate(url.host or "", connection.transport.get_extra_info("ssl_object"))
-        if found and (self.certificate is None or found.not_after < self.certificate.not_after):
-            self.certificate = found
+        self._recorder = ResponseRecorder(connection.protocol)
+        transport.set_protocol(self._recorder)
+        if url.scheme == "https":
+            tls = transport.get_extra_info("ssl_object")
+            found = read_certificate(url.host or "", tls, self._options.verify_tls)
+            self.certificate = most_urgent((self.certificate, found), time.time())
 
     def _describe_error(self, error: Exception) -> ProbeError:
         """Convert an aiohttp error to a `ProbeError`. Omit its text, which may contain secrets."""
@@ -260,6 +300,23 @@ class HttpRequest:
                 return ProbeError(Cause.PROTOCOL, f"{peer} sent an incomplete or corrupt response")
             case _:
                 return ProbeError(Cause.PROTOCOL, f"{peer} did not answer with valid HTTP")
+
+
+class _TcpConnector(aiohttp.TCPConnector):
+    """A connector that tries another address only if it cannot connect, as browsers do.
+
+    aiohttp also does so after a TLS error, which lets a second server hide a bad certificate.
+    """
+
+    def __init__(self, describe_error: Callable[[Exception], ProbeError], **options: Any) -> None:
+        super().__init__(**options)
+        self._describe_error = describe_error
+
+    async def _wrap_create_connection(self, *arguments: Any, **options: Any) -> Any:
+        try:
+            return await super()._wrap_create_connection(*arguments, **options)
+        except aiohttp.ClientSSLError as error:
+            raise self._describe_error(error) from None
 
 
 class _Resolver(AbstractResolver):

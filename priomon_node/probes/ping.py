@@ -17,7 +17,7 @@ TOKEN_BYTES = 16
 MAX_PACKET_BYTES = 1500
 NOT_PERMITTED = (
     "the agent may not send pings; check a TCP port (HOST:PORT) instead, "
-    "or on Linux add the agent's group to the sysctl net.ipv4.ping_group_range"
+    'or on Linux run: sysctl net.ipv4.ping_group_range="0 2147483647"'
 )
 
 _HEADER = struct.Struct("!BBHHH")  # type, code, checksum, identifier, sequence number

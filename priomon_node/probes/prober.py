@@ -11,7 +11,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from priomon_node.concurrency import Worker
-from priomon_node.probes.connector import Connector, connect_tcp
+from priomon_node.probes.connector import Connector, FallbackResolver, connect_tcp
 from priomon_node.probes.guard import AddressGuard
 from priomon_node.probes.ping import ping
 from priomon_node.probes.result import Cause, ProbeError, ProbeResult
@@ -28,7 +28,7 @@ class Prober:
     """Probes one target, one probe at a time. `timeout` is in seconds.
 
     With `use_proxy`, URLs go through the proxies that the environment sets. An `AddressGuard`
-    cannot check the addresses behind a proxy.
+    cannot check the addresses behind a proxy. `fallback` resolves the names that DNS does not.
     """
 
     def __init__(
@@ -37,17 +37,19 @@ class Prober:
         timeout: float,
         options: HttpOptions | None = None,
         use_proxy: bool = False,
+        fallback: FallbackResolver | None = None,
     ) -> None:
         self._target = target
         self._timeout = timeout
         self._options = options or HttpOptions()
         self._use_proxy = use_proxy
+        self._fallback = fallback
         self._worker = Worker()  # a DNS lookup that hangs blocks only this prober
 
     async def probe(self, guard: AddressGuard | None = None) -> ProbeResult:
         """Probe the target, and return the result whether it succeeds or fails."""
         target, options = self._target, self._options
-        connector = Connector(target, self._worker, guard)
+        connector = Connector(target, self._worker, guard, self._fallback)
         request = certificate = None
         cause, reason = None, ""
         started = time.monotonic()
@@ -82,7 +84,7 @@ class Prober:
 
     async def fetch(self, max_bytes: int, guard: AddressGuard | None = None) -> bytes:
         """Return the body of the target, which must be a URL. Raises `ProbeError`."""
-        connector = Connector(self._target, self._worker, guard)
+        connector = Connector(self._target, self._worker, guard, self._fallback)
         await _load_client("http", self._options.verify_tls)
         async with self._deadline(connector):
             return await self._create_request(connector).read(max_bytes)
@@ -124,5 +126,3 @@ def _import_client(kind: str, verify_tls: bool) -> None:
         from priomon_node.probes.tls import tls_context
 
         tls_context(kind, verify_tls)
-        if not verify_tls:
-            import_module("cryptography.x509")  # see `read_certificate`

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ class Cause(StrEnum):
     """Why a probe failed. The values appear in the API."""
 
     UNKNOWN_HOST = "unknown_host"  # the resolver says that the name does not exist
-    RESOLVER = "resolver"  # the resolver failed, which says nothing about the target
+    RESOLVER = "resolver"  # the lookup failed, because of the resolver or the name's DNS servers
     REFUSED = "refused"
     UNREACHABLE = "unreachable"
     NO_ROUTE = "no_route"  # this machine has no network, or lacks the IP version of the target
@@ -34,7 +35,7 @@ class Cause(StrEnum):
 
     @property
     def is_inconclusive(self) -> bool:
-        """Whether the failure is due to the probing machine, and says nothing about the target."""
+        """Whether the failure may be due to the probing machine rather than the target."""
         return self in (Cause.RESOLVER, Cause.NO_ROUTE, Cause.BLOCKED, Cause.UNAVAILABLE)
 
 
@@ -47,11 +48,13 @@ class ProbeError(PriomonError):
 
 
 class Certificate(NamedTuple):
-    """The validity period of a host's certificate, in Unix time."""
+    """The validity period of a certificate in a host's chain, in Unix time."""
 
     host: str
     not_before: float
     not_after: float
+    authority: str = ""
+    """The name in an intermediate or root certificate. Empty for the host's own certificate."""
 
     def expires_soon(self, now: float) -> bool:
         """Return whether the time left is under both 21 days and a sixth of the total lifetime.
@@ -66,7 +69,17 @@ class Certificate(NamedTuple):
         """Return a text such as "the certificate of a.example expires on 2031-05-04 12:00 UTC"."""
         tense = "expires" if now < self.not_after else "expired"
         date = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(max(0, self.not_after)))
-        return f"the certificate of {self.host} {tense} on {date}"
+        owner = f"the authority {self.authority} in the chain of " if self.authority else ""
+        return f"the certificate of {owner}{self.host} {tense} on {date}"
+
+
+def most_urgent(certificates: Iterable[Certificate | None], now: float) -> Certificate | None:
+    """Return the certificate that expires first, preferring those that are due for a warning."""
+    return min(
+        filter(None, certificates),
+        key=lambda each: (not each.expires_soon(now), each.not_after),
+        default=None,
+    )
 
 
 class ProbeResult(NamedTuple):
@@ -82,7 +95,7 @@ class ProbeResult(NamedTuple):
     seconds: float = 0.0
     """The time until the probe succeeded or failed, including name lookups and redirects."""
     certificate: Certificate | None = None
-    """The accepted certificate that expires first, across all redirects."""
+    """The `most_urgent` of the certificates that the probe relied on, across all redirects."""
     redirected_to: str = ""
     """The host at which the redirects ended, if it is not the target's."""
     addresses: tuple[str, ...] = ()

@@ -19,6 +19,7 @@ from priomon_node.redaction import HIDDEN, redact
 DEFAULT_PORTS = {"http": 80, "https": 443}
 MAX_PORT = 65_535
 DNS_PORT = 53
+TCP_PREFIX = "tcp:"
 PING_PREFIX = "ping:"
 TLS_PREFIX = "tls:"
 DNS_PREFIX = "dns:"
@@ -27,6 +28,7 @@ RECORD_TYPES = ("A", "AAAA", "CAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "T
 _HOST_NAME = re.compile(r"[\w.-]+")
 _HOST_AND_PORT = re.compile(r"(?P<host>[\w.-]+|\[[^\]]+\]):(?P<port>[0-9]{1,9})")
 _DNS_TARGET = re.compile(r"(?://(?P<server>[^/]+)/)?(?P<name>[^/?]+)(?:\?type=(?P<type>\w+))?")
+_URL_WITHOUT_SCHEME = re.compile(r"(?:[\w-]+\.)+[^\W\d_]{2,}/\S*")
 _POSSIBLE_LOGIN = re.compile(r"\A(\w+://)?.*@", re.DOTALL)
 # In https://admin:12/34@nas/, the standard reads admin as the host and /34@nas/ as the path.
 _SPLIT_LOGIN = re.compile(r"\w+://[\w-]+:\d*[/?#][^@]*(?<!/)@")
@@ -146,16 +148,28 @@ def parse_target(text: str) -> Target | None:
         return Target("ping", text)
     if _HOST_AND_PORT.fullmatch(text):  # first, because a host may be named "dns"
         return Target("tcp", *_parse_host_and_port(text))
-    if text.startswith(PING_PREFIX):
-        return Target("ping", _parse_host(text.removeprefix(PING_PREFIX).removeprefix("//")))
-    if text.startswith(TLS_PREFIX):
-        address = text.removeprefix(TLS_PREFIX).removeprefix("//")
+    scheme, colon, rest = text.partition(":")
+    prefix = scheme.lower() + colon
+    address = rest.removeprefix("//").removesuffix("/")
+    if prefix == TCP_PREFIX:
+        host, port = _parse_host_and_port(address)
+        if not port:
+            raise SettingError(f"expected a port after the host, as in {host}:5432")
+        return Target("tcp", host, port)
+    if prefix in (PING_PREFIX, "icmp:"):
+        return Target("ping", _parse_host(address))
+    if prefix == TLS_PREFIX:
         return Target("tls", *_parse_host_and_port(address, DEFAULT_PORTS["https"]))
-    if text.startswith(DNS_PREFIX):
-        return _parse_dns_target(text)
+    if prefix == DNS_PREFIX:
+        return _parse_dns_target(DNS_PREFIX + rest)
     if "://" in text:
         return parse_url(text)
     return None
+
+
+def complete_url(text: str) -> str:
+    """Add https:// to a text such as www.example.org/health, and return any other one unchanged."""
+    return f"https://{text}" if _URL_WITHOUT_SCHEME.fullmatch(text) else text
 
 
 def parse_url(url: str) -> Target:

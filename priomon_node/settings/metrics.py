@@ -15,6 +15,7 @@ too: 0 while a URL, port or host responds or a command succeeds, and otherwise 1
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -33,15 +34,7 @@ from priomon_core.metrics import (
     Scale,
 )
 from priomon_node.platform.processes import SHELL, needs_shell, split_command
-from priomon_node.probes.target import (
-    DNS_PREFIX,
-    PING_PREFIX,
-    TLS_PREFIX,
-    HttpOptions,
-    Target,
-    parse_target,
-    parse_url,
-)
+from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, parse_url
 from priomon_node.redaction import redact
 from priomon_node.settings.series import family_names
 from priomon_node.settings.values import (
@@ -130,16 +123,19 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
     if isinstance(raw.value, list):
         return _parse_command(raw)
     text = parse_text(raw)
-    if "://" in text.split()[0] and not text.startswith((DNS_PREFIX, TLS_PREFIX, PING_PREFIX)):
-        return _parse_url(raw)
+    if not os.path.lexists(text):  # or else it is the relative path of a program
+        text = complete_url(text)
+    if "://" in text.split()[0]:
+        parse_target(text)  # rejects a malformed one
+        return (text,)
     arguments = _parse_command(raw)  # also rejects unbalanced quotes
     return _parse_shell(raw) if needs_shell(text) else arguments
 
 
 def _parse_statuses(raw: RawValue) -> tuple[int, ...]:
-    """Parse one HTTP status code or a list of them."""
+    """Parse HTTP status codes, given as a list or separated by commas."""
     items = raw.value if isinstance(raw.value, list) else [raw]
-    codes = [parse_text(item) for item in items]
+    codes = [code for item in items for code in parse_text(item).replace(",", " ").split()]
     if not codes or not all(re.fullmatch(r"[2-5][0-9][0-9]", code) for code in codes):
         found = ", ".join(codes) or "none"
         raise SettingError(f"expected status codes such as 401 or [200, 401], found {found}")

@@ -18,7 +18,8 @@ class DnsServer:
     """Answers from `records`, which maps (name, type) to a list of records. Names end with a dot.
 
     The first `queries_to_drop` queries get no answer. With `truncate`, only TCP gives answers, and
-    an `rcode` replaces all of them.
+    an `rcode` replaces all of them. With `answers_first_query_late`, each dropped query after the
+    first triggers the answer to the first.
     """
 
     def __init__(self):
@@ -27,6 +28,8 @@ class DnsServer:
         self.rcode = None
         self.truncate = False
         self.queries_to_drop = 0
+        self.answers_first_query_late = False
+        self.first_query = None
         self.was_asked = threading.Event()
 
     def answer(self, query):
@@ -52,6 +55,11 @@ def running_dns_server():
             data, sock = self.request
             server.was_asked.set()
             server.queries_to_drop -= 1
+            if server.first_query is None:
+                server.first_query = data, self.client_address
+            elif server.answers_first_query_late:
+                query, address = server.first_query
+                sock.sendto(server.answer(dns.message.from_wire(query)).to_wire(), address)
             if server.queries_to_drop < 0:
                 response = server.answer(dns.message.from_wire(data))
                 if server.truncate:

@@ -16,6 +16,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from priomon_node.probes import connector
 from priomon_node.probes.target import is_ip_address
 
 
@@ -49,14 +50,14 @@ class Site(ThreadingHTTPServer):
 
     request_queue_size = 64
 
-    def __init__(self, respond=Request.reply, certificate=None, host="127.0.0.1"):
-        super().__init__((host, 0), Request)
+    def __init__(self, respond=Request.reply, certificate=None, host="127.0.0.1", port=0):
+        super().__init__((host, port), Request)
         self.respond = respond
         self.requests = []
         self.address = f"{host}:{self.server_port}"
         self.url = f"{'https' if certificate else 'http'}://{self.address}"
         if certificate:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context = self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(certificate)
             self.socket = context.wrap_socket(
                 self.socket, server_side=True, do_handshake_on_connect=False
@@ -71,25 +72,34 @@ class Site(ThreadingHTTPServer):
         self.server_close()
 
 
-def write_certificate(path, days_left=60, lifetime_days=90, host="127.0.0.1"):
-    """Write a self-signed certificate for `host` with its key, and return its expiry."""
-    key = ec.generate_private_key(ec.SECP256R1())
+def write_certificate(path, days_left=60, lifetime_days=90, host="127.0.0.1", issuer=None):
+    """Write a certificate for `host` with its chain and key, and return its expiry.
+
+    `issuer` is a file that this function wrote. Without it, the certificate is self-signed.
+    """
+    key = signer = ec.generate_private_key(ec.SECP256R1())
+    chain = []
+    if issuer is not None:
+        chain = x509.load_pem_x509_certificates(issuer.read_bytes())
+        signer = serialization.load_pem_private_key(issuer.read_bytes(), None)
     name = x509.Name.from_rfc4514_string(f"CN={path.stem}")
+    issuer_name = chain[0].subject if chain else name
     expiry = datetime.now(UTC).replace(microsecond=0) + timedelta(days=days_left)
     subject = x509.IPAddress(ip_address(host)) if is_ip_address(host) else x509.DNSName(host)
     names = x509.SubjectAlternativeName([subject])
     certificate = (
-        x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
+        x509.CertificateBuilder(issuer_name, name, key.public_key(), x509.random_serial_number())
         .not_valid_before(expiry - timedelta(days=lifetime_days))
         .not_valid_after(expiry)
         .add_extension(names, critical=False)
-        .sign(key, hashes.SHA256())
+        .add_extension(x509.BasicConstraints(True, None), critical=True)
+        .sign(signer, hashes.SHA256())
     )
     pem = serialization.Encoding.PEM
     private = key.private_bytes(
         pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
-    path.write_bytes(certificate.public_bytes(pem) + private)
+    path.write_bytes(b"".join(each.public_bytes(pem) for each in (certificate, *chain)) + private)
     return expiry.timestamp()
 
 
@@ -126,6 +136,7 @@ def hosts(monkeypatch):
         return [entry for address in found for entry in resolve(address, *arguments, **options)]
 
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    monkeypatch.setattr(connector, "CONFIRMS_MISSING_NAMES", False)
     for name in list(os.environ):
         if name.lower().endswith("_proxy"):
             monkeypatch.delenv(name)

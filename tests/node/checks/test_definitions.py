@@ -42,7 +42,7 @@ def test_defaults_are_left_out():
         ("http://nas:5000", "nas-5000"),
         ("db:443", "db-443"),
         ("2001:db8::1", "2001-db8-1"),
-        ("::", "ping"),
+        ("::", "ipv6"),
         ("tls:mail.test:993", "tls-mail.test-993"),
         ("dns:shop.test?type=MX", "dns-shop.test-mx"),
         (f"https://{'ü' * 40}.test", "ü" * 31),
@@ -131,3 +131,17 @@ def test_file_without_a_mapping_of_checks_is_rejected(tmp_path, text):
     (tmp_path / "checks.yaml").write_text(text)
     with pytest.raises(SettingsError, match="expected checks by name"):
         read_definitions_file(tmp_path / "checks.yaml")
+
+
+@pytest.mark.parametrize(
+    ("typed", "name", "stored"),
+    [
+        ({"target": "www.a.test/health"}, "www.a.test", {"target": "https://www.a.test/health"}),
+        ({"target": "tcp://db-1:5432"}, "db-1-5432", {"target": "db-1:5432"}),
+        ({"target": "http://[::1]"}, "ipv6-1", {}),
+        ({"target": "http://a.test", "status": "200,301"}, "a.test", {"status": [200, 301]}),
+    ],
+)
+def test_usual_spellings_are_accepted(typed, name, stored):
+    definition = parse_definition(typed)
+    assert (definition.name, definition.to_fields()) == (name, typed | stored)

@@ -19,7 +19,7 @@ from priomon_node.measure.custom import MetricSource
 from priomon_node.probes import ping
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause, Certificate, ProbeError, ProbeResult
-from priomon_node.settings.metrics import read_metrics
+from priomon_node.settings.metrics import READERS, read_metrics
 from priomon_node.settings.values import RawValue, SettingsError
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.agent_server import run
@@ -301,3 +301,12 @@ def test_check_that_is_added_to_a_running_agent_has_a_history_at_once(serve, tmp
         assert until(find_row, interval=0.5)[2:5] == ["ok"] * 3
     finally:
         agent.end()
+
+
+def test_url_without_a_scheme_is_not_run_unless_it_is_a_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "my.checks").mkdir()
+    (tmp_path / "my.checks/app").touch()
+    read = READERS["check"]
+    assert read(RawValue("www.a.test/health", "")) == ("https://www.a.test/health",)
+    assert read(RawValue("my.checks/app", "")) == ("my.checks/app",)

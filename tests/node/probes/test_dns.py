@@ -6,6 +6,7 @@ import dns.rcode
 import dns.resolver
 import pytest
 
+from priomon_node.probes import connector
 from priomon_node.probes import dns as dns_probe
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause
@@ -118,3 +119,17 @@ def test_address_guard_applies_to_a_named_server_but_not_to_the_resolver(server)
     assert outcome(f"{server.url}/shop.test", guard=forbid) == blocked
     assert not server.was_asked.is_set()
     assert outcome("dns:shop.test", guard=forbid) == (None, "")
+
+
+@pytest.mark.parametrize("is_named", [True, False])
+def test_answer_that_arrives_after_the_next_query_counts(server, monkeypatch, is_named):
+    monkeypatch.setattr(dns_probe, "RESEND_INTERVAL_SECONDS", 0.05)
+    server.queries_to_drop, server.answers_first_query_late = 1000, True
+    assert outcome(f"{server.url}/shop.test" if is_named else "dns:shop.test") == (None, "")
+
+
+def test_missing_name_is_confirmed_where_the_system_reports_every_failure_so(server, monkeypatch):
+    monkeypatch.setattr(connector, "CONFIRMS_MISSING_NAMES", True)
+    assert outcome("gone.test:80")[0] == Cause.UNKNOWN_HOST
+    server.rcode = dns.rcode.SERVFAIL
+    assert outcome("gone.test:80")[0] == Cause.RESOLVER

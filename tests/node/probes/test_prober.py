@@ -5,12 +5,14 @@ import errno
 import gzip
 import select
 import socket
+import ssl
 import sys
 import threading
 from contextlib import ExitStack
 
 import pytest
 
+from priomon_node.platform import trust as system_trust
 from priomon_node.probes import http
 from priomon_node.probes.connector import describe_connection_error
 from priomon_node.probes.prober import Prober
@@ -148,6 +150,23 @@ def test_broken_response_fails_and_is_not_retried(serve, response, reason):
     site = serve(lambda request: request.wfile.write(response))
     assert outcome(site.url, contains="ok") == (Cause.PROTOCOL, f"{site.address} {reason}")
     assert len(site.requests) == 1
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        b"Content-Length: 2\r\n\r\nok\r\n<!-- cached -->",
+        b"Content-Length: 2\r\nContent-Length: 2\r\n\r\nok",
+        b"X-Frame-Options : DENY\r\nContent-Length: 2\r\n\r\nok",
+    ],
+    ids=["body too long", "length twice", "space before colon"],
+)
+def test_malformed_response_that_browsers_accept_is_judged_like_any_other(serve, rest):
+    site = serve(lambda request: request.wfile.write(b"HTTP/1.1 200 OK\r\n" + rest))
+    assert outcome(site.url) == outcome(site.url, contains="ok") == PASSED
+    assert outcome(site.url, contains="Basket") != PASSED
+    assert probe(site.url, status=(204,)).cause == Cause.STATUS
+    assert len(site.requests) == 4
 
 
 # URLs, logins and redirects
@@ -322,6 +341,19 @@ def test_deadline_includes_the_dns_lookup(monkeypatch):
     )
 
 
+def test_fallback_resolves_only_the_names_that_dns_does_not(serve, hosts):
+    port = serve().server_port
+    hosts["web"] = ["127.0.0.1"]
+    members = {"db": "127.0.0.1", "web": "::1"}
+
+    def cause_of(host, guard=None):
+        prober = Prober(parse_target(f"{host}:{port}"), WAIT_SECONDS, fallback=members.get)
+        return asyncio.run(prober.probe(guard)).cause
+
+    assert [cause_of(host) for host in ("db", "web", "dv")] == [None, None, Cause.UNKNOWN_HOST]
+    assert cause_of("db", lambda _: "forbidden") == Cause.BLOCKED
+
+
 # The address guard
 
 
@@ -408,7 +440,7 @@ def test_earliest_certificate_expiry_in_a_redirect_chain_is_reported(serve, trus
     trust(both)
     result = probe(serve(redirect_to(serve(certificate=last).url), first).url)
     assert result.cause is None
-    assert result.certificate == ("127.0.0.1", expiry - 90 * 86_400, expiry)
+    assert result.certificate == ("127.0.0.1", expiry - 90 * 86_400, expiry, "")
 
 
 @pytest.mark.parametrize(
@@ -500,3 +532,79 @@ def test_forbidden_address_does_not_hide_the_failure_of_an_allowed_one(hosts, cl
 def test_lack_of_file_descriptors_is_not_blamed_on_the_target():
     error = describe_connection_error("shop.test", OSError(errno.EMFILE, ""))
     assert error.cause.is_inconclusive
+
+
+TLS_FORMS = pytest.mark.parametrize("form", ["https://{}/", "tls:{}"])
+
+
+@TLS_FORMS
+@pytest.mark.parametrize("expiring", ["root", "issuing"])
+def test_authority_that_expires_first_is_reported(serve, trust, tmp_path, form, expiring):
+    issuer = None
+    for name in ("root", "issuing", "shop"):
+        write_certificate(tmp_path / f"{name}.pem", 2 if name == expiring else 60, issuer=issuer)
+        issuer = tmp_path / f"{name}.pem"
+    trust(tmp_path / "root.pem")
+    target = form.format(serve(certificate=tmp_path / "shop.pem").address)
+    expected = f"the certificate of the authority '{expiring}' in the chain of 127.0.0.1 expires"
+    assert probe(target).certificate.describe_expiry(0).startswith(expected)
+    assert probe(target, verify_tls=False).certificate.authority == ""
+
+
+@linux_only
+@TLS_FORMS
+def test_second_address_does_not_hide_an_expired_certificate(serve, hosts, trust, tmp_path, form):
+    root, old, new = (tmp_path / f"{name}.pem" for name in ("root", "old", "new"))
+    write_certificate(root)
+    write_certificate(old, -1, host="shop.test", issuer=root)
+    write_certificate(new, host="shop.test", issuer=root)
+    trust(root)
+    port = serve(certificate=old).server_port
+    serve(certificate=new, host="127.0.0.2", port=port)
+    hosts["shop.test"] = ["127.0.0.1", "127.0.0.2"]
+    assert probe(form.format(f"shop.test:{port}")).cause == Cause.CERTIFICATE
+    hosts["shop.test"] = ["127.0.0.3", "127.0.0.2"]  # the first refuses the connection
+    assert outcome(form.format(f"shop.test:{port}")) == PASSED
+
+
+@TLS_FORMS
+@pytest.mark.filterwarnings("ignore:ssl.TLSVersion.TLSv1 is deprecated")
+def test_old_tls_is_accepted_only_without_verification(serve, trust, tmp_path, form):
+    write_certificate(tmp_path / "card.pem")
+    trust(tmp_path / "card.pem")
+    site = serve(certificate=tmp_path / "card.pem")
+    site.context.minimum_version = site.context.maximum_version = ssl.TLSVersion.TLSv1
+    site.context.set_ciphers("ECDHE-ECDSA-AES128-SHA:@SECLEVEL=0")
+    assert outcome(form.format(site.address), verify_tls=False) == PASSED
+    assert probe(form.format(site.address)).cause == Cause.TLS
+
+
+@pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3])
+def test_tls_probe_passes_if_the_server_wants_a_client_certificate(serve, trust, tmp_path, version):
+    expiry = write_certificate(tmp_path / "index.pem")
+    site = serve(certificate=tmp_path / "index.pem")
+    site.context.maximum_version, site.context.verify_mode = version, ssl.CERT_REQUIRED
+    assert probe(f"tls:{site.address}").cause == Cause.CERTIFICATE
+    trust(tmp_path / "index.pem")
+    result = probe(f"tls:{site.address}")
+    assert (result.cause, result.certificate.not_after) == (None, expiry)
+    assert outcome(site.url) != PASSED
+
+
+def test_tls_probe_fails_if_the_server_aborts_before_its_certificate(serve, tmp_path):
+    write_certificate(tmp_path / "index.pem")
+    site = serve(certificate=tmp_path / "index.pem")
+    site.context.maximum_version = ssl.TLSVersion.TLSv1_2
+    site.context.set_ciphers("AES128-GCM-SHA256")  # needs an RSA key, which the server lacks
+    assert probe(f"tls:{site.address}", verify_tls=False).cause == Cause.TLS
+
+
+@TLS_FORMS
+def test_probe_works_with_the_verifier_of_the_system(serve, trust, tmp_path, monkeypatch, form):
+    monkeypatch.setattr(system_trust, "USES_SYSTEM_VERIFIER", True)
+    expiry = write_certificate(tmp_path / "shop.pem")
+    write_certificate(tmp_path / "other.pem")
+    trust(tmp_path / "shop.pem")
+    trusted, other = (serve(certificate=tmp_path / f"{name}.pem") for name in ("shop", "other"))
+    assert probe(form.format(trusted.address)).certificate.not_after == expiry
+    assert probe(form.format(other.address)).cause == Cause.CERTIFICATE

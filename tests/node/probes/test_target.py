@@ -31,7 +31,17 @@ def test_command_line_is_not_parsed_as_a_probe_target(text):
 
 
 @pytest.mark.parametrize(
-    "text", ["db:0", "db:70000", "[nope]:1", "ping:", "ftp://a", "http://", "http://me:secret@a:b/"]
+    "text",
+    [
+        "db:0",
+        "db:70000",
+        "[nope]:1",
+        "ping:",
+        "tcp://db",
+        "ftp://a",
+        "http://",
+        "http://me:secret@a:b/",
+    ],
 )
 def test_malformed_target_is_rejected(text):
     with pytest.raises(SettingError, match="expected") as caught:
@@ -45,6 +55,10 @@ def test_malformed_target_is_rejected(text):
         ("192.0.2.1", "ping:192.0.2.1"),
         ("ping://::1", "ping:::1"),
         ("[::1]:22", "[::1]:22"),
+        ("tcp://db-1:5432", "db-1:5432"),
+        ("TCP://[::1]:22/", "[::1]:22"),
+        ("icmp://router.test", "ping:router.test"),
+        ("DNS:shop.test", "dns:shop.test"),
         ("dns:53", "dns:53"),
         ("tls:mail.test", "tls:mail.test:443"),
         ("tls://[::1]:993", "tls:[::1]:993"),
