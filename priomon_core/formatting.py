@@ -19,7 +19,7 @@ MIN_NUMBER_WITH_EXPONENT = 1e9
 
 
 def format_duration(seconds: float) -> str:
-    """Format a duration in whole units: 40 s, 12 min, 9 h, 3 days."""
+    """Format a measured duration, rounded to whole units: 40 s, 12 min, 9 h, 3 days."""
     if seconds < 90:
         return f"{max(seconds, 0):.0f} s"
     if seconds < 90 * 60:
@@ -27,6 +27,17 @@ def format_duration(seconds: float) -> str:
     if seconds < 48 * 3600:
         return f"{seconds / 3600:.0f} h"
     return f"{seconds / 86400:.0f} days"
+
+
+def format_exact_duration(seconds: float) -> str:
+    """Format a duration without rounding it, as a setting needs: 500 ms, 90 min, 60 h, 1 day."""
+    if seconds == 86_400:
+        return "1 day"
+    for unit, length in (("days", 86_400), ("h", 3600), ("min", 60)):
+        if seconds and seconds % length == 0:
+            return f"{seconds / length:.0f} {unit}"
+    number, unit = (seconds * 1000, "ms") if 0 < seconds < 1 else (seconds, "s")
+    return f"{number:f}".rstrip("0").rstrip(".") + f" {unit}"
 
 
 def format_names(names: Sequence[str], most: int = 3) -> str:

@@ -26,6 +26,7 @@ from priomon_node.settings.values import (
     RawValue,
     SettingsError,
     parse_bool,
+    parse_duration,
     parse_text,
     read_file,
     suggest_name,
@@ -39,7 +40,7 @@ MAX_TIMEOUT_SECONDS = 60
 MAX_PROBES = 5
 
 _NAME = re.compile(r"\w[\w.-]*")
-_UNIT_SECONDS = {"d": 86_400, "h": 3600, "m": 60, "s": 1, "ms": 0.001}
+_UNIT_SECONDS = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
 _DEFAULT_OPTIONS = HttpOptions()
 
 
@@ -244,10 +245,7 @@ def _time_between(lowest: float, highest: float) -> Callable[[RawValue], float]:
 
     def parse(raw: RawValue) -> float:
         text = parse_text(raw)
-        match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*(ms|[smhd])?", text.lower())
-        if match is None:
-            raise SettingError(f"expected a time such as 500ms, 30s, 5m or 1h, found {text!r}")
-        seconds = round(float(match[1]) * _UNIT_SECONDS[match[2] or "s"], 3)
+        seconds = round(parse_duration(raw), 3)
         if not lowest <= seconds <= highest:
             limits = f"{_format_time(lowest)} to {_format_time(highest)}"
             raise SettingError(f"expected {limits}, found {text}")

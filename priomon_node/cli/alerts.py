@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from priomon_core.formatting import format_duration
+from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name
 
@@ -179,7 +179,7 @@ def _show_rules(rules: list[dict[str, Any]], as_json: bool, only: str = "") -> N
 def _format_rule(rule: dict[str, Any], name_width: int) -> str:
     line = f"{rule['rule']:<{name_width}}  {rule['severity']:<8}  {rule['condition']}"
     if rule["for_seconds"]:
-        line += f", for {format_duration(rule['for_seconds'])}"
+        line += f", for {format_exact_duration(rule['for_seconds'])}"
     scope = [", ".join(patterns) for patterns in (rule.get("subjects"), rule["nodes"]) if patterns]
     if scope:
         line += f" ({' on '.join(scope)})"

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import quote, urlsplit
 
 import click
 
-from priomon_core.formatting import format_duration
+from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
 from priomon_node.cli.alerts import DefaultListGroup
 from priomon_node.cli.common import agent_options, format_columns, print_result
@@ -81,7 +79,7 @@ def add(agent: Client, as_json: bool, **fields: str | None) -> None:
     added = _with_url(agent, response["heartbeat"])
     name, url = added["name"], added["ping_url"]
     summary = f"{'Added' if response['is_new'] else 'Updated'} {name}: {added['schedule']}"
-    summary += f", with a grace period of {format_duration(added['grace_seconds'])}."
+    summary += f", with a grace period of {format_exact_duration(added['grace_seconds'])}."
     lines = [
         summary,
         _describe_next_ping(added),
@@ -166,7 +164,7 @@ def _with_url(agent: Client, entry: Json) -> Json:
 
 
 def _row(entry: Json) -> Sequence[str]:
-    grace = format_duration(entry["grace_seconds"])
+    grace = format_exact_duration(entry["grace_seconds"])
     due = _format_due(entry).removeprefix("due ")
     return entry["name"], entry["state"], entry["schedule"], grace, due, entry["reason"]
 
@@ -188,18 +186,12 @@ def _format_due(entry: Json) -> str:
 
 def _local_timezone() -> str:
     """Return the IANA name of this machine's time zone. Raises `click.UsageError` if unknown."""
-    from zoneinfo import ZoneInfo
+    from tzlocal import get_localzone_name
 
-    if "TZ" in os.environ:
-        names = [os.environ["TZ"].removeprefix(":")]
-    else:
-        names = [str(Path("/etc/localtime").resolve())]
-        with suppress(OSError):
-            names.append(Path("/etc/timezone").read_text(encoding="utf-8").strip())
-    for name in names:
-        with suppress(LookupError, ValueError, OSError):
-            return ZoneInfo(name.rpartition("/zoneinfo/")[2]).key
-    if time.timezone == 0 and not time.daylight:
+    with suppress(LookupError, ValueError, OSError):
+        if name := get_localzone_name():
+            return name
+    if time.timezone == 0 and not time.daylight:  # as in a container without time zone files
         return "UTC"
     raise click.UsageError(
         "cannot determine the name of this machine's time zone; "

@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 import click
 
-from priomon_core.formatting import format_duration
+from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name, print_result
 
@@ -67,7 +67,7 @@ def invite(
         machines = "one machine" if uses == 1 else f"up to {uses} machines"
         click.echo(
             "Install PrioMon on the next machine and run this there. "
-            f"It works for {format_duration(seconds)} and {machines}.\n",
+            f"It works for {format_exact_duration(seconds)} and {machines}.\n",
             err=True,
         )
         print_result(as_json, invitation, invitation["line"])

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from math import floor
 from typing import Any, NamedTuple
 
-from priomon_core.formatting import format_duration
+from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.display.text import (
     BAD,
     DIM,
@@ -175,7 +175,7 @@ def render_check(check: Json, width: int) -> list[Line]:
 
     target = check["target"]
     if check["kind"] != "heartbeat" and check["every_seconds"]:
-        target += f", every {format_duration(check['every_seconds'])}"
+        target += f", every {format_exact_duration(check['every_seconds'])}"
     lines.append(justify([(INDENT + target, DIM)], [], width))
     if any(uptime is not None for uptime in check["uptime"].values()):
         day, month, quarter = (format_uptime(check["uptime"][key]) for key in ("1d", "30d", "90d"))

@@ -10,10 +10,17 @@ from hashlib import blake2b
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_duration
+from priomon_core.formatting import format_exact_duration
 from priomon_node.checks.definitions import validate_name
-from priomon_node.heartbeats.schedule import Cron, Interval, Schedule, typical_interval
-from priomon_node.settings.values import RawValue, parse_duration
+from priomon_node.heartbeats.schedule import (
+    Cron,
+    Interval,
+    Schedule,
+    strip_command,
+    typical_interval,
+)
+from priomon_node.heartbeats.timezones import parse_timezone
+from priomon_node.settings.durations import read_duration
 
 KIND = "heartbeat"
 MAX_HEARTBEATS = 100
@@ -87,7 +94,7 @@ def _parse_schedule(given: Mapping[str, str]) -> Schedule:
     if ("every" in given) == ("cron" in given):
         raise SettingError("expected either every, such as 1d, or cron, such as '0 3 * * *'")
     if "cron" in given:
-        return Cron(" ".join(given["cron"].split()), given.get("timezone", "UTC"))
+        return Cron(strip_command(given["cron"]), parse_timezone(given.get("timezone", "UTC")))
     if "timezone" in given:
         raise SettingError("timezone: only a cron schedule has a time zone")
     return Interval(_parse_seconds("every", given["every"], MIN_INTERVAL_SECONDS))
@@ -95,10 +102,10 @@ def _parse_schedule(given: Mapping[str, str]) -> Schedule:
 
 def _parse_seconds(key: str, text: str, minimum: float) -> float:
     try:
-        seconds = parse_duration(RawValue(text, key))
+        seconds = read_duration(text.strip())
     except SettingError as error:
         raise SettingError(f"{key}: {error}") from None
     if not minimum <= seconds <= MAX_SECONDS:
-        limits = f"{format_duration(minimum)} to {format_duration(MAX_SECONDS)}"
+        limits = f"{format_exact_duration(minimum)} to {format_exact_duration(MAX_SECONDS)}"
         raise SettingError(f"{key}: expected {limits}, found {text}")
     return seconds

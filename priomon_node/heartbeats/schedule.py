@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from datetime import datetime
 from functools import lru_cache
 from typing import NamedTuple
 
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_duration
+from priomon_core.formatting import format_exact_duration
 
 # A ping this shortly before a scheduled time counts for that run, because the job's clock may be
 # ahead of this machine's.
 MAX_CLOCK_SKEW_SECONDS = 30
 CRON_FIELDS = 5
+# Schedulers that count seconds or years have a day of the week or a year in their sixth field.
+SIXTH_FIELD = re.compile(r"(?:[\d*?/,#L-]|mon|tue|wed|thu|fri|sat|sun)+", re.IGNORECASE)
 CRON_MACROS = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
@@ -30,7 +33,7 @@ class Interval(NamedTuple):
     seconds: float
 
     def __str__(self) -> str:
-        return f"every {format_duration(self.seconds)}"
+        return f"every {format_exact_duration(self.seconds)}"
 
     def next_due(self, last_ping: float) -> float:
         """Return when the ping after `last_ping` is due."""
@@ -58,6 +61,15 @@ class Cron(NamedTuple):
 
 
 Schedule = Interval | Cron
+
+
+def strip_command(line: str) -> str:
+    """Return the schedule of a crontab line, without the command that may follow it."""
+    words = line.split()
+    if words and words[0].lower() in CRON_MACROS:
+        return words[0].lower()
+    has_command = len(words) > CRON_FIELDS and not SIXTH_FIELD.fullmatch(words[CRON_FIELDS])
+    return " ".join(words[:CRON_FIELDS] if has_command else words)
 
 
 def typical_interval(schedule: Schedule, now: float) -> float:

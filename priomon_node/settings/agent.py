@@ -188,7 +188,7 @@ class AgentSettings:
     period: float = _setting(
         "1.0",
         "s",
-        values.number_between(0.02, 3600, "s"),
+        values.seconds_between(0.02, 3600),
         "Time between gossip rounds. Halving it halves the delay and doubles the traffic.",
     )
     fanout: int = _setting(
@@ -222,18 +222,18 @@ class AgentSettings:
     sample_every: float | None = _setting(
         "period",
         "s",
-        values.optional("period", values.number_between(0.02, 3600, "s")),
+        values.optional("period", values.seconds_between(0.02, 3600)),
         "Time between samples of this machine's metrics.",
     )
     detector: str = _from_core(DetectionSettings, "detector", "", values.plugin_name(DETECTORS))
     probe_timeout: float = _from_core(
-        DetectionSettings, "probe_timeout", "s", values.number_between(0.001, 3600, "s")
+        DetectionSettings, "probe_timeout", "s", values.seconds_between(0.001, 3600)
     )
     suspicion: int = _from_core(
         DetectionSettings, "suspicion", "periods", values.small_count("periods")
     )
     tombstone: float = _from_core(
-        DetectionSettings, "tombstone", "s", values.number_between(1, 10_000_000, "s")
+        DetectionSettings, "tombstone", "s", values.seconds_between(1, 10_000_000)
     )
     metrics: tuple[Metric | CustomMetric, ...] = _setting(
         ", ".join(metric.name for metric in BUILT_IN),

@@ -40,7 +40,6 @@ from priomon_node.settings.series import family_names
 from priomon_node.settings.values import (
     RawValue,
     SettingsError,
-    number_between,
     one_of,
     parse_bool,
     parse_number,
@@ -48,6 +47,7 @@ from priomon_node.settings.values import (
     parse_text,
     plugin_name,
     read_keys,
+    seconds_between,
     warn_unknown_name,
 )
 
@@ -179,7 +179,7 @@ READERS = {
     "check": _parse_check,
     "field": parse_text,
     "factor": parse_number,
-    "timeout": number_between(0.01, 60, "s"),
+    "timeout": seconds_between(0.01, 60),
 }
 CHECK_DEFAULTS = {"unit": CHECK_UNIT, "bound": 1.0, "alarm": 1.0, "timeout": 10.0}
 

@@ -24,7 +24,7 @@ from typing import Any, Literal, Protocol, get_args
 
 from priomon_core.cluster.incidents import DOWN as DOWN
 from priomon_core.errors import SettingError
-from priomon_core.formatting import format_duration, format_quantity
+from priomon_core.formatting import format_exact_duration, format_quantity
 from priomon_core.identity import truncate_utf8
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_node.settings.values import (
@@ -134,7 +134,7 @@ class Rule:
             if limit is not None
         ]
         if self.within:
-            horizon = format_duration(self.within)
+            horizon = format_exact_duration(self.within)
             return f"{self.metric} will be {limits[0]} within {horizon} at its current rate"
         return f"{self.metric} is {', or '.join(limits)}"
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 import re
 import warnings
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from priomon_core.config import STRATEGIES, PluginKind
 from priomon_core.description import validate_tag
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.identity import Address, Identity, shorten_name
+from priomon_node.settings.durations import read_duration
 
 if TYPE_CHECKING:
     import yaml
@@ -101,8 +103,9 @@ def parse_number(raw: RawValue) -> float:
 
 
 def parse_bool(raw: RawValue) -> bool:
-    """Parse true, false, yes, no, 1 or 0."""
-    return one_of("true", "false", "yes", "no", "1", "0")(raw) in ("true", "yes", "1")
+    """Parse true, false, yes, no, on, off, 1 or 0."""
+    word = one_of("true", "false", "yes", "no", "on", "off", "1", "0")(raw)
+    return word in ("true", "yes", "on", "1")
 
 
 def parse_path(raw: RawValue) -> Path:
@@ -111,12 +114,8 @@ def parse_path(raw: RawValue) -> Path:
 
 
 def parse_duration(raw: RawValue) -> float:
-    """Parse a duration such as 90, 90s, 10m, 2h or 1d into seconds."""
-    text = parse_text(raw)
-    match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([smhd]?)", text.lower())
-    if match is None:
-        raise SettingError(f"expected a time such as 90s, 10m, 2h or 1d, found {text!r}")
-    return float(match[1]) * {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}[match[2]]
+    """Parse a duration such as 90, 500ms, 5 min, 1h30m or 2 days into seconds."""
+    return read_duration(parse_text(raw))
 
 
 def parse_megabytes(raw: RawValue) -> float:
@@ -144,6 +143,22 @@ def number_between(lowest: float, highest: float, unit: str) -> Callable[[RawVal
         if not lowest <= value <= highest:
             raise SettingError(f"expected {lowest:g} to {highest:g} {unit}, found {value:g}")
         return value
+
+    return parse
+
+
+def seconds_between(lowest: float, highest: float) -> Callable[[RawValue], float]:
+    """Return a parser for a duration or any number of seconds, in an inclusive range."""
+
+    def parse(raw: RawValue) -> float:
+        try:
+            seconds = parse_number(raw)
+        except SettingError:
+            seconds = parse_duration(raw)
+        if not lowest <= seconds <= highest:
+            limits = f"{lowest:.10g} to {highest:.10g} s"
+            raise SettingError(f"expected {limits}, found {parse_text(raw)}")
+        return seconds
 
     return parse
 
@@ -417,8 +432,10 @@ def _compose_yaml(file: Path) -> yaml.Node | None:
     if len(data) > MAX_FILE_BYTES:
         problem = f"found more than {MAX_FILE_BYTES} bytes, expected settings in YAML"
         raise SettingsError([f"{file}: {problem}"])
+    is_utf16 = data.startswith((BOM_UTF16_LE, BOM_UTF16_BE))  # as Windows PowerShell writes it
     try:
-        root: yaml.Node | None = yaml.compose(data.decode(), Loader=Loader)
+        text = data.decode("utf-16" if is_utf16 else "utf-8")
+        root: yaml.Node | None = yaml.compose(text, Loader=Loader)
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise SettingsError([f"{file}:{line}: expected UTF-8 text"]) from None

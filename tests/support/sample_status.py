@@ -85,7 +85,7 @@ def sample_checks(failure="HTTP 502"):
         sample_check("router", "ping:192.168.1.1", seconds=0.002, kind="ping"),
         sample_check(
             "nightly-backup",
-            "every 24 h",
+            "every 1 day",
             reason="last ran 3 h ago",
             seconds=None,
             kind="heartbeat",

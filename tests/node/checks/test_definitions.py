@@ -63,7 +63,7 @@ def test_check_without_a_name_is_named_after_its_target(target, name):
         ({"target": "dns:shop.test?type=AXFR"}, "expected one of the record types A, AAAA"),
         ({"every": "9s"}, "every: expected 10s to 1d, found 9s"),
         ({"every": "often"}, "every: expected a time such as"),
-        ({"every": "9" * 400}, "every: expected 10s to 1d"),
+        ({"every": "9" * 400}, "every: expected a time such as"),
         ({"timeout": "61s"}, "timeout: expected 100ms to 1m"),
         ({"every": "10s", "timeout": "20s"}, "at most the interval of 10s, found 20s"),
         ({"slow": "10s"}, "slow: expected less than the timeout of 10s"),

@@ -154,4 +154,5 @@ def test_terminal_is_recognized_so_that_the_job_gets_ctrl_c_only_once():
 @pytest.mark.parametrize("value", ["Asia/Tokyo", ":Asia/Tokyo", ":/usr/share/zoneinfo/Asia/Tokyo"])
 def test_time_zone_is_taken_from_the_environment(monkeypatch, value):
     monkeypatch.setenv("TZ", value)
+    monkeypatch.setattr("tzlocal.unix._cache_tz_name", None)
     assert heartbeat._local_timezone() == "Asia/Tokyo"

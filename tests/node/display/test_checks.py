@@ -39,7 +39,7 @@ def test_narrow_table_drops_columns_and_counts_omitted_checks():
 def test_single_check_lists_what_each_machine_saw():
     assert [*map(plain_text, render_check(sample_checks()[1], 64))] == [
         "✓ blog  up                                             for 4 min",
-        "  https://blog.example/, every 60 s",
+        "  https://blog.example/, every 1 min",
         "  uptime 100% in 1 day, 99.98% in 30 days, 99.99% in 90 days",
         "  ✓ gateway (office)  up                                   63 ms",
         "  ✓ mail (frankfurt)  up                                   84 ms",

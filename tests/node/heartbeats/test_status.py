@@ -104,6 +104,12 @@ def test_definition_has_its_grace_period_and_can_be_stored(fields, grace):
         ({"every": "1d", "token": "mine"}, "token: no such key"),
         ({"every": "1d", "name": "a/b"}, "name: expected"),
         ({"cron": "0 3 * *"}, "cron: expected minute, hour"),
+        ({"cron": "0 0 3 * * *"}, "cron: expected minute, hour"),
+        ({"cron": "0 0 3 ? * MON-FRI"}, "cron: expected minute, hour"),
+        ({"every": "1M"}, "every: the M in '1M' could mean minutes or months"),
+        ({"cron": "@daily", "timezone": "EST"}, "name a city, such as America/New_York"),
+        ({"cron": "@daily", "timezone": "new york"}, "did you mean America/New_York"),
+        ({"cron": "@daily", "timezone": "localtime"}, "timezone: expected a name"),
         ({"cron": "0 25 * * *"}, "cron: bad hour"),
         ({"cron": "0 0 31 2 *"}, "cron: bad day-of-month"),
         ({"cron": "@daily", "timezone": "Berlin"}, "timezone: expected a name"),
@@ -114,6 +120,27 @@ def test_definition_has_its_grace_period_and_can_be_stored(fields, grace):
 def test_invalid_definition_is_explained(fields, message):
     with pytest.raises(SettingError, match=message):
         parse_heartbeat({"name": "job", **fields}, NOW)
+
+
+@pytest.mark.parametrize(
+    ("fields", "schedule"),
+    [
+        ({"every": "90m"}, "every 90 min"),
+        ({"every": "60h"}, "every 60 h"),
+        ({"every": "1w"}, "every 7 days"),
+        ({"cron": "0 3 * * *", "timezone": "utc"}, "0 3 * * * (UTC)"),
+        ({"cron": "@Daily", "timezone": "europe/berlin"}, "@daily (Europe/Berlin)"),
+        ({"cron": "0 3 * * *\t/usr/bin/backup --all"}, "0 3 * * * (UTC)"),
+        ({"cron": "@weekly root monitor"}, "@weekly (UTC)"),
+        ({"cron": "0 3 * * sun monitor"}, "0 3 * * sun (UTC)"),
+    ],
+)
+def test_schedule_is_read_as_typed_and_shown_exactly(fields, schedule):
+    assert str(parse_heartbeat({"name": "job", **fields}, NOW).schedule) == schedule
+
+
+def test_stored_time_zone_abbreviation_keeps_working():
+    assert Cron("0 3 * * *", "EST").next_due(NOW) > NOW
 
 
 def test_url_suffixes_are_those_of_healthchecks():

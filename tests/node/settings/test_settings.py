@@ -165,7 +165,7 @@ def test_paths_are_relative_to_the_settings_file(tmp_path: Path) -> None:
 
 
 def test_all_problems_are_reported_with_their_locations(tmp_path: Path) -> None:
-    file = written(tmp_path, "fanuot: 2\nperiod: 250 ms\nseeds:\n  - '::1:7946'\n")
+    file = written(tmp_path, "fanuot: 2\nperiod: fast\nseeds:\n  - '::1:7946'\n")
     messages = problems(
         file,
         {"PRIOMON_LOG_LEVEL": "loud", "PRIOMON_BINDD": "x"},
@@ -175,7 +175,7 @@ def test_all_problems_are_reported_with_their_locations(tmp_path: Path) -> None:
     )
     assert messages == (
         f"{file}:1: there is no setting fanuot; did you mean fanout?",
-        f"{file}:2: period: expected a number, found '250 ms'",
+        f"{file}:2: period: expected a time such as 90s, 10m, 2h or 1d, found 'fast'",
         (
             f"{file}:3: seeds: expected host:port, such as 10.0.0.1:7946 or [fd00::1]:7946, "
             "found '::1:7946'"

@@ -4,7 +4,7 @@
 import { get, send } from "./api.js";
 import { button, readOnlyAlternative } from "./controls.js";
 import { make, setText, withCodeSpans } from "./elements.js";
-import { formatDuration } from "./format.js";
+import { formatDuration, formatExactDuration } from "./format.js";
 import { RuleForm } from "./ruleform.js";
 
 const REFRESH_MS = 5000; // while the section is open
@@ -18,7 +18,7 @@ const EDIT_RULE_COMMAND = "priomon alerts rule memory_full --above 90 --for 10m"
 function describeRule({ severity, condition, for_seconds: delay, nodes, subjects, unmatched }) {
   const scope = [...nodes, ...subjects].join(", ");
   let text = `${severity}: ${condition}`;
-  if (delay) text += `, for ${formatDuration(delay)}`;
+  if (delay) text += `, for ${formatExactDuration(delay)}`;
   if (scope) text += ` (${scope})`;
   if (unmatched.length) text += `. No machine matches "${unmatched.join(", ")}".`;
   return text;

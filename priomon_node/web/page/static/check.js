@@ -13,7 +13,13 @@ import {
   shellQuote,
 } from "./controls.js";
 import { make, setText } from "./elements.js";
-import { formatDuration, formatResponseTime, formatTime, formatUptime } from "./format.js";
+import {
+  formatDuration,
+  formatExactDuration,
+  formatResponseTime,
+  formatTime,
+  formatUptime,
+} from "./format.js";
 import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./uptime.js";
 
 const REFRESH_MS = 30000;
@@ -34,7 +40,7 @@ export function describeCheck(check, hasNotice) {
   if (check.kind === "heartbeat") {
     sentences.push(`Schedule: ${check.target}`);
   } else if (check.target && check.every_seconds) {
-    sentences.push(`Checks ${check.target} every ${formatDuration(check.every_seconds)}`);
+    sentences.push(`Checks ${check.target} every ${formatExactDuration(check.every_seconds)}`);
   }
   if (check.certificate_expires !== null) {
     const seconds = check.certificate_expires - Date.now() / 1000;

@@ -80,6 +80,15 @@ export function formatDuration(seconds) {
   return `${Math.floor(seconds / DAY_SECONDS)} days`;
 }
 
+// Format a setting, which must not be rounded: 500 ms, 90 min, 60 h, 1 day.
+export function formatExactDuration(seconds) {
+  if (seconds === DAY_SECONDS) return "1 day";
+  for (const [unit, length] of [["days", DAY_SECONDS], ["h", 3600], ["min", 60]]) {
+    if (seconds && seconds % length === 0) return `${seconds / length} ${unit}`;
+  }
+  return seconds && seconds < 1 ? `${Number((seconds * 1000).toFixed(6))} ms` : `${seconds} s`;
+}
+
 function timeFormat(options) {
   const clock = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
   return new Intl.DateTimeFormat([], { ...clock, ...options });

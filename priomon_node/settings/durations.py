@@ -1,0 +1,54 @@
+"""Reads durations as people type them, and as PrioMon prints them."""
+
+from __future__ import annotations
+
+import math
+import re
+
+from priomon_core.errors import SettingError
+
+_UNITS = (
+    (0.001, "ms msec msecs millisecond milliseconds"),
+    (1, "s sec secs second seconds"),
+    (60, "m min mins minute minutes"),
+    (3600, "h hr hrs hour hours"),
+    (86_400, "d day days"),
+    (7 * 86_400, "w week weeks"),
+)
+_SECONDS_BY_UNIT = {name: seconds for seconds, names in _UNITS for name in names.split()}
+_CALENDAR_UNITS = ("mo", "month", "months", "y", "year", "years")
+_NUMBER = r"[1-9]\d{0,2}(?:,\d{3})+|\d+(?:\.\d+)?|\.\d+"
+_TERM = re.compile(rf"({_NUMBER})\s*([A-Za-z]+),?\s*(?:and\s+)?")
+
+
+def read_duration(text: str) -> float:
+    """Return the seconds in a text such as 90, 500ms, 5 min, 1h30m or 2 days.
+
+    Raises `SettingError`.
+    """
+    invalid = SettingError(f"expected a time such as 90s, 10m, 2h or 1d, found {text!r}")
+    rest = f"{text}s" if re.fullmatch(_NUMBER, text) else text
+    terms: dict[float, float] = {}  # the number of each unit
+    while rest or not terms:
+        term = _TERM.match(rest)
+        if term is None:
+            raise invalid
+        number, unit = term.groups()
+        if unit == "M":
+            raise SettingError(
+                f"the M in {text!r} could mean minutes or months; "
+                f"write {number}m for minutes, or a number of days such as 31d"
+            )
+        if unit.lower() in _CALENDAR_UNITS:
+            raise SettingError(
+                f"months and years vary in length; write {text!r} in days, such as 31d or 366d"
+            )
+        length = _SECONDS_BY_UNIT.get(unit.lower())
+        if length is None or length in terms:
+            raise invalid
+        terms[length] = float(number.replace(",", ""))
+        rest = rest[term.end() :]
+    seconds = sum(length * count for length, count in terms.items())
+    if not math.isfinite(seconds):
+        raise invalid
+    return round(seconds, 9)  # otherwise 1.1h would be 3960.0000000000005 s

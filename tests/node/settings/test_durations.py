@@ -1,0 +1,65 @@
+"""Tests that durations are read as people type them and as PrioMon prints them."""
+
+from random import Random
+
+import pytest
+
+from priomon_core.errors import SettingError
+from priomon_core.formatting import format_duration, format_exact_duration
+from priomon_node.checks.definitions import parse_definition
+from priomon_node.settings.durations import read_duration
+from priomon_node.settings.values import RawValue, seconds_between
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [
+        ("90", 90),
+        ("0", 0),
+        (".5", 0.5),
+        ("500ms", 0.5),
+        ("1,020 ms", 1.02),
+        ("5 min", 300),
+        ("5\N{NO-BREAK SPACE}MIN", 300),
+        ("1.1h", 3960),
+        ("2H", 7200),
+        ("1h30m", 5400),
+        ("1 hour and 30 minutes", 5400),
+        ("1 day, 2 h", 93_600),
+        ("1w", 604_800),
+    ],
+)
+def test_duration_is_read(text, seconds):
+    assert read_duration(text) == seconds
+
+
+@pytest.mark.parametrize(
+    "text", ["", "h", "-5s", "1h30", "1,5h", "0,500 s", "1m 1m", "5 miles", "nan", "9" * 400]
+)
+def test_text_that_is_not_clearly_a_duration_is_refused(text):
+    with pytest.raises(SettingError, match="expected a time such as"):
+        read_duration(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"), [("1M", "write 1m for minutes"), ("1 month", "vary in length")]
+)
+def test_months_are_refused_with_advice(text, message):
+    with pytest.raises(SettingError, match=message):
+        read_duration(text)
+
+
+def test_whatever_is_printed_can_be_read():
+    random = Random(1)
+    for _ in range(1000):
+        seconds = round(random.randrange(400) * random.choice([0.001, 0.1, 1, 60, 3600, 86_400]), 3)
+        assert read_duration(format_exact_duration(seconds)) == seconds
+        rounded = read_duration(format_duration(seconds))
+        assert rounded == pytest.approx(seconds, rel=0.34, abs=0.5)
+
+
+def test_settings_and_checks_use_the_same_parser():
+    parse = seconds_between(0.001, 3600)
+    assert [parse(RawValue(text, "")) for text in ("250 ms", "1e-2", "1 min")] == [0.25, 0.01, 60]
+    check = parse_definition({"target": "db:5432", "every": "1 h 30 min"}, "db")
+    assert check.every_seconds == 5400
