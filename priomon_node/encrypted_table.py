@@ -1,41 +1,160 @@
-"""Named records, such as checks, that are kept encrypted in the replicated configuration store.
+"""The secret entries of the replicated configuration store: channels, rules, checks and heartbeats.
 
-A record's key is a hash of its name, so adding the same name on two machines at once gives one
-record. Encryption hides passwords and tokens in the state directory, and proves that the writer had
-the cluster's key. An agent without a key therefore neither accepts nor uses records.
+Encryption hides passwords and tokens in the store's file, and proves that the writer had the
+cluster's key. An entry is written only when a user changes it; data_keys.py keeps it readable when
+the key changes. An entry that this agent cannot read is kept, forwarded and reported.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Mapping
 from hashlib import blake2b
 from operator import itemgetter
-from random import uniform
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
-from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError, SettingError
+from priomon_core.formatting import format_names
+from priomon_core.shared.entry import Entry
 from priomon_core.shared.store import StoreFullError
 from priomon_node.agent import Agent
-from priomon_node.network.keys import Keyring
+from priomon_node.network.keys import Keyring, MissingKeyError, key_names_in
 
 HASH_BYTES = 8
-# This leaves room for a second encrypted copy, which a record has while the key is being replaced.
+# This leaves room for a second encrypted copy, which a record gets while the agent has two keys.
 MAX_RECORD_BYTES = 900
-# Each agent picks a random interval in this range, so that usually only one re-encrypts a record.
-REENCRYPT_INTERVAL_SECONDS = 60.0, 120.0
 
+Item = TypeVar("Item")
 Record = TypeVar("Record")
 
 
-class EncryptedTable(Generic[Record]):
-    """The cluster's records of one `kind`, such as "check". There can be at most `limit`.
+class Unreadable(NamedTuple):
+    """The reason why an entry cannot be read, and what to do about it."""
 
-    `keyring` returns the cluster's keys, or None if there are none. `parse` converts a name and its
-    JSON fields to a record. Records for which it raises an error are skipped, because a later
-    release may have written them.
+    reason: str
+    advice: str
+
+
+_INCOMPLETE = Unreadable("parts have not arrived", "Start the machine that made the change")
+_INVALID = Unreadable(
+    "the content is damaged, invalid or from a later release", "Upgrade this agent if it is older"
+)
+
+
+class EncryptedEntries(Generic[Item]):
+    """The entries whose store keys start with `prefix`. `description` names them in messages.
+
+    `keyring` returns the cluster's keys, or None if there are none. `parse` converts an entry's key
+    and JSON content to an item, and raises an error if it cannot. `may_be_plain` returns whether
+    some content has no secrets, so that a cluster without a key can share it.
+    """
+
+    def __init__(
+        self,
+        agent: Agent,
+        keyring: Callable[[], Keyring | None],
+        prefix: str,
+        description: str,
+        parse: Callable[[str, Any], Item],
+        may_be_plain: Callable[[Any], bool] = lambda content: False,
+    ) -> None:
+        self.description = description
+        self._agent = agent
+        self._store = agent.node.stores.config
+        self._keyring = keyring
+        self._prefix = prefix
+        self._parse = parse
+        self._may_be_plain = may_be_plain
+        self._entries: dict[str, Entry | None] = {}  # the last complete version of each key
+        self._results: dict[str, Item | Unreadable] = {}
+        self._items: dict[str, Item] = {}
+        self._seen_changes = -1
+        self._seen_keyring: Keyring | None = None
+
+    def __contains__(self, key: str) -> bool:
+        """Return whether an entry exists, even if this agent cannot read it."""
+        self._refresh()
+        return key in self._entries
+
+    def read(self) -> Mapping[str, Item]:
+        """Return the items by key, oldest first. The same object is returned until one changes."""
+        self._refresh()
+        return self._items
+
+    def unreadable(self) -> dict[str, Unreadable]:
+        """Return the keys of the entries that this agent cannot read, each with the reason."""
+        self._refresh()
+        return {key: why for key, why in self._results.items() if isinstance(why, Unreadable)}
+
+    def write(self, key: str, text: str) -> None:
+        """Store a JSON text, encrypted if the cluster has a key. Raises `SettingError`."""
+        keyring = self._keyring()
+        if keyring is not None:
+            text = keyring.encrypt(text, key)
+        self._store.put_long(key, text, self._agent.now_ns(), None)
+        self._agent.flush()
+
+    def remove(self, keys: Iterable[str]) -> None:
+        """Remove entries, whether or not this agent can read them."""
+        for key in keys:
+            self._store.remove_long(key, self._agent.now_ns())
+        self._agent.flush()
+
+    def _refresh(self) -> None:
+        keyring = self._keyring()
+        has_same_keys = keyring == self._seen_keyring
+        if has_same_keys and self._store.changes == self._seen_changes:
+            return
+        self._seen_keyring, self._seen_changes = keyring, self._store.changes
+        previous = self._entries
+        found = self._store.find_long(self._prefix, self._agent.now_ns())
+        # While pieces of a new version are missing, the previous version stays in effect.
+        self._entries = {
+            key: previous.get(key) if entry is None else entry._replace(life=0, age=0)
+            for key, entry in found.items()
+        }
+        if has_same_keys and self._entries == previous:
+            return
+        results = {}
+        for key, entry in sorted(self._entries.items(), key=_version_order):
+            is_unchanged = has_same_keys and key in previous and previous[key] == entry
+            results[key] = self._results[key] if is_unchanged else self._decode(entry, keyring)
+        self._results = results
+        self._items = {
+            key: item for key, item in results.items() if not isinstance(item, Unreadable)
+        }
+
+    def _decode(self, entry: Entry | None, keyring: Keyring | None) -> Item | Unreadable:
+        if entry is None:
+            return _INCOMPLETE
+        try:
+            if entry.text.startswith("{"):
+                content = json.loads(entry.text)
+                return self._parse(entry.key, content) if self._may_be_plain(content) else _INVALID
+            if keyring is None:
+                return Unreadable("it has no key", "Give it the cluster's key")
+            return self._parse(entry.key, json.loads(keyring.decrypt(entry.text, entry.key)))
+        except MissingKeyError:
+            names = format_names(sorted(key_names_in(entry.text)))
+            return Unreadable(
+                f"it lacks the key {names}",
+                "Add that key to the end of the key file and run `priomon reload`",
+            )
+        except (PriomonError, ValueError, TypeError, LookupError, AttributeError, RecursionError):
+            return _INVALID
+
+
+def _version_order(pair: tuple[str, Entry | None]) -> tuple[tuple[int, int], str]:
+    key, entry = pair
+    return (0, 0) if entry is None else entry.version, key
+
+
+class EncryptedTable(Generic[Record]):
+    """The cluster's named records of one `kind`, such as "check". There can be at most `limit`.
+
+    A record's key is a hash of its name, so adding the same name on two machines at once gives one
+    record. `keyring` returns the cluster's keys, or None; an agent without a key neither accepts
+    nor uses records. `parse` converts a name and its JSON fields to a record.
     """
 
     def __init__(
@@ -46,50 +165,25 @@ class EncryptedTable(Generic[Record]):
         parse: Callable[[str, dict[str, Any]], Record],
         limit: int,
     ) -> None:
-        self._agent = agent
-        self._store = agent.node.stores.config
+        self.entries = EncryptedEntries(agent, keyring, f"{kind} ", f"{kind}s", self._parse_entry)
         self._keyring = keyring
         self._kind = kind
         self._parse = parse
         self._limit = limit
+        self._items: object = None  # the items that `_records` was built from
         self._records: dict[str, Record] = {}
-        self._texts: dict[str, str] = {}  # the last complete, encrypted text of each key
-        # The result of `_decrypt` by key and text, so that a change parses only one record.
-        self._decrypted: dict[tuple[str, str], tuple[str, Record] | None] = {}
-        self._seen_changes = -1
-        self._seen_keyring: Keyring | None = None
-        self._reencrypt_at = self._next_reencryption()
-        self._sees_majority = True
 
     def read(self) -> Mapping[str, Record]:
         """Return the records, sorted by name. The same object is returned until one changes."""
-        keyring, previous_keyring = self._keyring(), self._seen_keyring
-        if self._store.changes == self._seen_changes and keyring == previous_keyring:
-            return self._records
-        self._seen_keyring = keyring
-        if previous_keyring is not None and previous_keyring != keyring:
-            self._reencrypt(previous_keyring)
-        self._seen_changes = self._store.changes
-        entries = self._store.find_long(f"{self._kind} ", self._agent.now_ns())
-        texts = {
-            # While pieces of a new version are missing, the previous version stays in effect.
-            key: self._texts.get(key, "") if entry is None else entry.text
-            for key, entry in entries.items()
-        }
-        if texts != self._texts or keyring != previous_keyring:
-            self._texts = texts
-            known = self._decrypted if keyring == previous_keyring else {}
-            self._decrypted = {
-                item: known[item] if item in known else self._decrypt(keyring, *item)
-                for item in texts.items()
-            }
-            self._records = dict(sorted(filter(None, self._decrypted.values()), key=itemgetter(0)))
+        items = self.entries.read()
+        if items is not self._items:
+            self._items = items
+            self._records = dict(sorted(items.values(), key=itemgetter(0)))
         return self._records
 
     def has_record(self, name: str) -> bool:
         """Return whether a record exists, even if it is incomplete or this agent cannot read it."""
-        self.read()
-        return self._key_for(name) in self._texts
+        return self._key_for(name) in self.entries
 
     def put(self, name: str, fields: Mapping[str, Any]) -> None:
         """Add or replace a record. Raises `SettingError` or its subclass `StoreFullError`."""
@@ -101,12 +195,11 @@ class EncryptedTable(Generic[Record]):
             self.validate(name, fields)
         self.require_room(len(self.read().keys() | records.keys()))
         for name, fields in records.items():
-            self._write(self._key_for(name), _encode(name, fields))
+            self.entries.write(self._key_for(name), _encode(name, fields))
 
     def remove(self, name: str) -> None:
         """Remove a record if it exists."""
-        self._store.remove_long(self._key_for(name), self._agent.now_ns())
-        self._agent.flush()
+        self.entries.remove([self._key_for(name)])
 
     def validate(self, name: str, fields: Mapping[str, Any]) -> None:
         """Raise `SettingError` if the cluster has no key or the record is too long."""
@@ -127,50 +220,11 @@ class EncryptedTable(Generic[Record]):
                 "remove some that you no longer need"
             )
 
-    def poll(self, sees_majority: bool) -> None:
-        """Re-encrypt records that a current key cannot decrypt. Call this about once a second.
-
-        A machine that cannot reach a majority (`sees_majority`) postpones this, because its write
-        could undo changes that it has missed. Only records that none of its new keys can decrypt
-        are re-encrypted regardless.
-        """
-        self._sees_majority = sees_majority
-        self.read()
-        keyring = self._keyring()
-        if keyring is not None and sees_majority and self._agent.now_ns() >= self._reencrypt_at:
-            self._reencrypt_at = self._next_reencryption()
-            self._reencrypt(keyring)
-
-    def _next_reencryption(self) -> int:
-        return self._agent.now_ns() + round(uniform(*REENCRYPT_INTERVAL_SECONDS) * SECOND)
-
-    def _reencrypt(self, old_keyring: Keyring) -> None:
-        """Decrypt the records with `old_keyring`, and encrypt them again for all current keys."""
-        keyring = self._keyring()
-        old_ids = {key.id for key in old_keyring.keys}
-        if keyring is None or old_ids.isdisjoint(key.id for key in keyring.keys):
-            return  # this agent has moved to another cluster
-        for key, entry in self._store.find_long(f"{self._kind} ", self._agent.now_ns()).items():
-            with suppress(ValueError, SettingError):
-                if entry is None or keyring.all_decrypt(entry.text):
-                    continue
-                if self._sees_majority or self._decrypt(keyring, key, entry.text) is None:
-                    self._write(key, old_keyring.decrypt(entry.text, key))
-
-    def _decrypt(self, keyring: Keyring | None, key: str, text: str) -> tuple[str, Record] | None:
-        """Return the name and record in an entry, or None if this agent cannot use it."""
-        if keyring is not None:
-            with suppress(PriomonError, ValueError, TypeError, LookupError, RecursionError):
-                name, fields = json.loads(keyring.decrypt(text, key))
-                if isinstance(name, str) and key == self._key_for(name):
-                    return name, self._parse(name, dict(fields))
-        return None
-
-    def _write(self, key: str, plain_text: str) -> None:
-        keyring = self._keyring()
-        assert keyring is not None
-        self._store.put_long(key, keyring.encrypt(plain_text, key), self._agent.now_ns(), None)
-        self._agent.flush()
+    def _parse_entry(self, key: str, content: Any) -> tuple[str, Record]:
+        name, fields = content
+        if key != self._key_for(name):
+            raise ValueError(f"the entry {key} has the name of another {self._kind}")
+        return name, self._parse(name, dict(fields))
 
     def _key_for(self, name: str) -> str:
         return f"{self._kind} {blake2b(name.encode(), digest_size=HASH_BYTES).hexdigest()}"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import suppress
+from functools import partial
 
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
@@ -18,6 +19,7 @@ from priomon_node.state import (
     SavedFile,
     SavedMembers,
     SavedNotes,
+    SavedStore,
     StateDirectory,
     encode_peers,
 )
@@ -117,18 +119,22 @@ async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonito
 
     Also import the legacy file notes.json, unless every store was saved more recently.
     """
-    saved = {name: await state.read(stored) for name, stored in STORES.items()}
-    notes = await state.read(NOTES)
     stores = agent.node.stores
-    downtimes = {}
+    stores.set_wall_clock(round(time.time() * SECOND), agent.now_ns())
+    downtimes: dict[Store, int] = {}
+    saved_at: dict[Store, float] = {}
+
+    def restore(store: Store, file: SavedStore) -> None:
+        saved_at[store] = file.unix_seconds
+        downtimes[store] = int(time.time() - file.unix_seconds)
+        stores.restore({store.name: file.entries}, agent.now_ns(), max(0, downtimes[store]))
+
     for store in stores.persistent:
-        if (file := saved[store.name]) is not None:
-            downtimes[store] = int(time.time() - file.unix_seconds)
-            stores.restore({store.name: file.entries}, agent.now_ns(), max(0, downtimes[store]))
-    if notes is not None:
+        await state.load(STORES[store.name], partial(restore, store))
+    if (notes := await state.read(NOTES)) is not None:
         notes_time, _ = notes
-        files = [file for name, file in saved.items() if name not in ("status", "pings")]
-        if any(file is None or file.unix_seconds < notes_time for file in files):
+        legacy_stores = stores.config, stores.incidents, stores.members, stores.custom
+        if any(saved_at.get(store, 0) < notes_time for store in legacy_stores):
             restore_notes(agent, notes)
     return ClockStepMonitor(agent, state, downtimes)
 

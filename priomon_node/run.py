@@ -32,6 +32,7 @@ from priomon_node.checks.recording import CheckRecorder
 from priomon_node.checks.service import CheckService
 from priomon_node.checks.uptime import UPTIME_FILE
 from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
 from priomon_node.heartbeats.service import HeartbeatService
@@ -242,6 +243,9 @@ class Program:
         )
         agent.answer_join_request = self.invitations.answer_request
         self.clock_steps = await restore_stores(agent, self.state)
+        self.data_keys = DataKeys(agent, lambda: self.keyring)
+        await self.state.load(DATA_KEYS_FILE, self.data_keys.restore)
+        await self.state.save([self.data_keys.state_file])
         restore_members(agent, await self.state.read(MEMBERS))
         self.previous_name = agent.identity.name
 
@@ -264,7 +268,7 @@ class Program:
             settings.alerts,
             settings.notify,
             log,
-            lambda: self.keyring,
+            self.data_keys.keyring,
             self.page_url,
             None if self.history is None else self.history.series,
             partial(query_fullest_disk, agent, self.samples.machine, self.peer_client),
@@ -274,18 +278,23 @@ class Program:
         self.messenger = self.alerting.dispatcher
         self.shared = self.alerting.shared_config
         self.checks = CheckService(
-            agent, self.alerts, lambda: self.keyring, NetworkPolicy(settings.check_networks)
+            agent, self.alerts, self.data_keys.keyring, NetworkPolicy(settings.check_networks)
         )
         self.checks.uptime.restore(await self.state.read(UPTIME_FILE))
         self.check_recorder = CheckRecorder(
             agent, self.checks.rows, self._sees_majority, self.checks.uptime, self.history
         )
-        self.heartbeats = HeartbeatService(agent, lambda: self.keyring, self._sees_majority)
+        self.heartbeats = HeartbeatService(agent, self.data_keys.keyring, self._sees_majority)
         self.alerts.sources.add(
             HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
         )
         self.checks.row_sources.append(self.heartbeats.rows)
         self.shared_state = SharedState(agent, self.state)
+        self.shared_state.encrypted += [
+            self.shared.entries,
+            self.checks.catalog.entries,
+            self.heartbeats.entries,
+        ]
         self.inventory = Inventory(
             agent,
             settings,
@@ -368,6 +377,7 @@ class Program:
         """Return the housekeeping functions that the supervisor calls once a second, by name."""
         return {
             "clock steps": self.clock_steps.poll,
+            "data keys": self.data_keys.poll,
             "members": self._update_members,
             "file systems": self._publish_filesystems,
             "health checks": lambda: self.shared_state.publish_checks(self.samples.checks),
@@ -384,6 +394,7 @@ class Program:
     def saved_files(self) -> list[SavedFile]:
         """Return all files that are kept in the state directory."""
         return [
+            self.data_keys.state_file,
             *agent_files(self.agent),
             self.invitations.saved_file,
             self.data_usage.saved_file,

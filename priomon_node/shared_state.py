@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Mapping
+from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_core.shared.checks import publish_check_failures, publish_local_checks
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
 from priomon_node.agent import Agent
 from priomon_node.concurrency import sleep_until_tick
+from priomon_node.encrypted_table import EncryptedEntries
 from priomon_node.measure import storage
 from priomon_node.measure.checks import HealthCheck
 from priomon_node.persistence import store_file
@@ -40,6 +43,8 @@ class SharedState:
     """Publishes this machine's status to the cluster, and saves replicated data to disk."""
 
     def __init__(self, agent: Agent, state: StateDirectory) -> None:
+        self.encrypted: list[EncryptedEntries[Any]] = []
+        """The kinds of encrypted entries. Those that the agent cannot read are reported."""
         self._agent = agent
         self._state = state
         self._stores = stores = agent.node.stores
@@ -101,8 +106,29 @@ class SharedState:
         publish_check_failures(status, reasons, now)
         publish_local_checks(status, {name: check.summary for name, check in checks.items()}, now)
 
+    def counters(self) -> dict[str, int]:
+        """Return the numbers of state files and configuration entries that cannot be read."""
+        return {
+            "unreadable_files": self._state.unreadable_count,
+            "unreadable_entries": sum(len(entries.unreadable()) for entries in self.encrypted),
+        }
+
+    def discard_unreadable(self) -> int:
+        """Remove the entries that this agent cannot read from the cluster. Return their number."""
+        count = self.counters()["unreadable_entries"]
+        for entries in self.encrypted:
+            entries.remove(entries.unreadable())
+        return count
+
     def warnings(self) -> Iterator[str]:
-        """Yield a warning for each store that is nearly full or has had to drop entries."""
+        """Yield a warning for unreadable entries, and for each store that is full or nearly so."""
+        for entries in self.encrypted:
+            for why, count in Counter(entries.unreadable().values()).items():
+                yield (
+                    f"This agent cannot read {count} of the cluster's {entries.description}, "
+                    f"because {why.reason}. {why.advice}, or remove such entries from all "
+                    "machines with `priomon doctor --discard-unreadable`."
+                )
         dropped = self._stores.status.dropped(self._agent.identity.name)
         if dropped:
             yield (

@@ -5,6 +5,7 @@
     invitations.json  the codes with which machines may join
     members.json      the machines that belong to the cluster, whether they are running or not
     store-NAME.json   a copy of each shared store, such as config, members or incidents
+    data-keys.json    the keys that decrypt the secret entries of the configuration
     notes.json        the shared state of releases before 0.3.0; imported, but never changed
     data.json         how much of the data budget has been used this month
     alerts.json       pending and firing alerts, and notifications that still have to be retried
@@ -13,14 +14,16 @@
     health.json       which units had failed at first sight, and the health collectors' counters
 
 Each file is described by a `Stored` and has a version, so that later releases can read it. Files
-are replaced atomically and are readable only by their owner. A damaged file is renamed, and a file
-from a newer release is left alone. If the disk is full, read-only or hangs, the agent logs a
-warning and keeps running without saving.
+are replaced atomically and are readable only by their owner. A damaged file is renamed to
+NAME.damaged, and is reported until a user deletes it. The stores and the data keys have a backup,
+NAME.previous. A file from a newer release is left alone. If the disk is full, read-only or hangs,
+the agent reports that and keeps running without saving.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+import os
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from ipaddress import ip_address
@@ -30,11 +33,13 @@ from typing import Any, NamedTuple, TypeVar
 from priomon_core.cluster.members import Member
 from priomon_core.compat.notes import Note
 from priomon_core.description import STORAGE_PREFIX
+from priomon_core.formatting import format_names
 from priomon_core.identity import MAX_GENERATION, Address
 from priomon_core.nat_addresses import nat_group_of
 from priomon_core.shared.entry import Entry
 from priomon_node.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.logs import Log
+from priomon_node.state_file import Backup as Backup
 from priomon_node.state_file import Content as Content
 from priomon_node.state_file import NewerVersionError as NewerVersionError
 from priomon_node.state_file import Stored as Stored
@@ -42,7 +47,9 @@ from priomon_node.state_file import StoredError as StoredError
 from priomon_node.state_file import replace_file as replace_file
 from priomon_node.state_file import unchanged as unchanged
 
+DAMAGED_SUFFIX = ".damaged"
 MAX_SAVED_PEERS = 256
+MAX_UNIX_SECONDS = 1 << 40
 DISK_TIMEOUT_SECONDS = 5.0
 SAVE_INTERVAL_SECONDS = 5.0
 
@@ -77,6 +84,14 @@ class StateDirectory:
         self._invalidations = 0  # part of every marker
         self._replaceable: set[str] = set()  # files that this process has parsed or written
         self._newer_files: dict[str, str] = {}  # error messages by file name
+        self._damaged: set[str] = set()  # the names of the renamed files that still exist
+        # For each file that `load` could not read yet: the function that tries again.
+        self._unread: dict[str, Callable[[], Awaitable[None]]] = {}
+
+    @property
+    def unreadable_count(self) -> int:
+        """The number of files that are damaged, not read yet, or from a later release."""
+        return len(self._damaged) + len(self._unread) + len(self._newer_files)
 
     def warnings(self) -> Iterator[str]:
         """Yield a message for each problem with the directory."""
@@ -89,6 +104,19 @@ class StateDirectory:
             yield (
                 f"The agent leaves {name} in {self._folder} unchanged and saves nothing there: "
                 f"{problem}."
+            )
+        if self._unread:
+            yield (
+                f"The agent cannot read {format_names(sorted(self._unread))} in {self._folder}, "
+                "so rules, channels or alerts may be missing. It keeps trying; check the disk and "
+                "the permissions."
+            )
+        for name in sorted(self._damaged):
+            original, _, _ = name.partition(DAMAGED_SUFFIX)
+            yield (
+                f"The state file {original} was damaged. What the agent could not restore from a "
+                "backup or from other machines is lost. Check that nothing is missing, and then "
+                f"delete {name} in {self._folder}."
             )
 
     async def next_generation(self, now: int) -> int:
@@ -108,11 +136,22 @@ class StateDirectory:
         """Save changed files every `SAVE_INTERVAL_SECONDS`, until cancelled."""
         while True:
             await sleep_until_tick(SAVE_INTERVAL_SECONDS)
+            await self.recheck()
             await self.save(files)
+
+    async def recheck(self) -> None:
+        """Retry the files that could not be loaded, and notice damaged files that were deleted."""
+        for retry in list(self._unread.values()):
+            await retry()
+        if self._damaged and self._folder is not None:
+            with suppress(OSError):
+                self._damaged &= set(await self._worker.call(partial(os.listdir, self._folder)))
 
     async def save(self, files: Sequence[SavedFile], force: bool = False) -> None:
         """Save the files that changed since their last successful save, or all if `force`."""
         for stored, get_content, get_marker in files:
+            if stored.name in self._unread:
+                continue
             marker = self._invalidations, (get_marker or get_content)()
             if not force and marker == self._saved_markers.get(stored.name):
                 continue
@@ -129,6 +168,8 @@ class StateDirectory:
     async def commit(self, files: Sequence[SavedFile]) -> str | None:
         """Save changed files. Return None once they are on disk, or else an error message."""
         for file in files:
+            if file.stored.name in self._unread:
+                return f"{file.stored.name} cannot be read"
             await self.save([file])
             reason = self._newer_files.get(file.stored.name) or self.failure
             if reason is not None:
@@ -136,50 +177,101 @@ class StateDirectory:
         return None
 
     async def read(self, stored: Stored[Content]) -> Content | None:
-        """Return the parsed content of a file, or None if it is missing or unusable."""
+        """Return the parsed content of a file or its backup, or None if neither is usable."""
+        try:
+            return await self._read_or_restore(stored)
+        except OSError:
+            return None
+
+    async def load(self, stored: Stored[Content], merge: Callable[[Content], object]) -> None:
+        """Pass the content of a file or its backup to `merge`, if there is any.
+
+        If the disk fails, the file is not written until `recheck` has been able to read it.
+        """
+        try:
+            content = await self._read_or_restore(stored)
+        except OSError:
+            self._unread[stored.name] = partial(self.load, stored, merge)
+            return
+        self._unread.pop(stored.name, None)
+        if content is not None:
+            merge(content)
+
+    async def _read_or_restore(self, stored: Stored[Content]) -> Content | None:
+        """Like `read`, but raise `OSError` if a file may be intact and could not be read."""
+        names = [stored.name]
+        if stored.backup is not Backup.NONE:
+            names.append(stored.backup_name)
+        error = None
+        for name in names:
+            try:
+                content = await self._read_copy(stored, name)
+            except OSError as caught:
+                error = caught
+                continue
+            if content is not None or stored.name in self._newer_files:
+                return content
+        if error is not None:
+            raise error
+        return None
+
+    async def _read_copy(self, stored: Stored[Content], name: str) -> Content | None:
+        """Parse the file `name`, and rename it if it is damaged. Raises `OSError`."""
         if self._folder is None:
             return None
-        text = await self._run_on_disk(partial(_read_if_exists, self._folder / stored.name))
-        if text is None:
-            return None
+        file = self._folder / name
+        text = await self._run_on_disk(partial(_read_if_exists, file))
+        content = None
         try:
-            content = stored.read(text)
+            if text is not None:
+                content = stored.read(text)
+                self._replaceable.add(name)
         except NewerVersionError as error:
             self._newer_files[stored.name] = str(error)
             self._log.warning(
                 "state file is of a later release",
-                file=stored.name,
+                file=name,
                 reason=str(error),
                 advice="this agent neither uses nor changes the file; install that release again",
             )
-            return None
         except StoredError as error:
             self._log.warning(
                 "state file makes no sense",
-                file=stored.name,
+                file=name,
                 reason=str(error),
-                advice=f"the agent starts a new file and keeps this one as {stored.name}.damaged",
+                advice=f"the agent starts a new file and keeps this one as {name}{DAMAGED_SUFFIX}",
             )
-            return None
-        self._replaceable.add(stored.name)
+            with suppress(OSError):  # `write` tries again
+                await self._run_on_disk(partial(rename_damaged_file, file))
+        with suppress(OSError):
+            self._damaged |= await self._worker.call(partial(_find_damaged, file))
         return content
 
     async def write(self, stored: Stored[Any], content: Any) -> None:
         """Replace the content of a file. An error is stored in `self.failure` instead of raised."""
         if self._folder is None or stored.name in self._newer_files:
             return
-        file = self._folder / stored.name
+        file, backup = self._folder / stored.name, self._folder / stored.backup_name
         text = stored.write(content)
 
-        def replace() -> None:
+        def replace() -> set[str]:
+            damaged = set()
             if stored.name not in self._replaceable:
                 rename_damaged_file(file)
-            replace_file(file, text, stored.durable)
+                damaged = _find_damaged(file)
+            keep_as = backup if stored.backup is Backup.PREVIOUS else None
+            replace_file(file, text, stored.durable, keep_as=keep_as)
             self._replaceable.add(stored.name)
+            if stored.backup is Backup.MIRROR:
+                replace_file(backup, text, stored.durable)
+            return damaged
 
-        await self._run_on_disk(replace)
+        with suppress(OSError):
+            damaged = await self._run_on_disk(replace)
+            self._damaged |= damaged
 
-    async def _run_on_disk(self, work: Callable[[], Result]) -> Result | None:
+    async def _run_on_disk(self, work: Callable[[], Result]) -> Result:
+        """Run `work` in the disk's thread, and record whether it failed. Raises `OSError`."""
         try:
             result = await self._worker.call(work)
         except OSError as error:  # includes TimeoutError
@@ -192,9 +284,13 @@ class StateDirectory:
                     advice="check --state-dir; the agent keeps running without it",
                 )
             self.failure = reason
-            return None
+            raise
         self.failure = None
         return result
+
+
+def _find_damaged(file: Path) -> set[str]:
+    return {damaged.name for damaged in file.parent.glob(f"{file.name}*{DAMAGED_SUFFIX}*")}
 
 
 def _read_if_exists(file: Path) -> bytes | None:
@@ -206,11 +302,11 @@ def _read_if_exists(file: Path) -> bytes | None:
 
 def rename_damaged_file(file: Path) -> None:
     """Rename a file to NAME.damaged if it exists, without overwriting an earlier damaged file."""
-    target = file.with_name(f"{file.name}.damaged")
+    target = file.with_name(f"{file.name}{DAMAGED_SUFFIX}")
     number = 1
     while target.exists():
         number += 1
-        target = file.with_name(f"{file.name}.damaged-{number}")
+        target = file.with_name(f"{file.name}{DAMAGED_SUFFIX}-{number}")
     with suppress(FileNotFoundError):
         file.rename(target)
 
@@ -255,6 +351,12 @@ def encode_peers(addresses: Iterable[Address]) -> Any:
     return {"peers": reachable[:MAX_SAVED_PEERS]}
 
 
+def _parse_time(value: Any) -> float:
+    if not 0 <= value <= MAX_UNIX_SECONDS:
+        raise ValueError(f"expected a Unix time, found {value}")
+    return float(value)
+
+
 def _parse_generation(content: Any) -> int:
     if not isinstance(content, int) or not 0 <= content < MAX_GENERATION:
         raise ValueError(f"expected the agent's saved generation number, found {content!r}")
@@ -297,14 +399,14 @@ def _parse_notes(content: Any) -> SavedNotes:
         Note(str(key), str(text), int(counter), int(writer), int(ttl))
         for key, text, counter, writer, ttl in content["notes"]
     ]
-    return float(content["unix_seconds"]), notes
+    return _parse_time(content["unix_seconds"]), notes
 
 
 def _parse_store(content: Any) -> SavedStore:
     entries = [
         Entry(str(key), str(text), *map(int, numbers)) for key, text, *numbers in content["entries"]
     ]
-    return SavedStore(float(content["unix_seconds"]), entries)
+    return SavedStore(_parse_time(content["unix_seconds"]), entries)
 
 
 GENERATION = Stored("generation", _parse_generation, durable=True)
@@ -313,7 +415,13 @@ MEMBERS = Stored("members.json", _parse_members, (unchanged,), durable=True)
 NOTES = Stored("notes.json", _parse_notes, (unchanged,))
 DISKS = Stored("disks.json", _parse_disks, (unchanged,))
 STORES = {
-    name: Stored(f"store-{name}.json", _parse_store, (unchanged,), durable=name != "status")
+    name: Stored(
+        f"store-{name}.json",
+        _parse_store,
+        (unchanged,),
+        durable=name != "status",
+        backup=Backup.MIRROR if name in ("config", "members") else Backup.PREVIOUS,
+    )
     for name in ("config", "incidents", "members", "custom", "status", "pings")
 }
 # This file is in the configuration directory, next to the key; see default_paths.py.

@@ -10,6 +10,8 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum, auto
+from math import isfinite
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
@@ -29,6 +31,16 @@ class NewerVersionError(StoredError):
     """A state file was written by a newer release."""
 
 
+class Backup(Enum):
+    """The content of NAME.previous, from which a state file is restored if it is damaged."""
+
+    NONE = auto()
+    PREVIOUS = auto()
+    """The file as it was before the last save. This needs no additional write."""
+    MIRROR = auto()
+    """The same as the file, for data that rarely changes and may exist nowhere else."""
+
+
 @dataclass(frozen=True)
 class Stored(Generic[Content]):
     """The name and versioned JSON format of a state file.
@@ -44,12 +56,18 @@ class Stored(Generic[Content]):
     migrations: tuple[Callable[[Any], Any], ...] = ()
     durable: bool = False
     """Whether writes are synced to disk, so that they survive a power cut."""
+    backup: Backup = Backup.NONE
+
+    @property
+    def backup_name(self) -> str:
+        """The name of the file's backup copy."""
+        return f"{self.name}.previous"
 
     def read(self, text: bytes) -> Content:
         """Parse a file's bytes, migrating older versions. Raises `StoredError`."""
         newest = len(self.migrations)
         try:
-            content = json.loads(text)
+            content = json.loads(text, parse_float=_parse_finite)
             version = content.pop("version", 0) if isinstance(content, dict) else 0
             if version > newest:
                 raise NewerVersionError(
@@ -69,23 +87,39 @@ class Stored(Generic[Content]):
         return json.dumps(content) + "\n"
 
 
+def _parse_finite(text: str) -> float:
+    if not isfinite(number := float(text)):
+        raise ValueError(f"the number {text} is too large")
+    return number
+
+
 def unchanged(content: Any) -> Any:
     """Return the content as it is. Use this as the migration for a version with the same layout."""
     return content
 
 
-def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600) -> None:
-    """Replace a file atomically. If `durable`, sync it so that it also survives a power cut."""
+def replace_file(
+    file: Path, text: str, durable: bool = False, mode: int = 0o600, keep_as: Path | None = None
+) -> None:
+    """Replace a file atomically. If `durable`, sync it so that it also survives a power cut.
+
+    With `keep_as`, the old file is renamed to that path just before the new one takes its place.
+    """
     file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     temporary = file.with_name(f".{file.name}.draft")
     try:
-        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
+        # Always create a new file, because an existing one could be a link to another file.
+        temporary.unlink(missing_ok=True)
+        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
         with open(descriptor, "w", encoding="utf-8") as opened:  # noqa: PTH123
             set_permission_bits(descriptor, mode)  # a service may have to read the file
             opened.write(text)
             opened.flush()
             if durable:
                 os.fsync(descriptor)
+        if keep_as is not None:
+            with suppress(FileNotFoundError):
+                replace_with_retries(file, keep_as)
         replace_with_retries(temporary, file)
     except OSError:
         with suppress(OSError):

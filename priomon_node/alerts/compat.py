@@ -12,6 +12,7 @@ from priomon_node.alerts.wording import Reason
 WILDCARD = re.compile(r"[*?\[]")
 BACK = {"down": "is back", "cut-off": "can reach the other machines again"}
 CALLED = {"storage": "disk", "memory": "memory"}
+UPKEEP = 60.0, 120.0  # entries used to be re-encrypted at an interval in this range of seconds
 WORN = 183 * 24 * 3600  # rules and channels used to be renewed when they had this many seconds left
 
 

@@ -19,14 +19,13 @@ import warnings
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from hashlib import blake2b
-from random import uniform
 
-from priomon_core.cluster.incidents import CLUSTER, CUT_OFF
-from priomon_core.config import SECOND
+from priomon_core.cluster.incidents import CLUSTER
 from priomon_core.errors import SettingError
 from priomon_node.agent import Agent
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.encrypted_table import EncryptedEntries
 from priomon_node.machines import Json, cluster_metrics, collect_machines
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.channels import Channel
@@ -37,8 +36,6 @@ KEY_PREFIX = "alerting "  # of the keys in the configuration store
 HASH_BYTES = 4  # same length as older agents' random keys, so entries can hold as much text
 # The channel types that may be set cluster-wide, because they run no code.
 SHAREABLE_CHANNELS = ("http", "https", "ntfy", "alertmanager", "smtp", "smtps", "apprise")
-# Each agent picks a random interval in this range, so that usually only one re-encrypts an entry.
-REENCRYPT_INTERVAL_SECONDS = 60.0, 120.0
 SCOPE_KEYS = ("nodes", "subjects")
 MAX_ADVICE_LENGTH = 500  # characters
 
@@ -64,101 +61,38 @@ class SharedConfig:
         """The channels by entry key. A channel with several copies appears once."""
         self.rules: dict[str, Rule] = {}
         """The rules by entry key. Of several rules with one scope, only the newest appears."""
+        self.entries = EncryptedEntries(
+            agent, keyring, KEY_PREFIX, "channels and rules", _parse_entry, _is_rule
+        )
         self._agent = agent
-        self._store = agent.node.stores.config
         self._evaluator = evaluator
         self._dispatcher = dispatcher
         self._keyring = keyring
-        self._texts: dict[str, str] = {}  # the text of each entry when it was last applied
-        self._applied_keyring: Keyring | None = None
+        self._applied: object = None  # the result of `entries.read` that is in effect
         # The keys of all copies, oldest first, by channel or by rule scope.
         self._copies: dict[object, list[str]] = {}
-        self._reencrypt_at = self._next_reencryption()
-
-    def _next_reencryption(self) -> int:
-        return self._agent.now_ns() + round(uniform(*REENCRYPT_INTERVAL_SECONDS) * SECOND)
 
     def poll(self) -> None:
         """Apply the changes that other agents have made. Call this once a second."""
         self.apply()
-        if self._agent.now_ns() < self._reencrypt_at:
-            return
-        sees_majority = self._evaluator.incident_states().get(CUT_OFF, False) is False
-        if sees_majority:
-            self._reencrypt_at = self._next_reencryption()
-            self.reencrypt_stale_entries()
 
     def apply(self) -> None:
         """Read the channels and rules from the store, and put them into effect."""
-        entries = self._store.find_long(KEY_PREFIX, self._agent.now_ns())
-        keyring = self._keyring()
-        texts = {}
-        versions = {}
-        for key, entry in entries.items():
-            if entry is None:  # some chunks have not arrived yet, so keep the previous text
-                texts[key] = self._texts.get(key, "")
-                versions[key] = 0, 0
-            else:
-                texts[key] = entry.text
-                versions[key] = entry.counter, entry.writer
-        previous_keyring = self._applied_keyring
-        if texts == self._texts and keyring == previous_keyring:
+        stored = self.entries.read()
+        if stored is self._applied:
             return
-        self._texts = texts
-        self._applied_keyring = keyring
-        if previous_keyring is not None and previous_keyring != keyring:
-            self._reencrypt(previous_keyring)
-
+        self._applied = stored
         newest: dict[object, tuple[str, Channel | Rule]] = {}
         self._copies = {}
-        for key in sorted(versions, key=lambda key: (versions[key], key)):
-            item = self._parse(key)
-            if item is not None:
-                identity = item.scope if isinstance(item, Rule) else item
-                newest[identity] = key, item
-                self._copies.setdefault(identity, []).append(key)
+        for key, item in stored.items():
+            identity = item.scope if isinstance(item, Rule) else item
+            newest[identity] = key, item
+            self._copies.setdefault(identity, []).append(key)
         items = sorted(newest.values(), key=lambda pair: pair[0])
         self.channels = {key: item for key, item in items if isinstance(item, Channel)}
         self.rules = {key: item for key, item in items if isinstance(item, Rule)}
         self._dispatcher.set_channels(sorted(self.channels.values(), key=str), CLUSTER)
         self._evaluator.set_shared_rules(sorted(self.rules.values(), key=_precedence))
-
-    def _parse(self, key: str) -> Channel | Rule | None:
-        """Return the channel or rule in an entry, or None if this agent cannot use it."""
-        with (
-            suppress(SettingError, SettingsError, ValueError, TypeError, LookupError),
-            warnings.catch_warnings(),
-        ):
-            warnings.simplefilter("ignore")  # a later release may write keys that this one lacks
-            content = self._read(key)
-            if "channel" not in content:
-                return _parse_rule(content)
-            if self._keyring() is not None:
-                return _parse_channel(content["channel"])
-        return None
-
-    def _reencrypt(self, previous: Keyring) -> None:
-        """Re-encrypt the entries after a key change, while the previous keys are still known."""
-        keyring = self._keyring()
-        previous_ids = {key.id for key in previous.keys}
-        if keyring is None or previous_ids.isdisjoint(key.id for key in keyring.keys):
-            return  # this agent has moved to another cluster
-        for key, text in list(self._texts.items()):
-            with suppress(ValueError, LookupError):
-                if not text.startswith("{") and not keyring.all_decrypt(text):
-                    self._write(key, json.loads(previous.decrypt(text, key)))
-
-    def reencrypt_stale_entries(self) -> None:
-        """Re-encrypt the entries that some of the current keys cannot decrypt."""
-        keyring = self._keyring()
-        for key, entry in self._store.find_long(KEY_PREFIX, self._agent.now_ns()).items():
-            with suppress(ValueError, LookupError):
-                if (
-                    entry is not None
-                    and keyring is not None
-                    and not keyring.all_decrypt(entry.text)
-                ):
-                    self._write(key, self._read(key))
 
     def label(self, channel: Channel) -> str:
         """Return a channel's display name, with its id if another channel has the same name."""
@@ -318,38 +252,26 @@ class SharedConfig:
         while True:
             digest = blake2b(digest, key=secret, person=b"priomon entry").digest()
             key = KEY_PREFIX + digest[:HASH_BYTES].hex()
-            if not any(key in keys for keys in self._copies.values()):
+            if key not in self.entries:
                 return key
 
-    def _read(self, key: str) -> Json:
-        """Return the decrypted content of an entry. Raises `ValueError`."""
-        text = self._texts[key]
-        keyring = self._keyring()
-        is_plain = text.startswith("{")
-        if keyring is not None and not is_plain:
-            text = keyring.decrypt(text, key)
-        try:
-            entry = json.loads(text)
-        except RecursionError:
-            raise ValueError("the JSON of a stored rule or channel is nested too deeply") from None
-        if not isinstance(entry, dict) or ("channel" in entry and is_plain):
-            raise ValueError("expected a rule or an encrypted channel")
-        return entry
-
     def _write(self, key: str, entry: Json) -> None:
-        text = json.dumps(entry)
-        keyring = self._keyring()
-        if keyring is not None:
-            text = keyring.encrypt(text, key)
-        self._store.put_long(key, text, self._agent.now_ns(), None)
-        self._agent.flush()
+        self.entries.write(key, json.dumps(entry))
         self.apply()
 
     def _remove(self, keys: Iterable[str]) -> None:
-        for key in keys:
-            self._store.remove_long(key, self._agent.now_ns())
-        self._agent.flush()
+        self.entries.remove(keys)
         self.apply()
+
+
+def _is_rule(content: Json) -> bool:
+    return "channel" not in content
+
+
+def _parse_entry(key: str, content: Json) -> Channel | Rule:
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")  # a later release may write keys that this one lacks
+        return _parse_rule(content) if _is_rule(content) else _parse_channel(content["channel"])
 
 
 def _parse_channel(line: str) -> Channel:

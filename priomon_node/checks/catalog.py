@@ -35,15 +35,12 @@ class CheckCatalog:
 
     def __init__(self, agent: Agent, keyring: Callable[[], Keyring | None]) -> None:
         self._table = EncryptedTable(agent, keyring, "check", _parse_stored, MAX_CHECKS)
+        self.entries = self._table.entries
 
     @property
     def definitions(self) -> Mapping[str, CheckDefinition]:
         """The current checks, sorted by name. The same object is returned until one changes."""
         return self._table.read()
-
-    def poll(self, sees_majority: bool) -> None:
-        """Keep the stored checks readable across key changes. Call this about once a second."""
-        self._table.poll(sees_majority)
 
     def exists(self, name: str) -> bool:
         """Return whether the cluster has a check, even if this agent cannot read it yet."""
@@ -65,7 +62,7 @@ class CheckCatalog:
 
     def remove(self, name: str) -> None:
         """Remove a check. Raises `UnknownCheckError`."""
-        self._table.remove(self.get(name).name)
+        self._table.remove(name if self.exists(name) else self.get(name).name)
 
     def set_paused(self, name: str, paused: bool) -> CheckDefinition:
         """Pause or resume a check, and return it as stored. Raises `SettingError`."""

@@ -93,7 +93,6 @@ class CheckService:
         if self._agent.last_round is None:
             return  # a stopped agent receives no messages, so its view of the cluster is stale
         sees_majority = not self._evaluator.outages.lacks_majority
-        self.catalog.poll(sees_majority)
         self._publish()
         self._scheduler.update(*self._read())
         if sees_majority != self._saw_majority:

@@ -48,12 +48,20 @@ class Finding(NamedTuple):
 
 
 @click.command(epilog=examples("priomon doctor"))
+@click.option(
+    "--discard-unreadable",
+    is_flag=True,
+    help="First remove from all machines the configuration that this agent cannot read.",
+)
 @agent_options
-def doctor(agent: Client, as_json: bool) -> None:
+def doctor(agent: Client, as_json: bool, discard_unreadable: bool = False) -> None:
     """Check this machine for problems, and suggest fixes.
 
     It also asks other machines whether they can reach this one. It exits with 1 if a check fails.
     """
+    if discard_unreadable:
+        count = agent.request("DELETE", "/v1/unreadable", "discarded")["discarded"]
+        click.echo(f"Unreadable entries removed: {count}", err=True)
     findings: list[Finding] = []
     for finding in run_checks(agent):
         if not as_json:

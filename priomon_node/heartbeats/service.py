@@ -51,6 +51,7 @@ class HeartbeatService:
         self.sees_majority = sees_majority
         self._agent = agent
         self._table = EncryptedTable(agent, keyring, KIND, Heartbeat.from_stored, MAX_HEARTBEATS)
+        self.entries = self._table.entries
         self._log = PingLog(agent.node.stores.pings)
         self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
         self._without_pings_since: dict[str, int] = {}  # ns, by id
@@ -147,7 +148,6 @@ class HeartbeatService:
 
     def poll(self) -> None:
         """Maintain the stored heartbeats. Call this about once a second."""
-        self._table.poll(self.sees_majority())
         now = self._agent.now_ns()
         if not self.sees_majority():
             self._in_sync_at = now + WARM_UP_NS

@@ -12,10 +12,9 @@ decrypts with any. This allows rotation without downtime:
 A key's ID is four bytes of its hash. The ID is not secret and identifies the key in logs and
 datagrams.
 
-A keyring also encrypts short texts that are stored on disk or forwarded by nodes of other releases.
-It encrypts one copy for each key, so that the text survives a rotation. A copy is the key ID, a
-nonce and the ciphertext, in base64; dots separate the copies. The cipher keys for texts are derived
-from the keys that encrypt datagrams.
+A keyring also encrypts the secret entries of the shared configuration, with a *data key* that is
+derived from each cluster key (see data_keys.py). An encrypted text has one copy for each key. A
+copy is the key ID, a nonce and the ciphertext, in base64; dots separate the copies.
 """
 
 from __future__ import annotations
@@ -41,6 +40,54 @@ ID_LENGTH = 4  # bytes
 NONCE_LENGTH = 12  # bytes
 VARIABLES = KEY_VARIABLES
 _KEYGEN_ADVICE = "`priomon keygen` creates a key"
+
+
+@dataclass(frozen=True, slots=True)
+class DataKey:
+    """A key that encrypts stored texts. `name` is that of the cluster key it was derived from."""
+
+    name: str
+    secret: bytes = field(repr=False)
+
+    @property
+    def text(self) -> str:
+        """The secret in base64."""
+        return base64.b64encode(self.secret).decode()
+
+    @classmethod
+    def parse(cls, name: str, text: str) -> DataKey:
+        """Parse a secret from base64. Raises `ValueError`."""
+        secret = base64.b64decode(text, validate=True)
+        if len(secret) != KEY_LENGTH or len(bytes.fromhex(name)) != ID_LENGTH:
+            raise ValueError(f"the data key {name} is damaged")
+        return cls(name, secret)
+
+    def encrypt(self, text: str, about: str) -> str:
+        """Return one encrypted copy of a text. See `Keyring.encrypt`."""
+        nonce = os.urandom(NONCE_LENGTH)
+        ciphertext = self._cipher().encrypt(nonce, text.encode(), about.encode())
+        return base64.b64encode(bytes.fromhex(self.name) + nonce + ciphertext).decode()
+
+    def decrypt(self, copy: str, about: str) -> str:
+        """Decrypt one copy of a text. Raises `ValueError` if it was modified."""
+        from cryptography.exceptions import InvalidTag
+
+        content = base64.b64decode(copy)[ID_LENGTH:]
+        nonce, ciphertext = content[:NONCE_LENGTH], content[NONCE_LENGTH:]
+        try:
+            return self._cipher().decrypt(nonce, ciphertext, about.encode()).decode()
+        except InvalidTag:
+            raise ValueError(f"the encrypted entry {about} is damaged or was changed") from None
+
+    def _cipher(self) -> AESGCM:
+        # Imported late: it costs 7 MB, which subcommands and agents without a key do not need.
+        from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+        return AESGCM(self.secret)
+
+
+class MissingKeyError(ValueError):
+    """A text was encrypted with keys that this agent does not have."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +118,12 @@ class Key:
         """The secret as 44 characters of base64, as it appears in a key file."""
         return base64.b64encode(self.secret).decode()
 
+    @property
+    def data_key(self) -> DataKey:
+        """The key for stored texts that is derived from this one."""
+        secret = blake2b(self.secret, digest_size=KEY_LENGTH, person=b"priomon texts").digest()
+        return DataKey(self.name, secret)
+
     @classmethod
     def parse(cls, text: str, where: str) -> Key:
         """Parse a key from base64. Raises `KeyringError`."""
@@ -96,6 +149,8 @@ class Keyring:
 
     keys: tuple[Key, ...]
     warning: str | None = None
+    earlier: tuple[DataKey, ...] = ()
+    """More data keys that decrypt texts, such as those of cluster keys that have been removed."""
 
     def __post_init__(self) -> None:
         if not self.keys:
@@ -144,44 +199,34 @@ class Keyring:
 
         `about` names the text's purpose. It is authenticated, so `decrypt` needs the same value.
         """
-        copies = []
-        for key in self.keys:
-            nonce = os.urandom(NONCE_LENGTH)
-            ciphertext = _text_cipher(key).encrypt(nonce, text.encode(), about.encode())
-            copies.append(base64.b64encode(key.id + nonce + ciphertext).decode())
-        return ".".join(copies)
+        return ".".join(key.data_key.encrypt(text, about) for key in self.keys)
 
     def decrypt(self, encrypted: str, about: str) -> str:
-        """Decrypt a text. Raises `ValueError` if it was modified or no key can decrypt it."""
-        from cryptography.exceptions import InvalidTag
-
-        keys = {key.id: key for key in self.keys}
-        for copy in map(base64.b64decode, encrypted.split(".")):
-            key = keys.get(copy[:ID_LENGTH])
-            if key is None:
-                continue
-            nonce = copy[ID_LENGTH : ID_LENGTH + NONCE_LENGTH]
-            ciphertext = copy[ID_LENGTH + NONCE_LENGTH :]
-            try:
-                return _text_cipher(key).decrypt(nonce, ciphertext, about.encode()).decode()
-            except InvalidTag:
-                raise ValueError(f"the encrypted entry {about} is damaged or was changed") from None
-        raise ValueError(
+        """Decrypt a text. Raises `ValueError` if it was modified, or `MissingKeyError`."""
+        keys = {key.name: key for key in (*self.earlier, *(key.data_key for key in self.keys))}
+        for copy in encrypted.split("."):
+            if key := keys.get(_key_name_of(copy)):
+                return key.decrypt(copy, about)
+        raise MissingKeyError(
             f"cannot decrypt the entry {about}: it was encrypted with a key that this agent does "
             "not have"
         )
 
     def all_decrypt(self, encrypted: str) -> bool:
-        """Return whether each key in this keyring can decrypt the text on its own."""
-        covered = {base64.b64decode(copy)[:ID_LENGTH] for copy in encrypted.split(".")}
-        return all(key.id in covered for key in self.keys)
+        """Return whether each cluster key in this keyring can decrypt the text on its own."""
+        return key_names_in(encrypted).issuperset(key.name for key in self.keys)
 
 
-def _text_cipher(key: Key) -> AESGCM:
-    # Imported late: it costs 7 MB, which subcommands and agents without a key do not need.
-    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+def key_names_in(encrypted: str) -> frozenset[str]:
+    """Return the names of the keys that a text was encrypted with, or none if it is malformed."""
+    try:
+        return frozenset(map(_key_name_of, encrypted.split(".")))
+    except ValueError:
+        return frozenset()
 
-    return AESGCM(blake2b(key.secret, digest_size=KEY_LENGTH, person=b"priomon texts").digest())
+
+def _key_name_of(copy: str) -> str:
+    return base64.b64decode(copy, validate=True)[:ID_LENGTH].hex()
 
 
 def write_key(path: Path, key: Key) -> None:

@@ -100,6 +100,7 @@ DURABLE_PATHS = (
     "/v1/check-definitions",
     "/v1/heartbeats",
     "/v1/accepted",
+    "/v1/unreadable",
 )
 
 
@@ -377,6 +378,7 @@ class Api:
             **self._agent.counters,
             **self._events.counters(),
             **program.supervisor.counters(),
+            **program.shared_state.counters(),
             "data_spent": program.data_usage.spent_bytes,
             "data_budget": program.data_usage.budget,
         }
@@ -438,6 +440,11 @@ class Api:
     def revoke_invitations(self, request: Request) -> Json:
         """Revoke all of this agent's invitations."""
         return {"ended": self._program.invitations.revoke_all()}
+
+    @endpoint("DELETE /v1/unreadable")
+    def discard_unreadable(self, request: Request) -> Json:
+        """Remove the configuration entries that this agent cannot read, on all machines."""
+        return {"discarded": self._program.shared_state.discard_unreadable()}
 
     @endpoint("POST /v1/reload")
     def reload(self, request: Request) -> Json:

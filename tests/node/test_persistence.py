@@ -41,8 +41,9 @@ class Disk(StateDirectory):
         self.files += [stored.write(content).encode()] if stored is self._wanted else []
         return True
 
-    async def read(self, stored: Any) -> Any:
-        return stored.read(self.files[-1]) if stored is self._wanted else None
+    async def load(self, stored: Any, merge: Any) -> None:
+        if stored is self._wanted:
+            merge(stored.read(self.files[-1]))
 
     def save_periodically(self, agent: Any, seconds: float) -> None:  # type: ignore[override]
         agent.peers, agent.last_round = SimpleNamespace(known=[]), 0

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import json
 import os
+import threading
 from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
@@ -14,6 +16,8 @@ import pytest
 
 from priomon_core.events import Restarted
 from priomon_core.identity import Address, Identity
+from priomon_node import state as state_module
+from priomon_node import state_file
 from priomon_node.default_paths import AgentPaths
 from priomon_node.logs import logged_event_name
 from priomon_node.settings.values import SettingWarning
@@ -22,10 +26,12 @@ from priomon_node.state import (
     GENERATION,
     MAX_SAVED_PEERS,
     PEERS,
+    STORES,
     SavedFile,
     StateDirectory,
     Stored,
     encode_peers,
+    replace_file,
 )
 
 A, B = Address("10.0.0.1", 7946), Address("fd00::2", 7946)
@@ -179,12 +185,22 @@ def test_file_that_could_not_be_read_is_not_overwritten(memory: Remembering) -> 
     assert memory.names() == ["peers.json", "peers.json.damaged"]
 
 
-def test_full_disk_keeps_old_files_and_allows_a_start(memory: Remembering) -> None:
+def fill_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make every write fail after its temporary file has been created."""
+
+    def fail(*_: object) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(state_file, "set_permission_bits", fail)
+
+
+def test_full_disk_keeps_old_files_and_allows_a_start(
+    memory: Remembering, monkeypatch: pytest.MonkeyPatch
+) -> None:
     memory.begin(START)
     memory.remember(A)
     assert memory.folder is not None
-    for name in ("generation", "peers.json"):
-        (memory.folder / f".{name}.draft").symlink_to("/dev/full")
+    fill_disk(monkeypatch)
     memory.remember(B)
     assert memory.begin(5) == START + 2
     assert memory.warnings == ["No space left on device"] * 2
@@ -193,19 +209,16 @@ def test_full_disk_keeps_old_files_and_allows_a_start(memory: Remembering) -> No
 
 
 def test_save_is_retried_after_a_full_disk_and_reported_once(
-    memory: Remembering,
+    memory: Remembering, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert memory.folder is not None
-    memory.folder.mkdir(parents=True)
-    (draft := memory.folder / ".peers.json.draft").symlink_to("/dev/full")
+    fill_disk(monkeypatch)
     kept = [SavedFile(PEERS, lambda: encode_peers([A]))]
 
     async def scenario() -> None:
         state = memory.state()
         for _ in range(3):
             await state.save(kept)
-            draft.symlink_to("/dev/full")  # it was removed, as drafts are
-        draft.unlink()
+        monkeypatch.undo()
         await state.save(kept)
 
     asyncio.run(scenario())
@@ -220,11 +233,11 @@ def test_uncreatable_directory_does_not_prevent_a_start(tmp_path: Path) -> None:
     assert set(memory.warnings) == {"Not a directory"}
 
 
-def test_hanging_directory_is_waited_for_only_once(memory: Remembering, virtual_loop: Any) -> None:
-    memory.begin(START)
-    assert memory.folder is not None
-    draft = memory.folder / ".peers.json.draft"
-    os.mkfifo(draft)  # opening it waits for a reader
+def test_hanging_directory_is_waited_for_only_once(
+    memory: Remembering, virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    disk_answers = threading.Event()
+    monkeypatch.setattr(state_module, "replace_file", lambda *_, **__: disk_answers.wait())
 
     async def scenario() -> None:
         state = memory.state()
@@ -237,7 +250,79 @@ def test_hanging_directory_is_waited_for_only_once(memory: Remembering, virtual_
         f"no answer within {DISK_TIMEOUT_SECONDS:g} s",
         "an earlier call still hangs",
     ]
-    os.close(os.open(draft, os.O_RDONLY))  # lets the thread go
+    disk_answers.set()
+
+
+@pytest.mark.skipif(os.name == "nt", reason="needs symbolic links")
+def test_link_in_place_of_the_temporary_file_is_not_followed(tmp_path: Path) -> None:
+    other = tmp_path / "other"
+    other.write_text("kept")
+    other.chmod(0o644)
+    (tmp_path / ".file.draft").symlink_to(other)
+    replace_file(tmp_path / "file", "new")
+    assert (other.read_text(), other.stat().st_mode & 0o777) == ("kept", 0o644)
+    assert (tmp_path / "file").read_text() == "new"
+
+
+def store_content(unix_seconds: float) -> dict[str, Any]:
+    return {"unix_seconds": unix_seconds, "entries": []}
+
+
+@pytest.mark.parametrize(("store", "restored"), [("config", 2), ("incidents", 1)])
+@pytest.mark.parametrize(
+    "damage",
+    ["", *(f'{{"unix_seconds": {time}, "entries": []}}' for time in ("1e999", "NaN", "-1e30"))],
+)
+def test_damaged_store_is_restored_from_its_backup_and_reported_until_it_is_deleted(
+    memory: Remembering, store: str, restored: int, damage: str
+) -> None:
+    stored, folder = STORES[store], memory.folder
+    assert folder is not None
+
+    async def scenario() -> None:
+        state = memory.state()
+        for unix_seconds in (1, 2):
+            await state.write(stored, store_content(unix_seconds))
+        (folder / stored.name).write_text(damage)
+        for _ in range(2):  # the second start finds the same
+            state = memory.state()
+            assert await state.read(stored) == (restored, [])
+            (warning,) = state.warnings()
+            assert f"delete {stored.name}.damaged in" in warning
+            assert state.unreadable_count == 1
+        await state.write(stored, store_content(3))
+        (folder / f"{stored.name}.damaged").unlink()
+        await state.recheck()
+        assert ([*state.warnings()], state.unreadable_count) == ([], 0)
+
+    asyncio.run(scenario())
+
+
+def test_store_that_cannot_be_read_is_left_alone_and_loaded_later(
+    memory: Remembering, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stored = STORES["config"]
+    files = [SavedFile(stored, lambda: store_content(2))]
+    loaded: list[Any] = []
+
+    def fail(file: Path) -> None:
+        raise OSError(errno.EIO, "Input/output error")
+
+    async def scenario() -> None:
+        await memory.state().write(stored, store_content(1))
+        state = memory.state()
+        with monkeypatch.context() as patch:
+            patch.setattr(state_module, "_read_if_exists", fail)
+            await state.load(stored, loaded.append)
+        await state.save(files, force=True)
+        assert await state.commit(files) == "store-config.json cannot be read"
+        assert any("cannot read store-config.json" in text for text in state.warnings())
+        await state.recheck()
+        assert loaded == [(1, [])]
+        assert await state.commit(files) is None
+        assert not [*state.warnings()]
+
+    asyncio.run(scenario())
 
 
 def test_concurrent_writes_are_serialised(memory: Remembering) -> None:

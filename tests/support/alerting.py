@@ -8,6 +8,7 @@ from priomon_node.alerts import ChannelError
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
+from priomon_node.data_keys import DataKeys
 from priomon_node.logs import Log
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.settings.rules import BUILT_IN_RULES, Rule
@@ -119,11 +120,10 @@ class SharedConfigCluster(VirtualCluster):
             evaluator = self.evaluators[name] = AlertEvaluator(agent, BUILT_IN_RULES, ignore_report)
             dispatcher = self.dispatchers[name] = Dispatcher(agent, evaluator, (), quiet_log(), str)
             self.keyrings.setdefault(name, KEYRING)
-            shared = SharedConfig(
-                agent, evaluator, dispatcher, lambda name=name: self.keyrings[name]
-            )
+            keys = DataKeys(agent, lambda name=name: self.keyrings[name])
+            shared = SharedConfig(agent, evaluator, dispatcher, keys.keyring)
             self.shared[name] = shared
-            self.loop.create_task(call_each_second(shared.poll, evaluator.evaluate))
+            self.loop.create_task(call_each_second(keys.poll, shared.poll, evaluator.evaluate))
 
     def channels_in_use(self):
         """Return the names of each agent's channels."""

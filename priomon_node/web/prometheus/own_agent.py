@@ -200,6 +200,11 @@ def counter_families(counters: Mapping[str, int]) -> Iterator[Family]:
         "Gossip traffic in this calendar month, in both directions and including headers.",
         [({}, counters.get("data_spent", 0))],
     )
+    yield gauge(
+        "priomon_agent_unreadable",
+        "State files and entries of the shared configuration that this agent cannot read.",
+        (({"kind": kind}, counters.get(f"unreadable_{kind}", 0)) for kind in ("files", "entries")),
+    )
     if budget := counters.get("data_budget", 0):
         help_text = "This agent's monthly data budget."
         yield gauge("priomon_agent_data_budget_bytes", help_text, [({}, budget)])

@@ -8,13 +8,10 @@ from priomon_core.compat.notes import MAX_NOTE_BYTES
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_node.alerts.shared_config import KEY_PREFIX
-from priomon_node.network.keys import Key, Keyring
 from priomon_node.settings.rules import Rule
 from priomon_node.settings.values import SettingsError
-from tests.support.alerting import KEYRING, SharedConfigCluster
+from tests.support.alerting import SharedConfigCluster
 
-OLD = KEYRING
-NEW = Keyring((Key(b"n" * 32),))
 LONG = f"https://hooks.example.org/services/{'T0' * 100}?token=pässwort"
 
 
@@ -61,33 +58,6 @@ def test_channel_is_replicated_in_encrypted_form_and_can_be_removed_on_any_agent
     cluster.shared["n2"].remove_channel("https hooks.example.org")
     cluster.wait(3)
     assert not any(cluster.channels_in_use().values())
-
-
-@pytest.mark.verify
-def test_channels_survive_a_slow_key_rotation(cluster):
-    cluster.shared["n0"].add_channel("ntfy:secret-topic")
-    both, swapped = Keyring(OLD.keys + NEW.keys), Keyring(NEW.keys + OLD.keys)
-    for keyring in (both, swapped, NEW):
-        for name in cluster.agents:
-            cluster.keyrings[name] = keyring
-            cluster.wait(50)
-        cluster.wait(150)
-        assert cluster.channels_in_use() == everywhere("ntfy")
-    checksum = cluster.agents["n0"].node.notes.checksum(cluster.agents["n0"].now_ns())
-    cluster.wait(250)  # two re-encryption intervals, in which no agent may write again
-    assert cluster.agents["n0"].node.notes.checksum(cluster.agents["n0"].now_ns()) == checksum
-    cluster.keyrings["n1"] = Keyring((Key(b"x" * 32),))
-    cluster.wait(3)
-    assert cluster.channels_in_use() == everywhere("ntfy") | {"n1": []}
-
-
-def test_channels_survive_a_key_rotation_within_seconds(cluster):
-    cluster.shared["n0"].add_channel("ntfy:secret-topic")
-    for keyring in (Keyring(OLD.keys + NEW.keys), Keyring(NEW.keys + OLD.keys), NEW):
-        cluster.wait(2)
-        cluster.keyrings = dict.fromkeys(cluster.keyrings, keyring)
-    cluster.wait(5)
-    assert cluster.channels_in_use() == everywhere("ntfy")
 
 
 def test_channels_do_not_expire(cluster):

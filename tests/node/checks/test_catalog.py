@@ -7,7 +7,8 @@ from priomon_core.shared.store import StoreFullError
 from priomon_node.checks import catalog as catalog_module
 from priomon_node.checks.catalog import CheckCatalog, UnknownCheckError
 from priomon_node.checks.definitions import parse_definition
-from priomon_node.encrypted_table import REENCRYPT_INTERVAL_SECONDS, EncryptedTable
+from priomon_node.data_keys import DataKeys
+from priomon_node.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Key, Keyring
 from tests.support.virtual_cluster import VirtualCluster
 
@@ -24,7 +25,7 @@ class Catalogs:
         self.cluster.until(self.cluster.all_alive, 10)
         self.keyrings = {"n0": Keyring((OLD,)), "n1": Keyring((OLD,))}
         self.first, self.second = (
-            CheckCatalog(agent, lambda name=name: self.keyrings[name])
+            CheckCatalog(agent, DataKeys(agent, lambda name=name: self.keyrings[name]).keyring)
             for name, agent in self.cluster.agents.items()
         )
 
@@ -33,10 +34,8 @@ class Catalogs:
         return agent.node.stores.config.find("check ", agent.now_ns())
 
     def use_keys(self, *keys):
-        for name, catalog in (("n0", self.first), ("n1", self.second)):
-            self.keyrings[name] = Keyring(keys)
-            catalog.poll(sees_majority=True)
-            self.cluster.wait(1)
+        self.keyrings = dict.fromkeys(self.keyrings, Keyring(keys))
+        self.cluster.wait(1)
 
 
 @pytest.fixture
@@ -88,44 +87,18 @@ def test_longest_check_survives_a_key_rotation(catalogs):
     for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
         catalogs.use_keys(*keys)
         assert catalogs.second.get("shop").revision == paused.revision
+    catalogs.use_keys(NEW, OLD)
+    assert not catalogs.second.set_paused("shop", False).paused
 
 
-def test_check_is_reencrypted_for_new_keys_only_while_the_agent_sees_a_majority(catalogs):
-    catalogs.keyrings["n0"] = Keyring((OLD, NEW))
-    catalogs.first.poll(sees_majority=True)
-    catalogs.second.put(define())
-    catalogs.cluster.wait(1)
-    before = catalogs.stored()[0].text
-    catalogs.cluster.loop.now += max(REENCRYPT_INTERVAL_SECONDS)
-    catalogs.first.poll(sees_majority=False)
-    assert catalogs.stored()[0].text == before
-    catalogs.first.poll(sees_majority=True)
-    assert (
-        "shop" in CheckCatalog(catalogs.cluster.agents["n0"], lambda: Keyring((NEW,))).definitions
-    )
-
-
-def test_new_key_on_a_machine_that_is_cut_off_does_not_bring_back_a_removed_check(catalogs):
+def test_check_that_cannot_be_read_can_be_removed(catalogs):
+    catalogs.keyrings["n1"] = Keyring((NEW,))
     catalogs.first.put(define())
     catalogs.cluster.wait(1)
-    catalogs.cluster.cut = lambda source, target: True
-    catalogs.second.poll(sees_majority=False)
-    catalogs.first.remove("shop")
-    catalogs.cluster.wait(2)
-    catalogs.keyrings["n1"] = Keyring((OLD, NEW))
-    catalogs.second.poll(sees_majority=False)
-    assert "shop" in catalogs.second.definitions
-    catalogs.cluster.cut = lambda source, target: False
-    catalogs.cluster.until(lambda: not catalogs.second.definitions, 120)
+    assert catalogs.second.exists("shop") and not catalogs.second.definitions
+    catalogs.second.remove("shop")
+    catalogs.cluster.wait(1)
     assert not catalogs.first.definitions
-
-
-def test_machine_that_is_cut_off_keeps_its_checks_through_a_key_rotation(catalogs):
-    catalogs.second.put(define())
-    for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
-        catalogs.keyrings["n1"] = Keyring(keys)
-        catalogs.second.poll(sees_majority=False)
-        assert "shop" in catalogs.second.definitions
 
 
 def test_later_release_may_store_unknown_keys_and_kinds(catalogs):

@@ -56,6 +56,8 @@ def test_systemd_unit_runs_this_program_with_the_same_options() -> None:
     assert [(words[2].split(" && ")[0], words[3]) for words in copies] == [
         ('install -m 600 "$0" $RUNTIME_DIRECTORY/cluster.key', "/etc/priomon/other.key")
     ] * 2
+    # Root runs these in a folder that the agent owns, so they must not follow a symbolic link.
+    assert all(words[2].split(" && ")[1].startswith("chown -h") for words in copies)
 
 
 def test_systemd_unit_quotes_an_argument_with_an_apostrophe() -> None:

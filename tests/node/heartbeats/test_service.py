@@ -268,9 +268,8 @@ def test_quick_job_that_pings_two_agents_is_not_left_running(site):
 def test_url_survives_a_new_schedule_and_a_key_rotation(site):
     site.add()
     assert site.services["n1"].put({"name": "job", "cron": "@daily"}).token == site.job.token
-    for keys in ((*KEYRING.keys, NEW_KEY), (NEW_KEY, *KEYRING.keys), (NEW_KEY,)):
-        site.wait(2)
-        site.keyrings = dict.fromkeys(site.keyrings, Keyring(keys))
+    rotated = Keyring((NEW_KEY,), earlier=(KEYRING.keys[0].data_key,))
+    site.keyrings = dict.fromkeys(site.keyrings, rotated)
     site.wait(2)
     assert [site.ping(node=name) for name in NAMES] == [200] * 3
 
