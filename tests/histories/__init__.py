@@ -1,0 +1,13 @@
+"""A black-box property test of alerting: real agents live through random, overlapping faults.
+
+    python -m tests.histories --seeds 1..50        run many histories, and shrink the failures
+    python -m tests.histories --seeds 7 --timeline  print the steps, messages and logs of one
+
+history     the steps of a history, and their generation from a seed
+truth       the true state of machines, networks and channels, and which agent knows what
+conditions  what agents may and must claim in that state
+judge       compares the messages that receivers got with those conditions
+harness     runs real agents with state files in virtual time
+player      takes the agents, the truth and the judge through a history
+shrink      reduces a failing history to a short one
+"""

@@ -1,0 +1,243 @@
+"""Defines a history, and generates one from a seed.
+
+A machine's name gives its role: `a1` and `b2` are servers at the sites a and b, `laptop1` has its
+`down` rule off, and `guest1` is a guest. A step is a tuple of plain values. It does nothing where
+it makes no sense, so any part of a history is a history too.
+
+    ("wait", SECONDS)
+    ("settle",)                      wait until all that is due has arrived, or is overdue
+    ("sleep", SECONDS)               suspend all machines together, which costs no CPU time
+
+    ("memory", MACHINE, PERCENT)     one of `MEMORY_LEVELS`
+    ("disk", MACHINE, PATH, PERCENT)
+    ("container", MACHINE, STATE)    "ok" or "failing"
+    ("array", MACHINE, STATE)        "ok", "warning" or "failing"
+    ("shop", STATE)                  the target of a check "works" or "fails"
+    ("backup", MACHINE, OUTCOME)     a job reports "success" or "failure" to a machine
+    ("cron", STATE)                  a job that pings regularly "runs" or "hangs"
+
+    ("crash", MACHINE), ("stop", MACHINE), ("suspend", MACHINE)
+    ("start", MACHINE)               start or resume a machine, or let a new one join
+    ("crash_sender", SECONDS)        crash the sender of the next message, this long after it
+    ("damage", MACHINE, PATTERN)     truncate state files of a machine that is off
+    ("isolate", MACHINE, ...)        give these machines a network of their own
+    ("heal",)                        end all partitions
+    ("lose_packets", PERCENT)
+    ("break", CHANNEL, HOW, MACHINE, ...)  it "refuses" or "hangs", for these or for all machines
+    ("mend", CHANNEL)
+
+    ("silence", MACHINE, TARGET, SECONDS)  this and the next two are an admin's request to MACHINE
+    ("add", MACHINE, CHANNEL)
+    ("remove", MACHINE, NAME)        a channel, check, heartbeat, rule, or machine that is off
+    ("rename", MACHINE, NAME)        give a machine that is off another name, and start it
+    ("change_key", KIND, HOW)        the next stage of a "rotation", or a "replacement" in one step,
+                                     which agents apply by "reload" or "restart"
+"""
+
+from random import Random
+from typing import NamedTuple
+
+# Memory is full at 95%, but one machine's settings file says 80%.
+MEMORY_LEVELS = (40, 85, 99)
+MOUNT_POINTS = ("/", "/var")
+SHARED_CHANNELS = ("chat", "pager")
+SETTINGS_CHANNEL = "mail"  # in the settings file of every machine
+CHANNELS = (*SHARED_CHANNELS, SETTINGS_CHANNEL)
+
+# Small clusters are more frequent, because they have more special cases and cost less.
+CLUSTERS = {
+    "a1": 3,
+    "a1 a2": 3,
+    "a1 b1": 1,
+    "a1 laptop1": 2,
+    "a1 a2 a3": 5,
+    "a1 a2 b1": 2,
+    "a1 laptop1 laptop2": 2,
+    "a1 guest1 guest2": 1,
+    "a1 a2 b1 b2": 1,
+    "a1 a2 a3 b1 b2 b3": 1,
+    "a1 a2 a3 b1 laptop1 guest1": 1,
+}
+PAUSES_SECONDS = (0, 0, 1, 2, 5, 10, 15, 25, 40)
+
+
+class History(NamedTuple):
+    """The machines of a cluster, separated by spaces, and what happens to them."""
+
+    machines: str
+    steps: list
+
+    def __str__(self):
+        """Return the history as Python source, for a regression test."""
+        steps = "".join(f"        {step!r},\n" for step in self.steps)
+        return f"History(\n    {self.machines!r},\n    [\n{steps}    ],\n)".replace("'", '"')
+
+
+def generate(seed):
+    """Return the history for a seed."""
+    return _Generator(Random(f"history {seed}")).generate()
+
+
+class _Generator:
+    """Interleaves *stories*, such as a crash and the later start, so that they overlap."""
+
+    def __init__(self, random):
+        self.random = random
+        (self.cluster,) = random.choices(list(CLUSTERS), list(CLUSTERS.values()))
+        self.machines = self.cluster.split()
+
+    def generate(self):
+        random = self.random
+        problems = [self.memory, self.memory, self.disk, self.health, self.shop, self.backup]
+        problems += [self.cron]
+        changes = [self.restart, self.silence, self.removal, self.addition, self.join, self.keys]
+        changes += [self.rename]
+        faults = [self.crash, self.crash_sender, self.suspend, self.power_cut, self.damage]
+        faults += [self.partition, self.partition, self.flaky_link, self.packet_loss]
+        faults += [self.channel_outage] * 3 + [self.uplink_outage, self.long_wait, self.sleep]
+        kinds = random.choices(problems, k=random.randint(1, 3))
+        kinds += random.choices(changes, k=random.randint(0, 2))
+        # Only a history without faults shows that nothing is sent twice.
+        kinds += random.choices(faults, k=random.choice((0, 1, 2, 2, 3, 4)))
+        stories = [kind() for kind in kinds]
+        # A story is a list of scenes, each a list of steps. Some stories are left unfinished.
+        stories = [story[:-1] or story if random.random() < 0.25 else story for story in stories]
+        steps = []
+        while stories := [story for story in stories if story]:
+            steps += random.choice(stories).pop(0)
+            if random.random() < 0.08:
+                steps.append(("settle",))
+            elif seconds := random.choice(PAUSES_SECONDS):
+                steps.append(("wait", seconds))
+        return History(self.cluster, steps)
+
+    def pick(self, *options):
+        return self.random.choice(options)
+
+    def machine(self):
+        return self.random.choice(self.machines)
+
+    def some_machines(self):
+        """Return one site, all laptops and guests, or up to half of the machines."""
+        prefix = self.pick("b", ("laptop", "guest"), ())
+        alike = [name for name in self.machines if name.startswith(prefix)]
+        count = self.random.randint(1, (len(self.machines) + 1) // 2)
+        return alike or self.random.sample(self.machines, count)
+
+    def flap(self, bad, good):
+        return [[bad], [good]] * self.pick(1, 1, 1, 2)
+
+    # Problems
+
+    def memory(self):
+        name = self.machine()
+        levels = self.pick((99, 40), (99, 40), (85, 40), (85, 99, 40), (99, 85, 40), (99, 40) * 2)
+        return [[("memory", name, level)] for level in levels]
+
+    def disk(self):
+        name, path = self.machine(), self.pick(*MOUNT_POINTS)
+        return self.flap(("disk", name, path, 99), ("disk", name, path, 40))
+
+    def health(self):
+        name = self.machine()
+        if self.pick(True, False):
+            return self.flap(("container", name, "failing"), ("container", name, "ok"))
+        return [[("array", name, state)] for state in ("warning", "failing", "ok")]
+
+    def shop(self):
+        return self.flap(("shop", "fails"), ("shop", "works"))
+
+    def backup(self):
+        outcomes = ("failure", "success") * self.pick(1, 1, 2)
+        return [[("backup", self.machine(), outcome)] for outcome in outcomes]
+
+    def cron(self):
+        return [[("cron", "hangs"), ("wait", 40)], [("cron", "runs")]]
+
+    # Changes that admins make
+
+    def restart(self):
+        name = self.machine()
+        return [[("stop", name)], [("start", name)]]
+
+    def silence(self):
+        target = self.pick("*", "*", self.machine(), self.machine(), "shop", "backup")
+        return [[("silence", self.machine(), target, self.pick(30, 60, 120))]]
+
+    def removal(self):
+        name = self.pick("pager", "pager", "shop", "backup", "disk_full", self.machine())
+        shutdown = [[(self.pick("crash", "stop"), name)]] if name in self.machines else []
+        return [*shutdown, [("remove", self.machine(), name)]]
+
+    def addition(self):
+        return [[("add", self.machine(), "phone")]]
+
+    def join(self):
+        return [[("start", self.pick("a8", "b8", "laptop8", "guest8"))]]
+
+    def rename(self):
+        name = self.machine()
+        return [[("stop", name), ("wait", 2), ("rename", name, f"{name}0")]]
+
+    def keys(self):
+        how = self.pick("reload", "restart")
+        if self.random.random() < 0.3:
+            return [[("change_key", "replacement", how)]]
+        return [[("change_key", "rotation", how)] for _ in range(3)]
+
+    # Faults
+
+    def crash(self):
+        names = self.some_machines()
+        return [[("crash", name) for name in names], [("start", name) for name in names]]
+
+    def crash_sender(self):
+        return [
+            [("memory", self.machine(), 99), ("crash_sender", self.pick(0, 0, 1, 3))],
+            [("start", name) for name in self.machines],
+        ]
+
+    def suspend(self):
+        names = self.some_machines()
+        return [[("suspend", name) for name in names], [("start", name) for name in names]]
+
+    def power_cut(self):
+        """Cut the power, or shut down as a UPS does. The machines return one by one."""
+        how = self.pick("crash", "crash", "stop")
+        cut = [*[(how, name) for name in self.machines], ("sleep", self.pick(20, 300, 7200))]
+        order = self.random.sample(self.machines, len(self.machines))
+        return [cut, *[[("start", name)] for name in order]]
+
+    def damage(self):
+        name = self.machine()
+        pattern = self.pick("store-config.json", "store-incidents.json", "alerts.json", "*")
+        return [[("crash", name), ("damage", name, pattern), ("wait", 2), ("start", name)]]
+
+    def partition(self):
+        return [[("isolate", *self.some_machines())], [("heal",)]]
+
+    def flaky_link(self):
+        drop = [("isolate", *self.some_machines()), ("wait", self.pick(10, 45, 70)), ("heal",)]
+        return [drop] * 3
+
+    def packet_loss(self):
+        return [[("lose_packets", 5)], [("lose_packets", 0)]]
+
+    def channel_outage(self):
+        channel, how = self.pick(*CHANNELS), self.pick("refuses", "refuses", "hangs")
+        return [
+            [("break", channel, how, *self.pick((), self.some_machines()))],
+            [("mend", channel)],
+        ]
+
+    def uplink_outage(self):
+        return [
+            [("break", channel, "refuses") for channel in CHANNELS],
+            [("mend", channel) for channel in CHANNELS],
+        ]
+
+    def long_wait(self):
+        return [[("wait", self.pick(120, 200, 420))]]
+
+    def sleep(self):
+        return [[("sleep", self.pick(700, 4000, 90_000))]]

@@ -1,0 +1,223 @@
+"""Takes real agents through a history, keeps the truth up to date, and asks the judge."""
+
+from tests.histories.conditions import CRON_INTERVAL_SECONDS
+from tests.histories.harness import simulated_cluster
+from tests.histories.judge import Judge
+from tests.histories.truth import SYNC_SECONDS, Truth
+
+TICK_SECONDS = 5
+INSPECTION_SECONDS = 120  # between two reports of a root service that finds no change
+MIN_SETTLE_SECONDS = SYNC_SECONDS + 3 * TICK_SECONDS
+MAX_SETTLE_SECONDS = 3600
+MAX_MESSAGE_WAIT_SECONDS = 30
+
+
+def play(history, timeline=None):
+    """Play a history, end its faults, wait for what is due, and return the `Judge`.
+
+    Machines that are off at the end stay off. Each step, message and log line is printed to the
+    stream `timeline`, if there is one.
+    """
+    player = Player(history.machines.split(), timeline)
+    truth = player.truth
+    with simulated_cluster(truth, player.receive, player.fail, player.log) as player.cluster:
+        player.set_up()
+        for step in history.steps:
+            player.perform(step)
+        suspended = [name for name, each in truth.machines.items() if each.state == "suspended"]
+        repairs = [("heal",), ("lose_packets", 0), *[("mend", name) for name in truth.broken]]
+        for step in (*repairs, *[("start", name) for name in suspended], ("settle",)):
+            player.perform(step)
+    return player.judge
+
+
+class Player:
+    def __init__(self, names, timeline):
+        self.truth = Truth(names)
+        self.judge = Judge(self.truth)
+        self.cluster = None
+        self._timeline = timeline
+        self._origin = None  # the event loop's time at the first step
+        self._last_sender = None
+        self._ping_due = self._inspection_due = 0.0
+
+    @property
+    def now(self):
+        return 0.0 if self._origin is None else self.cluster.loop.now - self._origin
+
+    def set_up(self):
+        self.cluster.set_up()
+        self._origin = self.cluster.loop.now
+        self._run_services()
+
+    # What the harness reports
+
+    def log(self, text):
+        if self._timeline is not None:
+            print(f"{self.now:8.1f} {text}", file=self._timeline)
+
+    def fail(self, text):
+        self.judge.report("exception", text)
+
+    def receive(self, channel, message):
+        for item in message["alerts"]:
+            flags = [key for key in ("is_reminder", "was_missed", "is_own_view") if item.get(key)]
+            details = ", ".join([item["rule"], item["reason"], *flags])
+            self.log(f"MESSAGE {message['sender']} -> {channel} [{details}] {item['text']}")
+        self._observe()
+        self.judge.receive(channel, message)
+        self._last_sender = message["sender"]
+
+    # Steps
+
+    def perform(self, step):
+        """Perform a step, unless it makes no sense now."""
+        if not self._is_possible(step):
+            return
+        self.log(f"STEP {step}")
+        match step:
+            case "wait", seconds:
+                self._wait(seconds)
+            case ("settle",):
+                self._settle()
+            case "sleep", seconds:
+                self._sleep(seconds)
+            case "crash_sender", seconds:
+                self._crash_sender(seconds)
+            case "change_key", kind, how:
+                self._change_key(kind, how)
+            case _:
+                self._change(step)
+                self.judge.observe()
+
+    def _is_possible(self, step):
+        truth = self.truth
+
+        def state(name):
+            if name in truth.removed:
+                return "removed"
+            return truth.machines[name].state if name in truth.machines else "new"
+
+        off = ("crashed", "stopped")
+        match step:
+            case "memory" | "disk" | "container" | "array", name, *_:
+                return state(name) not in ("new", "removed")
+            case "crash", name:
+                return state(name) in ("running", "suspended")
+            case "start", name:
+                return state(name) not in ("running", "removed")
+            case "damage" | "rename", name, _:
+                return state(name) in off
+            case "silence", name, target, _:
+                return state(name) == "running" and target not in truth.silences
+            case "add", name, channel:
+                return state(name) == "running" and channel not in truth.added
+            case "remove", name, removed if state(name) == "running":
+                if removed in truth.added:
+                    return state(removed) == "new" and truth.machines[name] in truth.configured
+                return state(removed) in off and truth.machines[name].is_permanent
+            case "stop" | "suspend" | "backup" | "remove", name, *_:
+                return state(name) == "running"
+        return True
+
+    def _change(self, step):
+        """Make a change to the cluster, and record it in the truth if it takes effect."""
+        cluster, record = self.cluster, self._record
+        match step:
+            case "memory" | "disk" | "container" | "array", name, *_:
+                record(step)
+                cluster.hosts[name].refresh()
+            case "backup", name, outcome:
+                if cluster.ping(name, "backup", outcome):
+                    record(step)
+            case "silence" | "add" | "remove", *_:
+                if cluster.administer(step):
+                    record(step)
+            case "start", name:
+                machine = self.truth.machines.get(name)
+                is_suspended = machine is not None and machine.state == "suspended"
+                record(step)
+                cluster.host(name).resume() if is_suspended else cluster.host(name).start()
+            case "rename", name, new_name:
+                record(step)
+                host = cluster.hosts[new_name] = cluster.hosts[name]
+                host.name = new_name
+                host.start()
+            case "crash" | "stop" | "suspend" | "damage" as action, name, *arguments:
+                getattr(cluster.hosts[name], action)(*arguments)
+                record(step)
+            case _:
+                record(step)
+
+    def _record(self, step):
+        self._observe()
+        self.truth.apply(step)
+
+    def _observe(self):
+        if self.now > self.truth.now:
+            self.truth.advance(self.now)
+            self.judge.observe()
+
+    def _wait(self, seconds):
+        end = self.now + seconds
+        while (remaining := end - self.now) > 1e-6:
+            self.cluster.wait(min(remaining, TICK_SECONDS))
+            self._observe()
+            self._run_services()
+
+    def _run_services(self):
+        """Let the root services report, and let the job "cron" ping a server in its network."""
+        truth = self.truth
+        if self.now >= self._inspection_due:
+            self._inspection_due = self.now + INSPECTION_SECONDS
+            for machine in truth.running:
+                self.cluster.hosts[machine.name].refresh()
+        if self.now < self._ping_due or truth.cron_hangs:
+            return
+        self._ping_due = self.now + CRON_INTERVAL_SECONDS - TICK_SECONDS
+        for machine in truth.running:
+            is_near = machine.is_permanent and machine.network == truth.machines["a1"].network
+            if is_near and self.cluster.ping(machine.name, "cron"):
+                self._record(("cron_ping", machine.name))
+                self.judge.observe()
+                break
+
+    def _settle(self):
+        end = self.now + MAX_SETTLE_SECONDS
+        self._wait(MIN_SETTLE_SECONDS)
+        while self.judge.is_waiting and self.now < end:
+            self._wait(TICK_SECONDS)
+        for machine in self.truth.running:
+            host = self.cluster.hosts[machine.name]
+            self.judge.inspect(machine, host.list_configuration(), host.list_warnings())
+
+    def _sleep(self, seconds):
+        names = [machine.name for machine in self.truth.running]
+        for name in names:
+            self.perform(("suspend", name))
+        self.cluster.wait(seconds)
+        for name in names:
+            self.perform(("start", name))
+
+    def _crash_sender(self, seconds):
+        self._last_sender = None
+        end = self.now + MAX_MESSAGE_WAIT_SECONDS
+        while self._last_sender is None and self.now < end:
+            self.cluster.wait(0.1)
+            self._run_services()
+        if (sender := self._last_sender) is not None:
+            self._wait(seconds)
+            self.perform(("crash", sender))
+
+    def _change_key(self, kind, how):
+        self.cluster.change_keys(kind)
+        names = [machine.name for machine in self.truth.running]
+        if how == "reload":
+            for name in names:
+                self.cluster.hosts[name].reload()
+            return
+        # Agents that have no key in common cannot talk, so a replacement restarts all at once.
+        for batch in [names] if kind == "replacement" else [[name] for name in names]:
+            for step in [(action, name) for action in ("stop", "start") for name in batch]:
+                self.perform(step)
+            self._wait(TICK_SECONDS)
