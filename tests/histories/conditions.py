@@ -218,11 +218,12 @@ def _job_late(truth, majority):
 
 
 def _check_down(truth, majority):
-    holds = truth.shop_fails
+    holds = truth.shop != "works"
     observers = majority.observers
-    if holds and len(truth.machines) <= PROBING_MACHINES:
-        observers = observers | {each for each in majority.others if each.members}
-    return Condition(
+    # A machine without a majority must take a timeout for a fault of its own network.
+    if truth.shop == "fails" and len(truth.machines) <= PROBING_MACHINES:
+        observers = observers | majority.others
+    condition = Condition(
         may_fire=holds and bool(majority.possible),
         may_clear=not holds,
         holds=holds,
@@ -231,12 +232,14 @@ def _check_down(truth, majority):
         lag=75,
         may_fire_as_own_view=holds and bool(majority.others),
     )
+    return _only(condition, set()) if truth.without_dns else condition
 
 
 def _check_in_doubt(truth):
-    """Return the condition of `check_unknown`, which may hold while any machine is missing."""
+    """Return the condition of `check_unknown`, which may hold while any machine cannot vote."""
     is_whole = [len(group) for group in truth.groups] == [len(truth.machines)]
-    return Condition(not is_whole, True, False, truth.configured if is_whole else set(), wait=240)
+    in_doubt = bool(truth.without_dns) or not is_whole
+    return Condition(in_doubt, True, False, set() if in_doubt else truth.configured, wait=240)
 
 
 def _down(truth, majority, machine):

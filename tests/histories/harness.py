@@ -202,11 +202,16 @@ class Cluster:
         name = urlsplit(channel.target).hostname.removesuffix(".invalid")
         return self.truth.failure(name, current_host.get().machine) is None
 
-    async def _probe(self, _check, _policy):
-        fails = self.truth.shop_fails
-        await asyncio.sleep(0.1)
-        cause, reason = (Cause.STATUS, "HTTP 502") if fails else (None, "")
-        return ProbeResult(cause, reason, 0.1, addresses=(SHOP_ADDRESS,))
+    async def _probe(self, check, _policy):
+        if current_host.get().name in self.truth.without_dns:
+            return ProbeResult(Cause.RESOLVER, "the lookup failed")
+        cause, reason, seconds = {
+            "works": (None, "", 0.1),
+            "fails": (Cause.STATUS, "HTTP 502", 0.1),
+            "hangs": (Cause.TIMEOUT, "no answer", check.timeout_seconds),
+        }[self.truth.shop]
+        await asyncio.sleep(seconds)
+        return ProbeResult(cause, reason, seconds, addresses=(SHOP_ADDRESS,))
 
     def replacements(self):
         """Return the owner, name and substitute of everything that connects agents to the world."""

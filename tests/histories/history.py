@@ -12,7 +12,7 @@ it makes no sense, so any part of a history is a history too.
     ("disk", MACHINE, PATH, PERCENT)
     ("container", MACHINE, STATE)    "ok" or "failing"
     ("array", MACHINE, STATE)        "ok", "warning" or "failing"
-    ("shop", STATE)                  the target of a check "works" or "fails"
+    ("shop", STATE)                  the target of a check "works", "fails" or "hangs"
     ("backup", MACHINE, OUTCOME)     a job reports "success" or "failure" to a machine
     ("cron", STATE)                  a job that pings regularly "runs" or "hangs"
 
@@ -23,6 +23,7 @@ it makes no sense, so any part of a history is a history too.
     ("isolate", MACHINE, ...)        give these machines a network of their own
     ("heal",)                        end all partitions
     ("lose_packets", PERCENT)
+    ("lose_dns", MACHINE, ...)       exactly these machines cannot look up the check's target
     ("break", CHANNEL, HOW, MACHINE, ...)  it "refuses" or "hangs", for these or for all machines
     ("mend", CHANNEL)
 
@@ -89,11 +90,11 @@ class _Generator:
     def generate(self):
         random = self.random
         problems = [self.memory, self.memory, self.disk, self.health, self.shop, self.backup]
-        problems += [self.cron]
+        problems += [self.shop, self.cron]
         changes = [self.restart, self.silence, self.removal, self.addition, self.join, self.keys]
         changes += [self.rename]
         faults = [self.crash, self.crash_sender, self.suspend, self.power_cut, self.damage]
-        faults += [self.partition, self.partition, self.flaky_link, self.packet_loss]
+        faults += [self.partition, self.partition, self.flaky_link, self.packet_loss, self.dns]
         faults += [self.channel_outage] * 3 + [self.uplink_outage, self.long_wait, self.sleep]
         kinds = random.choices(problems, k=random.randint(1, 3))
         kinds += random.choices(changes, k=random.randint(0, 2))
@@ -145,7 +146,7 @@ class _Generator:
         return [[("array", name, state)] for state in ("warning", "failing", "ok")]
 
     def shop(self):
-        return self.flap(("shop", "fails"), ("shop", "works"))
+        return self.flap(("shop", self.pick("fails", "fails", "hangs")), ("shop", "works"))
 
     def backup(self):
         outcomes = ("failure", "success") * self.pick(1, 1, 2)
@@ -222,6 +223,9 @@ class _Generator:
 
     def packet_loss(self):
         return [[("lose_packets", 5)], [("lose_packets", 0)]]
+
+    def dns(self):
+        return [[("lose_dns", *self.some_machines())], [("lose_dns",)]]
 
     def channel_outage(self):
         channel, how = self.pick(*CHANNELS), self.pick("refuses", "refuses", "hangs")

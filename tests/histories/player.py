@@ -25,7 +25,8 @@ def play(history, timeline=None):
         for step in history.steps:
             player.perform(step)
         suspended = [name for name, each in truth.machines.items() if each.state == "suspended"]
-        repairs = [("heal",), ("lose_packets", 0), *[("mend", name) for name in truth.broken]]
+        repairs = [("heal",), ("lose_packets", 0), ("lose_dns",)]
+        repairs += [("mend", name) for name in truth.broken]
         for step in (*repairs, *[("start", name) for name in suspended], ("settle",)):
             player.perform(step)
     return player.judge

@@ -115,7 +115,8 @@ class Truth:
         self.silences = {}  # by target
         self.broken = {}  # how each channel fails, and for which machines; none means all
         self.packet_loss = 0.0
-        self.shop_fails = False
+        self.without_dns = set()  # names
+        self.shop = "works"
         self.cron_hangs = False
         self.cron_pinged = now, everyone[0]  # when, and which machine
         self.backup = "success", setup
@@ -194,7 +195,7 @@ class Truth:
             case "disk", name, path, percent:
                 machines[name].values[path] = percent
             case "shop", state:
-                self.shop_fails = state == "fails"
+                self.shop = state
             case "cron", state:
                 self.cron_hangs = state == "hangs"
             case "cron_ping", name:
@@ -224,6 +225,8 @@ class Truth:
                     machine.network = 0
             case "lose_packets", percent:
                 self.packet_loss = percent / 100
+            case "lose_dns", *names:
+                self.without_dns = set(names)
             case "break", channel, how, *names:
                 self.broken[channel] = how, names
             case "mend", channel:
@@ -307,5 +310,6 @@ class Truth:
             machine.has_been_nearly_full |= 80 <= memory < 95
             if any(each.is_permanent for each in machine.contacts):
                 machine.has_slept_alone = False
-        if self.broken or self.packet_loss or len({each.network for each in running}) > 1:
+        is_split = len({each.network for each in running}) > 1
+        if is_split or self.broken or self.packet_loss or self.without_dns:
             self.last_fault = self.now
