@@ -10,6 +10,9 @@ local write that would exceed the `quota` of pinned entries fails. Entries from 
 up to the larger `capacity`, because both sides of a partition may have used their quota. A full
 store evicts the evictable entry with the lowest version, so all nodes evict the same entries.
 
+*Counters* from peers may not exceed a ceiling that rises with the wall clock. Otherwise one write
+with the highest possible counter could never be replaced.
+
 *Long texts* are stored as pieces under "KEY 0", "KEY 1" and so on, each of which starts with the
 number of pieces. Pieces belong together if they have the same version, so a reader never sees a
 mixture of two texts.
@@ -36,6 +39,7 @@ from priomon_core.shared.ranges import RangeIndex
 
 CLOCK_EPOCH_NS = 1_577_836_800 * SECOND  # the start of 2020
 CLOCK_TICK_NS = SECOND // 10
+COUNTER_HEADROOM = 1 << 20  # for writes after one by a clock that is centuries ahead
 PIECE_BYTES = 192  # key and text of a piece: the most that releases before 0.3.0 accept
 MAX_PIECES = 16
 
@@ -68,6 +72,10 @@ class Writer:
         ticks = (now + self._wall_offset - CLOCK_EPOCH_NS) // CLOCK_TICK_NS
         # A clock that is centuries ahead must leave room for later writes.
         return min(ticks, MAX_COUNTER // 2)
+
+    def counter_ceiling(self, now: int) -> int:
+        """Return the highest counter to accept. It is above every clock, and keeps rising."""
+        return MAX_COUNTER // 2 + COUNTER_HEADROOM + max(0, self.ticks(now)) // 2
 
 
 class Change(NamedTuple):
@@ -104,6 +112,10 @@ class Store:
     """Whether a write gets a higher counter than every entry seen, and not only than the entries
     that it replaces.
     """
+    remembers_expiry = False
+    """Whether an entry that expires leaves a tombstone. A copy on a machine whose clock stood
+    still, such as a saved virtual machine, then cannot bring the entry back.
+    """
 
     def __init__(self, writer: Writer) -> None:
         self.changes = 0
@@ -111,7 +123,7 @@ class Store:
         self.pinned = 0
         """The number of entries that count against the quota."""
         self.rejected = 0
-        """The number of pinned entries from peers or files that did not fit."""
+        """The number of entries from peers or files that did not fit or were not allowed."""
         self.index = RangeIndex()
         self._writer = writer
         self._records: dict[str, _Record] = {}
@@ -129,6 +141,10 @@ class Store:
 
     def can_evict(self, entry: Entry) -> bool:
         """Return whether an entry may be dropped to make room for a newer one."""
+        return True
+
+    def is_allowed(self, entry: Entry) -> bool:
+        """Return whether a well-behaved peer could have written an entry."""
         return True
 
     def is_urgent(self, entry: Entry) -> bool:
@@ -229,11 +245,29 @@ class Store:
         A tombstone outlives its entry, up to `max_tombstone_seconds`.
         """
         entries = (self.get(key, now) for key in keys)
+        longest = self.max_tombstone_seconds
         return [
-            Change(entry.key, "", min(entry.life + 1, self.max_tombstone_seconds))
+            Change(
+                entry.key, "", longest if self.remembers_expiry else min(entry.life + 1, longest)
+            )
             for entry in entries
             if entry is not None
         ]
+
+    def expiry_tombstone(self, entry: Entry) -> Entry | None:
+        """Return the tombstone that replaces an entry when it expires, if there is one.
+
+        It has the lowest version with a higher counter. All nodes thus create the same tombstone,
+        and it cannot remove a later write that a node has not received yet.
+        """
+        if not (self.remembers_expiry and entry.text):
+            return None
+        return Entry(entry.key, "", entry.counter + 1, 0, self.max_tombstone_seconds)
+
+    def clear(self) -> None:
+        """Forget all entries on this node, without removing them from its peers."""
+        for key in reversed(self._sorted_keys.copy()):
+            self._drop(key)
 
     def write(self, changes: Sequence[Change], now: int) -> None:
         """Apply all changes with one new version, or none of them.
@@ -289,6 +323,9 @@ class Store:
         record = self._records.get(entry.key)
         if record is not None and record.entry.version >= entry.version:
             return False
+        if entry.counter > self._writer.counter_ceiling(now) or not self.is_allowed(entry):
+            self.rejected += 1
+            return False
         if record is None and self._is_full_for(entry):
             victim = self._victim_for(entry)
             if self.can_evict(entry) and (
@@ -309,6 +346,8 @@ class Store:
             record = self._records.get(key)
             if record is not None and record.expires <= now:
                 self._drop(key)
+                if tombstone := self.expiry_tombstone(record.entry):
+                    self._insert(tombstone, record.expires)
 
     def mark_restored(self, entries: Iterable[Entry]) -> None:
         """Record that these entries were loaded from a file, for `age_restored`."""

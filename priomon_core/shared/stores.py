@@ -12,7 +12,7 @@ from typing import NamedTuple
 from priomon_core.config import GossipSettings
 from priomon_core.messages import Message
 from priomon_core.replica import Replica
-from priomon_core.shared.entry import FOREVER, MAX_LIFE_SECONDS, Entry, validation_error
+from priomon_core.shared.entry import FOREVER, Entry, validation_error
 from priomon_core.shared.peers import PeerSampler
 from priomon_core.shared.replication import Replicator
 from priomon_core.shared.status import StatusStore
@@ -21,6 +21,7 @@ from priomon_core.shared.sync import Sync
 from priomon_core.strategy import Outbox, Peer, Receiver
 
 MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store
+SILENCE_PREFIX = "silence "  # of keys in the configuration store
 # After a longer downtime, saved open incidents are not restored. This is how long the cluster
 # remembers that an incident was resolved.
 MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
@@ -39,6 +40,11 @@ class ConfigStore(Store):
     # Keys are versioned separately, so a clock that is far ahead affects only the keys that its
     # machine wrote.
     orders_all_keys = False
+    remembers_expiry = True
+
+    def is_allowed(self, entry: Entry) -> bool:
+        """A silence must expire."""
+        return not (entry.text and entry.life == FOREVER and entry.key.startswith(SILENCE_PREFIX))
 
     def can_evict(self, entry: Entry) -> bool:
         """Only tombstones are evicted."""
@@ -237,9 +243,14 @@ class Stores(Receiver):
                 # The others may have resolved and forgotten them; peers supply those that are still
                 # open.
                 continue
-            entries = (
+            entries = [
                 Entry(*entry).aged(downtime_seconds) for entry in snapshot.get(store.name, ())
-            )
+            ]
+            entries += [
+                tombstone.aged(-entry.life)
+                for entry in entries
+                if entry.life <= 0 and (tombstone := store.expiry_tombstone(entry))
+            ]
             store.mark_restored(self.merge(store, entries, now))
 
     def correct_downtime(self, store: Store, extra_seconds: int, now: int) -> None:
@@ -248,16 +259,7 @@ class Stores(Receiver):
         `extra_seconds` is the true downtime minus the one that was given.
         """
         expired = store.age_restored(extra_seconds, now)
-        if store is not self.config:
-            return
-        # Peers whose own copy of a silence had expired have accepted this node's copy by now, so
-        # remove it everywhere. Each tombstone gets the lowest version with a higher counter, so
-        # that it cannot remove a newer silence that this node has not received yet.
-        tombstones = [
-            Entry(entry.key, "", entry.counter + 1, 0, min(entry.life + 1, MAX_LIFE_SECONDS))
-            for entry in expired
-            if entry.text
-        ]
+        tombstones = filter(None, map(store.expiry_tombstone, expired))
         if merged := self.merge(store, tombstones, now):
             self._on_write(store, merged, now)
 

@@ -11,9 +11,9 @@ from typing import NamedTuple
 from priomon_core.cluster.incidents import HasStores, Subject
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.shared.stores import SILENCE_PREFIX as SILENCE_PREFIX
 from priomon_node.settings.rules import matches
 
-SILENCE_PREFIX = "silence "  # of the keys in the configuration store
 MAX_KEY_BYTES = 190
 MAX_SILENCE_BYTES = 192  # for key and reason together; older agents accept no more
 

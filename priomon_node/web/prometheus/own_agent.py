@@ -160,7 +160,7 @@ def agent_families(agent: Agent) -> Iterator[Family]:
     )
     yield counter(
         "priomon_agent_store_rejected_total",
-        "Entries from peers that did not fit in a store of shared state.",
+        "Entries from peers that a store of shared state had no room for or did not allow.",
         (({"store": usage.store}, usage.rejected) for usage in stores),
     )
 

@@ -15,10 +15,10 @@ from priomon_core.identity import Address, Identity
 from priomon_core.messages import Notes
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
-from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.entry import FOREVER, MAX_COUNTER, Entry
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
-from priomon_core.shared.store import StoreFullError
+from priomon_core.shared.store import StoreFullError, Writer
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
 from tests.support.core_cluster import CoreCluster
 
@@ -151,6 +151,47 @@ def test_silence_that_expired_during_a_corrected_downtime_is_removed_from_peers(
     stores.correct_downtime(stores.config, 3 * 3600, cluster.now)
     cluster.run(5)
     assert config_texts(cluster, "silence *") == {None}
+
+
+@pytest.mark.parametrize("fate", ["expires", "is ended", "expires while the agent is off"])
+def test_copy_from_a_saved_virtual_machine_does_not_revive_a_silence(fate):
+    stores, later = lone_stores(), 20 * 24 * HOUR
+    stores.config.put({"silence *": "move"}, 0, 24 * HOUR)
+    (saved,) = stores.config.dump(0)
+    if fate == "is ended":
+        stores.config.remove([saved.key], HOUR)
+    elif fate == "expires while the agent is off":
+        stores = lone_stores()
+        stores.restore({"config": [saved]}, later, later // SECOND)
+    assert not stores.config.merge(saved, later)
+    assert stores.config.get(saved.key, later) is None
+
+    resumed = lone_stores()
+    resumed.config.merge(saved, 0)
+    resumed.merge(resumed.config, stores.config.dump(later), 0)
+    assert resumed.config.get(saved.key, 0) is None
+
+
+def test_expiry_of_a_silence_does_not_remove_an_extension_that_arrives_later():
+    config = lone_stores().config
+    config.merge(Entry("silence *", "old", 100, 7, 60), 0)
+    assert config.merge(Entry("silence *", "extended", 101, 1, 60), HOUR)
+
+
+def test_member_cannot_write_a_permanent_silence_or_an_entry_that_cannot_be_replaced():
+    first, second = lone_stores(), lone_stores()
+    clock = Writer(int, print)
+    for each in (first, second, clock):
+        each.set_wall_clock(NOON, 0)
+    assert not first.config.merge(Entry("silence *", " ", 1, 1, FOREVER), 0)
+    assert not first.config.merge(Entry("silence *", " ", MAX_COUNTER, 1, 3600), 0)
+    assert first.config.rejected == 2
+
+    highest = Entry("silence *", " ", clock.counter_ceiling(0), (1 << 32) - 1, 3600)
+    assert first.config.merge(highest, 0) and second.config.merge(highest, 0)
+    first.config.remove([highest.key], SECOND)
+    second.merge(second.config, first.config.dump(SECOND), SECOND)
+    assert second.config.get(highest.key, SECOND) is None
 
 
 def test_correcting_the_downtime_keeps_a_newer_silence_with_the_same_key():
