@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 import re
 import warnings
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 
@@ -141,12 +141,12 @@ class SharedConfig:
             )
         self._remove(self._copies[matching[0]])
 
-    def set_rule(self, entry: Json) -> None:
+    def set_rule(self, entry: Json) -> list[str]:
         """Add a rule, or change the rule that has the same name, nodes and subjects.
 
         `entry` has the keys of a settings file, plus the rule's name as `rule`. Fields that it
-        leaves out keep their values, and None resets a field. Raises `SettingError` or
-        `SettingsError`.
+        leaves out keep their values, and None resets a field. Return a warning for each likely
+        typo in `nodes`. Raises `SettingError` or `SettingsError`.
         """
         self.apply()
         name = str(entry["rule"])
@@ -167,8 +167,7 @@ class SharedConfig:
         # An existing rule can be changed even while the machines that it covers are offline.
         if entry.get("metric") or scope not in self._copies:
             self._check_metric(rule)
-        if scope not in self._copies:
-            self._check_nodes(rule)
+        typos = [] if scope in self._copies else list(self._find_typos(rule))
         if len(rule.advice) > MAX_ADVICE_LENGTH and "advice" in entry:
             raise SettingError(
                 f"advice: expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}"
@@ -179,6 +178,7 @@ class SharedConfig:
         *outdated, key = self._copies.get(scope) or [self._new_key(scope)]
         self._write(key, merged)
         self._remove(outdated)
+        return typos
 
     def remove_rule(
         self, name: str, nodes: str | Sequence[str], subjects: str | Sequence[str] = ()
@@ -226,8 +226,8 @@ class SharedConfig:
             )
             raise SettingError(f"no machine measures {rule.metric}; {advice}")
 
-    def _check_nodes(self, rule: Rule) -> None:
-        """Raise `SettingError` if a name or tag in the rule's `nodes` looks like a typo.
+    def _find_typos(self, rule: Rule) -> Iterator[str]:
+        """Yield a warning for each name or tag in the rule's `nodes` that looks like a typo.
 
         A name that differs from a known one only in its digits may be a machine that joins later.
         """
@@ -238,10 +238,7 @@ class SharedConfig:
             if is_pattern(pattern) or _without_digits(pattern) in stems:
                 continue
             if suggestion := suggest_name(pattern, known):
-                raise SettingError(
-                    f"no machine matches {pattern}; did you mean {suggestion}? "
-                    f"For a machine that will join later, write '{pattern}*'"
-                )
+                yield f"no machine matches {pattern} yet; did you mean {suggestion}?"
 
     def _new_key(self, identity: object, secret: bytes = b"") -> str:
         """Return the store key for a new entry, which is a hash of `identity`.

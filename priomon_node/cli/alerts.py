@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -18,6 +18,15 @@ if TYPE_CHECKING:
 
 # This must exceed the agent's own timeout for sending a notification.
 TEST_TIMEOUT_SECONDS = 50.0
+# The options that make up a rule's definition, and their keys in the API's list of rules.
+RULE_FIELDS = {
+    "severity": "severity",
+    "above": "above",
+    "below": "below",
+    "within": "within_seconds",
+    "for": "for_seconds",
+    "advice": "advice",
+}
 NO_CHANNEL_ADVICE = """\
 no notification channel is set. Add one, for example with
   priomon alerts notify ntfy:my-secret-topic
@@ -138,25 +147,68 @@ def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | No
 
     NAME is a built-in rule (see `priomon alerts rules`) or a new name. The rule takes precedence
     over those in each machine's settings file. Fields that you leave out keep their values; an
-    empty value such as --advice '' resets a field.
+    empty value such as --advice '' resets a field. A command with both --metric and a threshold
+    defines the rule anew.
     """
     fields = {key: value for key, value in keys.items() if value is not None}
     if not (fields or remove):
         raise click.UsageError(f"say what to change, such as `priomon alerts rule {name} off`")
     if "subjects" in fields:
         _require_subjects(agent)
-    body = {"rule": name, **fields}
+    body: dict[str, Any] = {"rule": name, **fields}
+    earlier_rules = []
+    if not remove and fields.get("metric") and (fields.get("above") or fields.get("below")):
+        earlier_rules = agent.request("GET", "/v1/alerts", "rules")["rules"]
+        if _keeps_omitted_fields(earlier_rules):
+            body = dict.fromkeys(RULE_FIELDS) | body
     if remove:
         body = {
             "remove": name,
             "nodes": fields.get("nodes", ""),
             "subjects": fields.get("subjects", ""),
         }
-    remaining = agent.request("POST", "/v1/alerts/rules", "rules", body)["rules"]
+    response = agent.request("POST", "/v1/alerts/rules", "rules", body)
+    remaining = response["rules"]
+    for warning in response.get("warnings", ()):
+        click.echo(f"Warning: {warning}", err=True)
+    if dropped := _describe_dropped(name, fields, earlier_rules, remaining):
+        click.echo(f"the rule {name} is defined anew, without {', '.join(dropped)}", err=True)
     if as_json or any(each["rule"] == name for each in remaining):
         _show_rules(remaining, as_json, name)
     else:
         click.echo(f"the rule {name} is removed")
+
+
+def _keeps_omitted_fields(rules: list[dict[str, Any]]) -> bool:
+    """Return whether the agent that listed these rules is of release 0.3 or later."""
+    return all("subjects" in rule for rule in rules)
+
+
+def _describe_dropped(
+    name: str, given: Container[str], before: list[dict[str, Any]], after: list[dict[str, Any]]
+) -> list[str]:
+    """Describe the fields that a rule has lost because the options `given` leave them out."""
+
+    def by_scope(rules: list[dict[str, Any]]) -> dict[object, dict[str, Any]]:
+        return {
+            (tuple(rule["nodes"]), tuple(rule.get("subjects", ()))): rule
+            for rule in reversed(rules)  # the first one of each scope is in effect
+            if rule["rule"] == name
+        }
+
+    dropped = []
+    current = by_scope(after)
+    for scope, old in by_scope(before).items():
+        for option, key in RULE_FIELDS.items():
+            value = old.get(key)
+            if option in given or value in (None, "") or value == current.get(scope, old).get(key):
+                continue
+            if key.endswith("_seconds"):
+                value = format_duration(value)
+            elif isinstance(value, float):
+                value = f"{value:g}"
+            dropped.append(value if option == "severity" else f"--{option} {value}")
+    return dropped
 
 
 @alerts.command("rules", epilog=examples("priomon alerts rules"))

@@ -112,12 +112,13 @@ def test_changing_one_field_of_a_rule_keeps_the_others(cluster):
     }
 
 
-def test_set_rule_rejects_a_mistyped_machine_name_but_accepts_one_not_yet_joined(cluster):
+def test_set_rule_warns_about_a_mistyped_machine_name_but_not_about_one_yet_to_join(cluster):
     shared = cluster.shared["n0"]
-    with pytest.raises(SettingError, match="no machine matches 1n; did you mean n1"):
-        shared.set_rule({"rule": "down", "severity": "off", "nodes": "1n"})
-    shared.set_rule({"rule": "down", "severity": "off", "nodes": "n7"})
-    assert [rule.nodes for rule in shared.rules.values()] == [("n7",)]
+    assert shared.set_rule({"rule": "down", "severity": "off", "nodes": "1n"}) == [
+        "no machine matches 1n yet; did you mean n1?"
+    ]
+    assert shared.set_rule({"rule": "down", "severity": "off", "nodes": "n7"}) == []
+    assert {rule.nodes for rule in shared.rules.values()} == {("1n",), ("n7",)}
 
 
 @pytest.mark.parametrize(

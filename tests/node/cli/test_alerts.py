@@ -153,6 +153,25 @@ def test_removing_a_custom_rule_is_confirmed(alerts: Callable[..., Result]) -> N
     assert alerts("rule", "busy", "--remove", "--json").stdout == "[]\n"
 
 
+def test_rule_with_a_metric_and_a_threshold_is_defined_anew(alerts: Callable[..., Result]) -> None:
+    alerts("rule", "busy", "critical", "--metric", "cpu", "--above", "90", "--for", "10m")
+    changed = alerts("rule", "busy", "--above", "80")
+    assert "critical  cpu is 80% or above, for 10 min" in changed.stdout
+    assert changed.stderr == ""
+    anew = alerts("rule", "busy", "--metric", "cpu", "--below", "1")
+    assert anew.stdout == "busy  warning   cpu is 1% or below, set for the cluster\n"
+    assert (
+        anew.stderr == "the rule busy is defined anew, without critical, --above 80, --for 10 min\n"
+    )
+    assert alerts("rule", "busy", "--metric", "cpu", "--below", "2").stderr == ""
+
+
+def test_rule_for_a_likely_typo_is_set_with_a_warning(alerts: Callable[..., Result]) -> None:
+    done = alerts("rule", "down", "off", "--nodes", "bd-1")
+    assert done.exit_code == 0
+    assert done.stderr == "Warning: no machine matches bd-1 yet; did you mean db-1?\n"
+
+
 def test_test_subcommand_names_cluster_channels_as_the_list_does(
     alerts: Callable[..., Result], monkeypatch: pytest.MonkeyPatch
 ) -> None:
