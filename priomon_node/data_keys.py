@@ -14,24 +14,35 @@ data key does not reveal its cluster key, so it can neither decrypt gossip nor l
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
+from priomon_core.formatting import format_names
 from priomon_core.shared.store import StoreFullError
 from priomon_node.agent import Agent
 from priomon_node.network.keys import DataKey, Keyring, key_names_in
+from priomon_node.network.peers import live_peers
 from priomon_node.state import Backup, SavedFile, Stored, unchanged
 
 # The prefix of wrapped keys in the configuration store. The names of the wrapped key and of the
 # wrapping key follow.
 WRAPPED_PREFIX = "data key "
 ENCRYPTED_PREFIXES = ("alerting ", "check ", "heartbeat ")
+RELEASES_WITHOUT_DATA_KEYS = ("0.2.", "0.3.")
 
 
-def _parse_file(content: Mapping[str, Any]) -> list[DataKey]:
-    return [DataKey.parse(name, text) for name, text in content["keys"].items()]
+class SavedKeys(NamedTuple):
+    """The content of data-keys.json. `is_standalone` is explained in `DataKeys`."""
+
+    keys: list[DataKey]
+    is_standalone: bool
+
+
+def _parse_file(content: Mapping[str, Any]) -> SavedKeys:
+    keys = [DataKey.parse(name, text) for name, text in content["keys"].items()]
+    return SavedKeys(keys, bool(content["standalone"]))
 
 
 DATA_KEYS_FILE = Stored(
@@ -44,6 +55,8 @@ class DataKeys:
 
     def __init__(self, agent: Agent, cluster_keys: Callable[[], Keyring | None]) -> None:
         self.state_file = SavedFile(DATA_KEYS_FILE, self._content)
+        self.is_standalone = False
+        """Whether this machine has run without seeds, and has had no other member since."""
         self._agent = agent
         self._store = agent.node.stores.config
         self._cluster_keys = cluster_keys
@@ -51,6 +64,7 @@ class DataKeys:
         self._keyring: Keyring | None = None
         self._keyring_inputs: object = None
         self._published_inputs: object = None
+        self._uses_removed_keys = False  # whether an entry needs an earlier data key
 
     def keyring(self) -> Keyring | None:
         """Return the cluster keys together with all known data keys, or None without a key."""
@@ -65,9 +79,14 @@ class DataKeys:
             self._keyring = replace(current, earlier=tuple(self._known.values()))
         return self._keyring
 
-    def restore(self, saved: Iterable[DataKey]) -> None:
+    def knows_any(self, keyring: Keyring) -> bool:
+        """Return whether this agent has had any of these cluster keys."""
+        return any(key.name in self._known for key in keyring.keys)
+
+    def restore(self, saved: SavedKeys) -> None:
         """Add the data keys from the state directory."""
-        self._known = {key.name: key for key in saved} | self._known
+        self.is_standalone = saved.is_standalone
+        self._known = {key.name: key for key in saved.keys} | self._known
         self._keyring_inputs = None
 
     def clear(self) -> None:
@@ -86,11 +105,28 @@ class DataKeys:
         primary = keyring.keys[0].data_key
         available = self._unwrap([primary])
         needs = self._keys_of_entries()
+        current = {key.name for key in keyring.keys}
+        self._uses_removed_keys = any(names and names.isdisjoint(current) for names in needs)
         # The newest key comes first, because it usually unwraps the older ones.
         for key in reversed(keyring.earlier):
             if any(key.name in names and names.isdisjoint(available) for names in needs):
                 self._publish(key, primary)
                 available = self._unwrap([primary])
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning if older agents cannot read entries, which they do not report."""
+        if not self._uses_removed_keys:
+            return
+        peers = live_peers(self._agent)
+        if names := [
+            peer.name
+            for peer in peers
+            if peer.release.version.startswith(RELEASES_WITHOUT_DATA_KEYS)
+        ]:
+            yield (
+                "Agents older than 0.4.0 cannot read the channels, rules and checks that were "
+                f"added before the cluster key changed. Upgrade {format_names(sorted(names))}."
+            )
 
     def _keys_of_entries(self) -> set[frozenset[str]]:
         """Return, for each encrypted entry, the names of the keys that can decrypt it."""
@@ -129,4 +165,5 @@ class DataKeys:
         keyring = self.keyring()
         if keyring is None:
             return None
-        return {"keys": {key.name: key.text for key in keyring.earlier}}
+        keys = {key.name: key.text for key in keyring.earlier}
+        return {"keys": keys, "standalone": self.is_standalone}

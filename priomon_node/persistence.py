@@ -6,6 +6,8 @@ import time
 from contextlib import suppress
 from functools import partial
 
+from priomon_core.compat.notes import MAX_NOTES, note_error
+from priomon_core.compat.notes_bridge import store_for, to_note
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.shared.store import Store
@@ -147,6 +149,32 @@ def restore_notes(agent: Agent, saved: SavedNotes | None) -> None:
     downtime = max(0, int(time.time() - saved_at))
     for note in notes:
         agent.node.notes.restore(note._replace(life=note.life - downtime), agent.now_ns())
+
+
+def notes_file(agent: Agent, state: StateDirectory) -> SavedFile:
+    """Return the state file that a release before 0.3.0 reads after a downgrade.
+
+    It is saved only if such a release has left one, which would bring back old settings.
+    """
+    stores = agent.node.stores
+
+    def content() -> dict[str, object] | None:
+        if not state.has_read(NOTES):
+            return None
+        notes = [
+            note
+            for store in (stores.config, stores.members, stores.custom)
+            for note in map(to_note, store.dump(agent.now_ns()))
+            if store_for(stores, note.key) is store and not note_error(note)
+        ]
+        notes.sort(key=lambda note: not note.text)  # tombstones are the first to be left out
+        return {"unix_seconds": time.time(), "notes": notes[:MAX_NOTES]}
+
+    def marker() -> object:
+        changes = stores.config.changes, stores.members.changes, stores.custom.changes
+        return changes, time.time() // STORE_REFRESH_SECONDS
+
+    return SavedFile(NOTES, content, marker)
 
 
 def restore_members(agent: Agent, saved: SavedMembers | None) -> None:

@@ -24,7 +24,7 @@ from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, Identity
 from priomon_core.nat_addresses import local_address_of
-from priomon_node import data_usage
+from priomon_node import data_usage, joining
 from priomon_node.agent import Agent
 from priomon_node.alerts.older_agents import query_fullest_disk
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
@@ -50,6 +50,7 @@ from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import BROADCAST_HOST, UdpTransport, bind, family
 from priomon_node.persistence import (
     agent_files,
+    notes_file,
     remove_previous_name,
     restore_members,
     restore_stores,
@@ -245,8 +246,9 @@ class Program:
         self.clock_steps = await restore_stores(agent, self.state)
         self.data_keys = DataKeys(agent, lambda: self.keyring)
         await self.state.load(DATA_KEYS_FILE, self.data_keys.restore)
-        await self.state.save([self.data_keys.state_file])
         restore_members(agent, await self.state.read(MEMBERS))
+        self._notice_manual_join(self.settings)
+        await self.state.save([self.data_keys.state_file])
         self.previous_name = agent.identity.name
 
     async def _create_services(self) -> None:
@@ -309,6 +311,7 @@ class Program:
             self.warnings,
             self.supervisor.warnings,
             self.state.warnings,
+            self.data_keys.warnings,
             self.samples.warnings,
             self.checks.uptime.warnings,
         ]
@@ -318,6 +321,29 @@ class Program:
 
     def _sees_majority(self) -> bool:
         return not self.alerts.outages.lacks_majority
+
+    def leave_cluster(self) -> str:
+        """Set the shared state aside before joining a cluster. Return what was left behind."""
+        message = joining.leave_cluster(self.agent, self.state, self.data_keys)
+        if message:
+            self.log.warning("configuration left behind", reason=message)
+        return message
+
+    def _notice_manual_join(self, settings: AgentSettings) -> None:
+        """Leave the cluster if a standalone machine has been given seeds and an unknown key."""
+        keys = self.data_keys
+        has_new_key = self.keyring is not None and not keys.knows_any(self.keyring)
+        has_config = len(self.agent.node.stores.config) > 0
+        if keys.is_standalone and settings.seeds and has_new_key and has_config:
+            self.leave_cluster()
+        self._update_data_keys()
+
+    def _update_data_keys(self) -> None:
+        if len(self.agent.registry.members) > 1:
+            self.data_keys.is_standalone = False
+        elif not self.latest_settings.seeds:
+            self.data_keys.is_standalone = True
+        self.data_keys.poll()
 
     def _check_address(self, address: Address) -> None:
         """Raise `PriomonError` if the agent must not gossip at this address."""
@@ -377,7 +403,7 @@ class Program:
         """Return the housekeeping functions that the supervisor calls once a second, by name."""
         return {
             "clock steps": self.clock_steps.poll,
-            "data keys": self.data_keys.poll,
+            "data keys": self._update_data_keys,
             "members": self._update_members,
             "file systems": self._publish_filesystems,
             "health checks": lambda: self.shared_state.publish_checks(self.samples.checks),
@@ -396,6 +422,7 @@ class Program:
         return [
             self.data_keys.state_file,
             *agent_files(self.agent),
+            notes_file(self.agent, self.state),
             self.invitations.saved_file,
             self.data_usage.saved_file,
             self.alerting.state_file,
@@ -540,6 +567,7 @@ class Program:
                 )
             self.seal.use(keyring, settings.cluster)
             self.keyring = keyring
+            self._notice_manual_join(settings)
         if settings.cluster != self.agent.cluster:
             # Otherwise the old cluster's members would be reported as missing in the new one.
             self.agent.registry.members.clear()

@@ -6,7 +6,7 @@
     members.json      the machines that belong to the cluster, whether they are running or not
     store-NAME.json   a copy of each shared store, such as config, members or incidents
     data-keys.json    the keys that decrypt the secret entries of the configuration
-    notes.json        the shared state of releases before 0.3.0; imported, but never changed
+    notes.json        the shared state of releases before 0.3.0; kept current if it exists
     data.json         how much of the data budget has been used this month
     alerts.json       pending and firing alerts, and notifications that still have to be retried
     uptime.json       how long each check was up and down, by hour and by day
@@ -87,6 +87,7 @@ class StateDirectory:
         self._damaged: set[str] = set()  # the names of the renamed files that still exist
         # For each file that `load` could not read yet: the function that tries again.
         self._unread: dict[str, Callable[[], Awaitable[None]]] = {}
+        self._moves: list[Callable[[], None]] = []  # to be done before the next write
 
     @property
     def unreadable_count(self) -> int:
@@ -160,6 +161,22 @@ class StateDirectory:
                 await self.write(stored, content)
             if self.failure is None:
                 self._saved_markers[stored.name] = marker
+
+    def has_read(self, stored: Stored[Any]) -> bool:
+        """Return whether this process has read or written a file."""
+        return stored.name in self._replaceable
+
+    def set_aside(self, files: Sequence[Stored[Any]], subfolder: str) -> Path | None:
+        """Move files to a subfolder before the next write, and return the subfolder's path."""
+        if self._folder is None:
+            return None
+        target = self._folder / subfolder
+        self._moves.append(partial(move_files, files, self._folder, target))
+        for stored in files:
+            self._unread.pop(stored.name, None)
+            self._newer_files.pop(stored.name, None)
+        self.invalidate()
+        return target
 
     def invalidate(self) -> None:
         """Make the next save of each file write it, even if it has not changed."""
@@ -253,8 +270,13 @@ class StateDirectory:
             return
         file, backup = self._folder / stored.name, self._folder / stored.backup_name
         text = stored.write(content)
+        moves = self._moves.copy()  # later ones must also move what is written here
 
         def replace() -> set[str]:
+            for move in moves:
+                if move in self._moves:
+                    move()
+                    self._moves.remove(move)
             damaged = set()
             if stored.name not in self._replaceable:
                 rename_damaged_file(file)
@@ -287,6 +309,15 @@ class StateDirectory:
             raise
         self.failure = None
         return result
+
+
+def move_files(files: Iterable[Stored[Any]], source: Path, target: Path) -> None:
+    """Move state files and their backups to the folder `target`. Raises `OSError`."""
+    for stored in files:
+        for name in (stored.backup_name, stored.name):
+            if (source / name).exists():
+                target.mkdir(mode=0o700, exist_ok=True)
+                (source / name).replace(target / name)
 
 
 def _find_damaged(file: Path) -> set[str]:

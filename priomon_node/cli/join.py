@@ -1,7 +1,7 @@
 """The `join` subcommand: fetch the cluster's keys from the inviting agent, then start like `up`.
 
 If an agent is already running on its own, it switches to the new cluster without a restart, and
-keeps its options and history.
+keeps its options and history. Its shared state is set aside; see joining.py.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from priomon_node.network.tokens import Permission
 from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.values import GOSSIP_PORT, parse_address
-from priomon_node.state import CLUSTER, MEMBERS, NOTES, PEERS, STORES, replace_file
+from priomon_node.state import CLUSTER, PEERS, replace_file
 
 if TYPE_CHECKING:
     from priomon_node.client import Json
@@ -83,7 +83,8 @@ def join(
     `priomon invite`, on any machine of the cluster, prints this command. ADDRESS can be any address
     or host name of that machine. The options are those of `up`.
 
-    If an agent is already running here on its own, it joins without a restart.
+    If an agent is already running here on its own, it joins without a restart. The cluster's
+    channels, rules, checks and heartbeats replace those that were added on this machine.
     """
     from priomon_node.network.handshake import Request, decode_code
 
@@ -118,14 +119,16 @@ def join(
     if not keeps_running:
         refuse_second_agent(settings, service, "this machine has not joined")
 
-    response = _request_keys(inviter, request)
+    cluster = _parse_response(inviter, _request_keys(inviter, request))
     if keeps_running:
-        join_while_running(settings, lambda: _save_cluster(settings, key_file, inviter, response))
+        join_while_running(settings, lambda: _save_cluster(key_file, cluster))
         return
     if service and local_service().is_service_active():
         # Stop the service first, because it saves the old cluster's state as it stops.
         local_service().stop_service()
-    _save_cluster(settings, key_file, inviter, response)
+    if settings.state_dir is not None:
+        _set_state_aside(settings.state_dir)
+    _save_cluster(key_file, cluster)
     start_agent(file, flags, service, inspect)
 
 
@@ -164,6 +167,9 @@ def join_while_running(settings: AgentSettings, save_cluster: Callable[[], None]
         with closing(local_client(settings, Permission.COMMAND)) as agent:
             # Machines that were invited earlier must not get the new cluster's keys.
             agent.request("DELETE", "/v1/invitations", "ended")
+            response = agent.request("DELETE", "/v1/shared-state", "left_behind")
+            if response["left_behind"]:
+                click.echo(response["left_behind"], err=True)
             save_cluster()
             if systemd.is_service_active():
                 # This also gives the service a new copy of the key file.
@@ -172,7 +178,8 @@ def join_while_running(settings: AgentSettings, save_cluster: Callable[[], None]
                 agent.request("POST", "/v1/reload", "reloaded")
     except (PriomonError, subprocess.CalledProcessError) as error:
         raise click.ClickException(
-            f"the running agent has not joined: {error}. Restart it: priomon down, then priomon up"
+            f"the running agent has not joined: {error}. "
+            "Stop it with `priomon down`, and run this command again with --replace"
         ) from None
     row = ("All machines", "priomon top", "")
     if not _wait_for_peer(settings):
@@ -295,10 +302,14 @@ def _check_full_size(request: Request, full: _Attempt) -> None:
     )
 
 
-def _save_cluster(
-    settings: AgentSettings, key_file: Path, inviter: Address, response: Json
-) -> None:
-    """Save the cluster's keys, name and seeds for `up`, and delete the previous cluster's state."""
+class _Cluster(NamedTuple):
+    """The cluster that is being joined: its keys, and the content of cluster.json."""
+
+    keys: list[Key]
+    settings: Json
+
+
+def _parse_response(inviter: Address, response: Json) -> _Cluster:
     try:
         keys = [
             Key.parse(str(text), f"key {number} of the response")
@@ -310,16 +321,30 @@ def _save_cluster(
         raise click.ClickException(
             f"the response from {inviter} cannot be parsed; it may run another release"
         ) from None
+    return _Cluster(keys, cluster)
 
+
+def _set_state_aside(state_dir: Path) -> None:
+    """Move the previous cluster's state out of the way, and say what it contained."""
+    from priomon_node.joining import leave_cluster_while_stopped
+
+    try:
+        # The holders of open invitations must not get the new keys.
+        (state_dir / INVITATIONS.name).unlink(missing_ok=True)
+        message = leave_cluster_while_stopped(state_dir)
+    except OSError as error:
+        raise click.ClickException(f"cannot set the previous state aside: {error}") from None
+    if message:
+        click.echo(message, err=True)
+
+
+def _save_cluster(key_file: Path, cluster: _Cluster) -> None:
+    """Save the cluster's keys, name and seeds for `up`."""
     paths = find_agent_paths(os.environ)
     try:
         for folder in (paths.config, key_file.parent):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        if settings.state_dir is not None:
-            # This includes open invitations, whose holders must not get the new keys.
-            for stored in (PEERS, MEMBERS, INVITATIONS, NOTES, *STORES.values()):
-                (settings.state_dir / stored.name).unlink(missing_ok=True)
-        replace_file(paths.cluster_file, CLUSTER.write(cluster), mode=0o644)
-        replace_file(key_file, "".join(f"{key.text}  # {key.name}\n" for key in keys))
+        replace_file(paths.cluster_file, CLUSTER.write(cluster.settings), mode=0o644)
+        replace_file(key_file, "".join(f"{key.text}  # {key.name}\n" for key in cluster.keys))
     except OSError as error:
         raise click.ClickException(f"cannot save the cluster's key: {error}") from None

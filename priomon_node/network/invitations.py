@@ -3,6 +3,9 @@
 An invitation has a secret code, an expiry time and a maximum number of machines. A machine that
 repeats its request because the response was lost counts once. A machine that uses an expired or
 exhausted invitation gets a response with the reason.
+
+An invitation is valid only for the keys that the agent had when it was created. Otherwise a machine
+that was locked out by a change of key could use its old invitation to fetch the new key.
 """
 
 from __future__ import annotations
@@ -25,8 +28,7 @@ from priomon_node.state import SavedFile, Stored
 MAX_INVITATIONS = 32  # older ones are forgotten
 MAX_USES = 1000
 MAX_LIFETIME_SECONDS = 30 * 86_400
-# A machine may repeat its join request for this long. Without a limit, a machine that was locked
-# out by a key rotation could use its old invitation to fetch the new keys.
+# A machine may repeat its join request for this long, in case the response was lost.
 RETRY_WINDOW_SECONDS = 60
 # A response must fit into one datagram.
 MAX_KEYS = 12
@@ -42,13 +44,14 @@ class Invitation:
     """An invitation that lets up to `uses` machines join until the Unix time `ends`.
 
     `secret` is in hexadecimal. `joined` maps the public key of each machine that has joined to its
-    join time and address.
+    join time and address. `keys` has the names of the cluster keys that it hands out.
     """
 
     secret: str
     uses: int
     ends: float
     joined: dict[str, tuple[float, str]] = field(default_factory=dict)
+    keys: list[str] | None = None  # None in the files of releases before 0.4.0
 
     def refusal_reason(self, public_key: str, now: float) -> str | None:
         """Return why the machine with this public key may not join, or None if it may."""
@@ -63,7 +66,18 @@ class Invitation:
 
 
 def _parse_invitations(content: Any) -> list[Invitation]:
-    return [Invitation(**fields) for fields in content["invitations"]]
+    keys = content.get("keys", {})
+    return [
+        Invitation(**fields, keys=keys.get(str(index)))
+        for index, fields in enumerate(content["invitations"])
+    ]
+
+
+def _dump_invitations(invitations: Iterable[Invitation]) -> dict[str, Any]:
+    # The keys are stored separately, because earlier releases refuse unknown fields.
+    rows = list(map(asdict, invitations))
+    keys = {str(index): row.pop("keys") for index, row in enumerate(rows)}
+    return {"invitations": rows, "keys": keys}
 
 
 FILE = Stored(
@@ -91,11 +105,14 @@ class Invitations:
         self._bound = bound
         self._invitations = list(saved or ())
         self._clock = clock
+        for invitation in self._invitations:
+            if invitation.keys is None:
+                invitation.keys = self._key_names()
 
     @property
     def saved_file(self) -> SavedFile:
         """The state file that keeps invitations across restarts. It contains their secrets."""
-        return SavedFile(FILE, lambda: {"invitations": list(map(asdict, self._invitations))})
+        return SavedFile(FILE, lambda: _dump_invitations(self._invitations))
 
     def invite(self, seconds: float, uses: int) -> dict[str, Any]:
         """Create an invitation and return {line, uses, seconds}. Raises `InvitationError`.
@@ -124,7 +141,8 @@ class Invitations:
         from priomon_node.network.handshake import SECRET_LENGTH, encode_code
 
         secret = urandom(SECRET_LENGTH)
-        self._invitations.append(Invitation(secret.hex(), uses, self._clock() + seconds))
+        ends = self._clock() + seconds
+        self._invitations.append(Invitation(secret.hex(), uses, ends, keys=self._key_names()))
         del self._invitations[:-MAX_INVITATIONS]
         target = address.host if address.port == GOSSIP_PORT else str(address)
         line = f"priomon join {quote(target)} {encode_code(secret)}"
@@ -133,13 +151,13 @@ class Invitations:
     def revoke_all(self) -> int:
         """Revoke all open invitations, and return how many there were."""
         now = self._clock()
-        revoked = self._unexpired()
-        for invitation in revoked:
-            invitation.ends = now
-        return len(revoked)
+        count = len(self._open())
+        for invitation in self._invitations:
+            invitation.ends = min(invitation.ends, now)
+        return count
 
     def list_open(self) -> list[dict[str, Any]]:
-        """Return the unexpired invitations and the addresses that used each, but not the codes."""
+        """Return the open invitations and the addresses that used each, but not the codes."""
         now = self._clock()
         return [
             {
@@ -147,12 +165,16 @@ class Invitations:
                 "ends_in_seconds": invitation.ends - now,
                 "joined": [address for _, address in invitation.joined.values()],
             }
-            for invitation in self._unexpired()
+            for invitation in self._open()
         ]
 
-    def _unexpired(self) -> list[Invitation]:
-        now = self._clock()
-        return [invitation for invitation in self._invitations if now < invitation.ends]
+    def _open(self) -> list[Invitation]:
+        now, keys = self._clock(), self._key_names()
+        return [each for each in self._invitations if now < each.ends and each.keys == keys]
+
+    def _key_names(self) -> list[str]:
+        keyring = self._keyring()
+        return sorted(key.name for key in keyring.keys) if keyring else []
 
     def answer_request(self, datagram: bytes, source: Address) -> bytes | None:
         """Return the response to a join request, or None if the sender has no valid code."""
@@ -172,6 +194,8 @@ class Invitations:
             if public_key is None:
                 continue
             refusal = invitation.refusal_reason(public_key.hex(), now)
+            if refusal is None and invitation.keys != self._key_names():
+                refusal = "the cluster's keys have changed since it was created"
             if refusal is not None:
                 return handshake.encrypt_response(public_key, secret, {"refused": refusal})
             invitation.joined.setdefault(public_key.hex(), (now, source.host))

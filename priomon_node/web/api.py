@@ -101,6 +101,7 @@ DURABLE_PATHS = (
     "/v1/heartbeats",
     "/v1/accepted",
     "/v1/unreadable",
+    "/v1/shared-state",
 )
 
 
@@ -132,6 +133,9 @@ class Components(Protocol):
 
     def reload(self) -> list[str]:
         """Reload the settings, and return the errors that prevented it."""
+
+    def leave_cluster(self) -> str:
+        """Set the shared state aside before joining a cluster. Return what was left behind."""
 
 
 class MachineNameConvertor(PathConvertor):
@@ -446,6 +450,14 @@ class Api:
         """Remove the configuration entries that this agent cannot read, on all machines."""
         return {"discarded": self._program.shared_state.discard_unreadable()}
 
+    @endpoint("DELETE /v1/shared-state")
+    def set_shared_state_aside(self, request: Request) -> Json:
+        """Empty the stores of an agent that has no peers, so that it can join a cluster."""
+        if not self._agent.peers.is_alone:
+            advice = "stop the agent, and run `priomon join --replace`"
+            raise HTTPException(409, f"this machine is in a cluster; {advice}")
+        return {"left_behind": self._program.leave_cluster()}
+
     @endpoint("POST /v1/reload")
     def reload(self, request: Request) -> Json:
         """Reload settings, keys and tokens, as SIGHUP does."""
@@ -521,17 +533,18 @@ class Api:
         """
         body = await read_json_body(request)
         shared = self._program.shared
+        warnings: list[str] = []
         match body:
             case {"remove": str(name)}:
                 shared.remove_rule(name, body.get("nodes", ()), body.get("subjects", ()))
             case {"rule": str()}:
                 try:
-                    shared.set_rule(body)
+                    warnings = shared.set_rule(body)
                 except SettingsError as error:
                     raise HTTPException(400, "; ".join(error.problems)) from None
             case _:
                 raise HTTPException(400, 'expected {"rule": name, ...} or {"remove": name}')
-        return {"rules": self._rules()}
+        return {"rules": self._rules(), "warnings": warnings}
 
     @endpoint("GET /v1/silences")
     def list_silences(self, request: Request) -> Json:

@@ -2,10 +2,11 @@
 
 import time
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
-from priomon_node.data_keys import DATA_KEYS_FILE, WRAPPED_PREFIX, DataKeys
+from priomon_node.data_keys import DATA_KEYS_FILE, WRAPPED_PREFIX, DataKeys, SavedKeys
 from priomon_node.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.shared_state import SharedState
@@ -22,7 +23,7 @@ class Machine:
     def __init__(self, *keys):
         self.agent = FakeAgent()
         self.store = self.agent.stores.config
-        self.saved_keys = []
+        self.saved_keys = SavedKeys([], False)
         self.restart(*keys)
 
     def restart(self, *keys):
@@ -72,6 +73,20 @@ def test_new_entry_can_be_read_with_each_cluster_key_alone_as_older_agents_do():
     ((key, entry),) = machine.store.find_long("check ", 0).items()
     for cluster_key in (OLD, NEW):
         assert Keyring((cluster_key,)).decrypt(entry.text, key) == '["shop",{}]'
+
+
+@pytest.mark.parametrize(("release", "is_reported"), [("0.3.0", True), ("0.4.0", False)])
+def test_older_agent_that_cannot_read_entries_after_a_key_change_is_reported(
+    monkeypatch, release, is_reported
+):
+    peer = SimpleNamespace(name="nas", release=SimpleNamespace(version=release))
+    monkeypatch.setattr("priomon_node.data_keys.live_peers", lambda agent: [peer])
+    machine = Machine(OLD)
+    machine.table.put("shop", {})
+    machine.restart(NEW, OLD)
+    assert not [*machine.data_keys.warnings()]
+    machine.restart(NEW)
+    assert any("Upgrade nas" in text for text in machine.data_keys.warnings()) == is_reported
 
 
 def test_entry_without_a_key_is_reported_until_the_key_is_back_or_the_entry_is_discarded():

@@ -30,6 +30,8 @@ def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None
     for machine in (first, running):
         machine.start("priomon up")
         until(machine.node_states)
+    first.run("priomon alerts rule memory_full --above 99")
+    running.run("priomon alerts rule memory_full --above 98")
     line = first.run("priomon invite").strip()
     assert line.startswith("priomon join 10.0.0.1 ")
     fresh.start(line)
@@ -41,6 +43,8 @@ def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None
     ), stderr
     alive = dict.fromkeys(NAMES, "alive")
     until(lambda: all(machine.node_states() == alive for machine in machines))
+    assert "leaves its own behind: 1 channel or rule" in stderr
+    until(lambda: "memory is 99% or above" in running.run("priomon alerts rules"))
     for machine in machines:
         assert "noticed_died" not in json.loads(machine.run("priomon status --json"))["counters"]
     # And two pasted lines.

@@ -102,11 +102,15 @@ class Running:
 
     def get(self, path: str) -> dict[str, Any]:
         """Return the JSON response to a GET request."""
+        response: dict[str, Any] = json.loads(self.get_text(path))
+        return response
+
+    def get_text(self, path: str) -> str:
+        """Return the body of the response to a GET request."""
         connection = http.client.HTTPConnection("127.0.0.1", self.http, timeout=WAIT_SECONDS)
         with closing(connection):
             connection.request("GET", path)
-            response: dict[str, Any] = json.load(connection.getresponse())
-            return response
+            return connection.getresponse().read().decode()
 
     def nodes(self) -> dict[str, dict[str, Any]]:
         """Return all nodes that the agent knows, by name."""

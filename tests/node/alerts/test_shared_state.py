@@ -26,9 +26,9 @@ from priomon_node.agent import Tracer
 from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.persistence import agent_files, restore_stores
+from priomon_node.persistence import agent_files, notes_file, restore_stores
 from priomon_node.shared_state import SharedState
-from priomon_node.state import StateDirectory
+from priomon_node.state import NOTES, StateDirectory
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.support.alerting import AlertingCluster, FakeChannel
@@ -219,6 +219,28 @@ def test_store_warns_when_nearly_full_and_rejects_api_writes_when_full(tmp_path)
     assert "rules, channels, silences and checks is 85% full" in next(warnings())
     config.put({f"rule {i}": "x" for i in range(config.quota)}, 0, None)
     assert post_silence(agent, tmp_path) == (409, {"error": config.full_message})
+
+
+def test_legacy_notes_file_is_kept_current_for_a_downgrade(tmp_path):
+    def start_and_change_settings():
+        agent, state = FakeAgent(), StateDirectory(tmp_path, LOG)
+        asyncio.run(restore_stores(agent, state))
+        agent.stores.config.remove_long("alerting old", 0)
+        agent.stores.config.put_long("alerting new", "{}", 0, None)
+        agent.stores.config.put_long("check unknown-to-old-releases", "x", 0, None)
+        asyncio.run(state.save([notes_file(agent, state)]))
+
+    file = tmp_path / "notes.json"
+    start_and_change_settings()
+    assert not file.exists()
+    old = [["alerting old 0", "1 {}", 1, 1, 900]]
+    file.write_text(NOTES.write({"unix_seconds": time.time(), "notes": old}))
+    start_and_change_settings()
+    _, notes = NOTES.read(file.read_bytes())
+    assert {note.key: note.text for note in notes} == {
+        "alerting new 0": "1 {}",
+        "alerting old 0": "",
+    }
 
 
 def test_legacy_notes_file_at_its_size_limit_is_imported_only_once(tmp_path):

@@ -14,10 +14,12 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 
+from priomon_core.shared.entry import FOREVER, Entry
 from priomon_node.cli import join as join_module
 from priomon_node.cli import main
 from priomon_node.network.handshake import encode_code, encrypt_response, verify_request
 from priomon_node.network.keys import Key, Keyring, write_key
+from priomon_node.state import STORES
 from tests.support.waiting import WAIT_SECONDS
 
 SECRET = bytes(10)
@@ -100,6 +102,28 @@ def test_joining_another_cluster_requires_the_replace_flag(folder: Path) -> None
     with inviting_agent(WELCOME) as address:
         assert join(address, CODE, "--replace").exit_code == 0
     assert not peers.exists()
+
+
+def test_join_sets_the_configuration_aside_and_says_so(folder: Path) -> None:
+    state = folder / "state"
+    state.mkdir()
+    texts = {
+        "check a 0": "x",
+        "check a 1": "x",
+        "check b 0": "x",
+        "check c 0": "",
+        "silence *": " ",
+    }
+    entries = [Entry(key, text, 1, 1, FOREVER) for key, text in texts.items()]
+    names = {"store-config.json", "store-config.json.previous", "data-keys.json"}
+    for name in names:
+        (state / name).write_text(STORES["config"].write({"unix_seconds": 1, "entries": entries}))
+    with inviting_agent(WELCOME) as address:
+        joined = join(address, CODE)
+    (archive,) = state.iterdir()
+    assert {file.name for file in archive.iterdir()} == names
+    assert "leaves its own behind: 2 checks, 1 silence." in joined.stderr
+    assert str(archive) in joined.stderr
 
 
 def test_join_needs_no_replace_flag_if_the_machine_never_had_peers(folder: Path) -> None:

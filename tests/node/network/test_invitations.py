@@ -38,7 +38,8 @@ class Host:
     def __init__(self, ring: Keyring | None = RING, bound: str = "0.0.0.0") -> None:
         self.now = 0.0
         self.agent: Any = FakeAgent()
-        self._given = lambda: ring, lambda: Address(bound, 7946)
+        self.ring = ring
+        self._given = lambda: self.ring, lambda: Address(bound, 7946)
         self.invitations = Invitations(self.agent, *self._given, clock=lambda: self.now)
 
     def guest(self, seconds: float = HOUR, uses: int = 1) -> Request:
@@ -65,6 +66,23 @@ def test_joining_machine_gets_all_keys_in_order_and_live_seeds() -> None:
         "keys": [key.text for key in RING.keys],
         "seeds": ["10.0.0.1:7946", "[fd00::9]:7950"],
     }
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("kept", [0, 2])
+def test_invitation_never_hands_out_a_key_that_is_newer_than_itself(
+    restarts: bool, kept: int
+) -> None:
+    host = Host()
+    request = host.guest(uses=50)
+    host.ring = Keyring(RING.keys[::-1])
+    assert "keys" in host.ask(request)
+    host.ring = Keyring((*RING.keys[:kept], Key(b"n" * 32)))
+    if restarts:
+        host.restart()
+    assert host.ask(request) == {"refused": "the cluster's keys have changed since it was created"}
+    assert host.invitations.list_open() == []
+    assert "keys" in host.ask(host.guest())
 
 
 def test_largest_response_fits_into_one_datagram() -> None:
