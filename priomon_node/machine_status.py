@@ -102,9 +102,17 @@ def describe_health(health: Health, accepted: Callable[[HealthItem], bool]) -> J
             kind: {state.value: getattr(counts, state) for state in reversed(State)}
             for kind, counts in _in_display_order(health.counts)
         },
+        "containers": _count_containers(health.counts.get("container", Counts())),
         "items": [_describe_item(item, accepted(item)) for item in problems],
         "omitted": health.omitted,
     }
+
+
+def _count_containers(counts: Counts) -> Json | None:
+    """Return {running, stopped}, or None if the machine reports neither."""
+    if not counts.running and not counts.stopped:
+        return None
+    return {"running": counts.running, "stopped": counts.stopped}
 
 
 def _describe_item(item: HealthItem, accepted: bool) -> Json:
@@ -149,6 +157,10 @@ def _summarize_kind(noun: str, counts: Counts) -> str:
         return f"{noun}s not checked"
     labels = {"failing": counts.failing, "with a warning": counts.warning, "unknown": unknown}
     details = [f"{count:,} {label}" for label, count in labels.items() if count]
+    if counts.stopped:
+        details.insert(0, f"{counts.running:,} running, {counts.stopped:,} stopped")
+    elif counts.running:
+        details.insert(0, f"{counts.running:,} running")
     if counts.is_partial:
         details.append("there may be more")
     text = f"1 {noun}" if total == 1 else f"{total:,} {noun}s"

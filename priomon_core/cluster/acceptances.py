@@ -1,7 +1,7 @@
 """Known problems that a user has accepted, such as an array with a slot that is always empty.
 
 An acceptance is an entry in the configuration store, so it applies on all agents. It records how
-bad the item was, and stops applying when the item gets worse.
+bad the item was and why, and stops applying when the item gets worse or has a new cause.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import NamedTuple
 
-from priomon_core.shared.health import HealthItem, State
+from priomon_core.shared.health import HealthItem, State, decode_causes
 from priomon_core.shared.status import DECODE_ERRORS, decode_text, encode_json
 from priomon_core.shared.store import Store
 
@@ -38,7 +38,7 @@ def accept(config: Store, machine: str, item: HealthItem, now: int) -> None:
 
     Raises `StoreFullError`.
     """
-    text = encode_json([item.state, item.predicate, item.damage])
+    text = encode_json([item.state, item.predicate, item.damage, item.causes])
     config.put({_key(machine, item): text}, now, None)
 
 
@@ -76,8 +76,9 @@ def _decode(key: str, text: str) -> Acceptance | None:
     """Parse an entry, or return None if it is invalid. Later releases may append fields."""
     try:
         machine, kind, name = key.removeprefix(PREFIX).split("\t")
-        state, predicate, damage, *_ = json.loads(text)
+        state, predicate, damage, *rest = json.loads(text)
         item = HealthItem(kind, name, State(state), decode_text(predicate), int(damage))
+        item = item._replace(causes=decode_causes(rest))
     except DECODE_ERRORS:
         return None
     return Acceptance(machine, item)

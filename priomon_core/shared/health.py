@@ -14,8 +14,8 @@ separately, so the generation of the counts says nothing about the items.
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Mapping
-from typing import NamedTuple
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from priomon_core.shared.health_state import State as State
 from priomon_core.shared.status import (
@@ -39,6 +39,7 @@ COUNTS_IMPORTANCE = 100
 IMPORTANCE_BY_STATE = {State.FAILING: 90, State.WARNING: 80, State.UNKNOWN: 60, State.OK: 60}
 PREEXISTING_IMPORTANCE = 20
 MAX_PREDICATE_BYTES = 200
+MAX_CAUSES = 16
 _COUNTS_KEY = "counts"
 
 ItemKey = tuple[str, str]  # kind and name
@@ -62,6 +63,8 @@ class HealthItem(NamedTuple):
     """Whether the item no longer exists or is no longer checked. Its state is then `OK`."""
     generation: int = 0
     """The generation of the agent that published the item. `publish_health` sets it."""
+    causes: tuple[str, ...] = ()
+    """A short code for each thing that is wrong, such as "wear". Empty before 0.4.0."""
 
     @property
     def key(self) -> ItemKey:
@@ -86,10 +89,12 @@ class HealthItem(NamedTuple):
     def may_be_worse_than(self, other: HealthItem) -> bool:
         """Return whether this item is in worse health than `other`, or has become unknown.
 
-        Of two items in the same state, the one with more damage is worse.
+        An item is also worse if it has a new cause, or more damage in the same state.
         """
         if self.state is State.UNKNOWN:
             return other.state is not State.UNKNOWN
+        if other.causes and not set(self.causes).issubset(other.causes):
+            return True
         return (self.state.rank, self.damage) > (other.state.rank, other.damage)
 
 
@@ -98,6 +103,8 @@ class Counts(NamedTuple):
 
     `is_partial` means that there may be more items, because their source cannot be read. The
     source, such as a container engine, then counts as one unknown item.
+
+    `running` and `stopped` count containers, whatever their health. Both are 0 before 0.4.0.
     """
 
     failing: int = 0
@@ -105,6 +112,8 @@ class Counts(NamedTuple):
     unknown: int = 0
     ok: int = 0
     is_partial: bool = False
+    running: int = 0
+    stopped: int = 0
 
     @property
     def not_ok(self) -> int:
@@ -176,15 +185,21 @@ def publish_health(
     for item in items:
         predicate = clean_text(item.predicate, MAX_PREDICATE_BYTES)
         flags = [int(item.is_limited), int(item.is_gone)]
-        text = encode_json([item.state, predicate, item.damage, *flags, generation])
+        causes = item.causes[:MAX_CAUSES]
+        text = encode_json([item.state, predicate, item.damage, *flags, generation, causes])
         topic, importance = ITEMS_TOPIC, IMPORTANCE_BY_STATE[item.state]
         if item.preexisting:
             topic, importance = PREEXISTING_TOPIC, PREEXISTING_IMPORTANCE
         topics[topic][f"{item.kind} {item.name}"] = StatusItem(text, importance)
-    numbers = {kind: [*map(int, counts[kind])] for kind in sorted(counts)}
+    numbers = {kind: _encode_counts(counts[kind]) for kind in sorted(counts)}
     text = encode_json([numbers, generation])
     topics[COUNTS_TOPIC] = {_COUNTS_KEY: StatusItem(text, COUNTS_IMPORTANCE)}
     status.publish_topics(topics, now)
+
+
+def _encode_counts(counts: Counts) -> list[int]:
+    numbers = [*map(int, counts)]
+    return numbers if counts.running or counts.stopped else numbers[:5]
 
 
 def _decode_counts(texts: Mapping[str, str]) -> dict[str, Counts] | None:
@@ -192,8 +207,10 @@ def _decode_counts(texts: Mapping[str, str]) -> dict[str, Counts] | None:
     counts = {}
     try:
         for kind, numbers in json.loads(texts[_COUNTS_KEY])[0].items():
-            failing, warning, unknown, ok, is_partial = map(_decode_count, numbers[:5])
-            counts[decode_text(kind)] = Counts(failing, warning, unknown, ok, bool(is_partial))
+            failing, warning, unknown, ok, is_partial, *activity = map(_decode_count, numbers[:7])
+            counts[decode_text(kind)] = Counts(
+                failing, warning, unknown, ok, bool(is_partial), *activity
+            )
     except DECODE_ERRORS:
         return None
     return counts
@@ -212,7 +229,7 @@ def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
     for key, text in texts.items():
         kind, _, name = decode_text(key).partition(" ")
         try:
-            state, predicate, damage, is_limited, is_gone, generation, *_ = json.loads(text)
+            state, predicate, damage, is_limited, is_gone, generation, *rest = json.loads(text)
             items[kind, name] = HealthItem(
                 kind,
                 name,
@@ -222,10 +239,16 @@ def _decode_items(texts: Mapping[str, str]) -> dict[ItemKey, HealthItem]:
                 is_limited=bool(is_limited),
                 is_gone=bool(is_gone),
                 generation=_decode_count(generation),
+                causes=decode_causes(rest),
             )
         except DECODE_ERRORS:
             continue
     return items
+
+
+def decode_causes(fields: Sequence[Any]) -> tuple[str, ...]:
+    """Return the causes in the first of `fields`, if there is one. Raises `TypeError`."""
+    return tuple(map(decode_text, fields[0])) if fields else ()
 
 
 def _decode_count(value: object) -> int:

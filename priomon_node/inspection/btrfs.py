@@ -8,10 +8,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from pathlib import Path
 from typing import NamedTuple
 
 from priomon_node.inspection.host import Host, list_directory, read_optional
-from priomon_node.inspection.items import Reading, Report, State, Verdict, format_count, make_item
+from priomon_node.inspection.items import (
+    Reading,
+    Report,
+    State,
+    Verdict,
+    format_count,
+    make_item,
+    unreadable,
+    warning,
+)
 
 KIND = "btrfs"
 ERROR_WARNING_SECONDS = 24 * 3600.0
@@ -33,10 +43,10 @@ class ErrorHistory(NamedTuple):
 
 def parse_device(missing: str, error_stats: str) -> Device:
     """Parse the files `missing` and `error_stats` of a device."""
-    counters = re.findall(r"^\w+_errs (\d+)$", error_stats, re.MULTILINE)
+    counters = dict(re.findall(r"(\w+)_errs[ \t]+(\d+)", error_stats))
     return Device(
         is_missing={"0": False, "1": True}.get(missing),
-        errors=sum(map(int, counters)) if counters else None,
+        errors=sum(map(int, counters.values())) if counters else None,
     )
 
 
@@ -50,6 +60,8 @@ def track_errors(
     counts = {key: device.errors for key, device in devices.items() if device.errors is not None}
     if previous is None:
         return ErrorHistory(counts)
+    # A device whose counters are unreadable for a while keeps its baseline.
+    counts = {key: count for key, count in previous.counts.items() if key in devices} | counts
     if any(count > previous.counts.get(key, count) for key, count in counts.items()):
         return ErrorHistory(counts, now)
     return ErrorHistory(counts, previous.grew_at if any(counts.values()) else None)
@@ -62,12 +74,17 @@ def judge_filesystem(devices: Mapping[str, Device], history: ErrorHistory, now: 
     is_limited = bool(devices) and all(
         device.is_missing is not None and device.errors is None for device in devices.values()
     )
+    errors = sum(history.counts.values())
+    has_new_errors = history.grew_at is not None and now - history.grew_at < ERROR_WARNING_SECONDS
     if missing:
         predicate = f"is degraded: {len(devices) - missing} of {total}"
-        return Verdict(State.WARNING, predicate, missing, is_limited)
-    errors = sum(history.counts.values())
-    if history.grew_at is not None and now - history.grew_at < ERROR_WARNING_SECONDS:
-        return Verdict(State.WARNING, f"has new device errors: {errors:,} in total", errors)
+        if has_new_errors:
+            verdict = warning(f"{predicate}, with new errors", "degraded", "errors", damage=missing)
+        else:
+            verdict = warning(predicate, "degraded", damage=missing)
+        return verdict._replace(is_limited=is_limited)
+    if has_new_errors:
+        return warning(f"has new device errors: {errors:,} in total", "errors", damage=errors)
     if not devices or any(None in device for device in devices.values()):
         predicate = "does not report its error counters, which requires Linux 5.14"
         return Verdict(State.UNKNOWN, predicate, is_limited=is_limited)
@@ -87,15 +104,26 @@ def collect(host: Host, previous: Reading) -> Report:
     }
     for directory, label in labels.items():
         uuid = directory.name
-        devices = {
-            device.name: parse_device(
-                read_optional(device / "missing"), read_optional(device / "error_stats")
-            )
-            for device in list_directory(directory / "devinfo")
-        }
-        saved = ErrorHistory(*previous[uuid]) if uuid in previous else None
-        history = track_errors(saved, devices, now)
+        try:
+            devices = _read_devices(directory)
+            saved = ErrorHistory(*previous[uuid]) if uuid in previous else None
+            report.reading[uuid] = history = track_errors(saved, devices, now)
+            verdict = judge_filesystem(devices, history, now)
+        except OSError as error:
+            verdict = unreadable(error)
+            if uuid in previous:
+                report.reading[uuid] = previous[uuid]
         name = label if label and [*labels.values()].count(label) == 1 else uuid
-        report.items.append(make_item(KIND, name, judge_filesystem(devices, history, now)))
-        report.reading[uuid] = history
+        # Unmounting a healthy file system is routine.
+        item = make_item(KIND, name, verdict)._replace(identity=uuid, is_removable=True)
+        report.items.append(item)
     return report
+
+
+def _read_devices(filesystem: Path) -> dict[str, Device]:
+    return {
+        device.name: parse_device(
+            read_optional(device / "missing"), read_optional(device / "error_stats")
+        )
+        for device in list_directory(filesystem / "devinfo")
+    }

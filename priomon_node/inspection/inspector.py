@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from priomon_node.inspection import btrfs, containers, smart, systemd, zfs
+from priomon_node.inspection import containers, systemd, zfs
 from priomon_node.inspection.host import Host, ReadError
 from priomon_node.inspection.items import Reading, Report, State, make_item, unreadable
 from priomon_node.inspection.runner import (
     KINDS,
+    SEEN,
+    SERVICE_KINDS,
     SOURCES,
     combine_reports,
     run_collector,
@@ -38,8 +40,8 @@ class Inspector:
     def __init__(self, host: Host, readings: Mapping[str, Reading] | None = None) -> None:
         self.readings = dict(readings or {})
         """The counters to save in the format `READINGS`. Each run replaces the dictionary."""
-        self.remembered_states: set[tuple[str, str, State]] = set()
-        """The kind, name and state of each item whose state is derived from `readings`.
+        self.remembered_states: set[tuple[str, str, State, tuple[str, ...]]] = set()
+        """The kind, name, state and causes of all storage, whose health depends on `readings`.
 
         Save the readings whenever this set changes. Otherwise a power cut would restore older
         readings, in which a failing disk is still healthy.
@@ -63,6 +65,8 @@ class Inspector:
             snapshot = self._read_service() or self._collect_due(kinds, measure_usage)
         except ReadError as error:
             snapshot = _with_service_error(self._collect_due(kinds, measure_usage), error)
+        if snapshot.from_service and self.readings.get(SEEN):  # that record would go stale
+            self.readings = self.readings | {SEEN: {}}
         return snapshot._replace(
             items=[item for item in snapshot.items if item.kind in kinds],
             unread_kinds=snapshot.unread_kinds.intersection(kinds),
@@ -87,15 +91,14 @@ class Inspector:
         started = self._host.monotonic_time()
         for source in SOURCES:
             if source.kind in kinds:
-                previous = self.readings.get(source.kind, {})
-                self._reports[source.kind] = run_collector(source, self._host, previous)
+                self._reports[source.kind] = run_collector(source, self._host, self.readings)
                 self._collected_at[source.kind] = started
         items, readings, unread_kinds = combine_reports(self._reports)
         self.readings = self.readings | readings
         self.remembered_states = {
-            (item.kind, item.name, item.state)
+            (item.kind, item.name, item.state, item.causes)
             for item in items
-            if item.kind in (smart.KIND, btrfs.KIND)
+            if item.kind not in SERVICE_KINDS
         }
         if measure_usage:
             running = containers.running_containers(readings.get(containers.KIND, {}))

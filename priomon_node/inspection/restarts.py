@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from priomon_core.formatting import format_duration
-from priomon_node.inspection.items import State, Verdict
+from priomon_node.inspection.items import Verdict, failing, warning
 
 MIN_LOOP_RESTARTS = 2
 MAX_LOOP_INTERVAL_SECONDS = 600.0
@@ -19,6 +19,7 @@ MAX_LOOP_INTERVAL_SECONDS = 600.0
 # and for at least MIN_STABLE_SECONDS.
 STABLE_INTERVALS = 3
 MIN_STABLE_SECONDS = 60.0
+MAX_LOOP_UPTIME_SECONDS = STABLE_INTERVALS * MAX_LOOP_INTERVAL_SECONDS
 
 
 class Restarts(NamedTuple):
@@ -27,6 +28,8 @@ class Restarts(NamedTuple):
     total: int
     started: float
     interval: float | None = None
+    was_clean: bool = False
+    """Whether the last exit is known to have been a success. Some workers exit by design."""
 
 
 def track_restarts(
@@ -49,17 +52,17 @@ def track_restarts(
 
 def judge_restarts(restarts: Restarts, now: float) -> Verdict | None:
     """Return a state and a reason if the program is or may be in a crash loop, or None."""
-    total, started, interval = restarts
-    if total < MIN_LOOP_RESTARTS or interval is None:
+    total, started, interval, was_clean = restarts
+    if total < MIN_LOOP_RESTARTS or interval is None or was_clean:
         return None
     uptime = now - started
     stable_after = max(STABLE_INTERVALS * interval, MIN_STABLE_SECONDS)
     if interval <= MAX_LOOP_INTERVAL_SECONDS and uptime < stable_after:
         rate = f"about every {format_duration(max(interval, 1))}"
-        return Verdict(State.FAILING, f"is in a crash loop: {total:,} restarts, {rate}")
+        return failing(f"is in a crash loop: {total:,} restarts, {rate}", "crash")
     if uptime < MIN_STABLE_SECONDS:
         # The mean interval hides a crash loop that began recently. The next restart will reveal it.
-        return Verdict(
-            State.WARNING, f"restarted {format_duration(uptime)} ago, {total:,} times in total"
+        return warning(
+            f"restarted {format_duration(uptime)} ago, {total:,} times in total", "crash"
         )
     return None

@@ -13,21 +13,30 @@ from pathlib import Path
 from typing import NamedTuple
 
 from priomon_core.formatting import format_duration
-from priomon_node.inspection.host import Host, ReadError, list_directory, read_optional
-from priomon_node.inspection.items import Reading, Report, State, Verdict, make_item, unreadable
+from priomon_node.inspection.host import Host, Output, ReadError, list_directory, read_optional
+from priomon_node.inspection.items import (
+    Reading,
+    Report,
+    State,
+    Verdict,
+    lookup,
+    make_item,
+    unreadable,
+)
+from priomon_node.inspection.presence import MISSING_SECONDS
 from priomon_node.inspection.smart_data import (
     Baseline,
     SmartData,
     judge_disk,
     parse_counters,
     track_counters,
+    track_error_log,
 )
 
 KIND = "disk"
 RECENT_IO_SECONDS = 300.0
 QUERY_INTERVAL_SECONDS = 600.0
 IDLE_QUERY_INTERVAL_SECONDS = 24 * 3600.0
-MISSING_WARNING_SECONDS = 24 * 3600.0
 MIN_SHOWN_AGE_SECONDS = 2 * 3600.0
 
 # smartctl's exit statuses. 3 and 5 are values that we pass to the option -n, not bit masks.
@@ -48,7 +57,7 @@ class Disk(NamedTuple):
     device_type: str  # for smartctl's option -d
     is_spinning: bool = False
     is_suspended: bool = False  # by the kernel's runtime power management
-    is_usb: bool = False
+    is_removable: bool = False  # attached by USB or over a network
 
 
 def find_disks(host: Host) -> list[Disk]:
@@ -58,7 +67,8 @@ def find_disks(host: Host) -> list[Disk]:
         model = read_optional(controller / "model")
         if not _VIRTUAL_MODEL.search(model):
             serial = read_optional(controller / "serial") or controller.name
-            disks.append(Disk(controller.name, f"{model} {serial}", "nvme"))
+            is_remote = read_optional(controller / "transport") not in ("", "pcie")
+            disks.append(Disk(controller.name, f"{model} {serial}", "nvme", is_removable=is_remote))
     for directory in list_directory(host.root / "sys/block"):
         if directory.name.startswith("sd") and (disk := _read_scsi_disk(directory)):
             disks.append(disk)
@@ -77,7 +87,8 @@ def _read_scsi_disk(directory: Path) -> Disk | None:
     """Describe /sys/block/sdX. Return None for virtual disks, USB sticks and card readers."""
     vendor = read_optional(directory / "device/vendor")
     model = f"{vendor} {read_optional(directory / 'device/model')}"
-    is_usb = any(re.fullmatch(r"usb\d+", part) for part in directory.resolve().parts)
+    buses = {part.rstrip("0123456789") for part in directory.resolve().parts}
+    is_usb = "usb" in buses
     if _VIRTUAL_MODEL.search(model) or (is_usb and read_optional(directory / "removable") == "1"):
         return None
     if is_usb:
@@ -92,14 +103,15 @@ def _read_scsi_disk(directory: Path) -> Disk | None:
         device_type=device_type,
         is_spinning=read_optional(directory / "queue/rotational") != "0",
         is_suspended=read_optional(directory / "device/power/runtime_status") == "suspended",
-        is_usb=is_usb,
+        is_removable=is_usb or "session" in buses,  # an iSCSI session
     )
 
 
 def parse_diskstats(text: str) -> dict[str, int]:
     """Return the number of sectors read and written, by device name."""
     rows = (line.split() for line in text.splitlines())
-    return {row[2]: int(row[5]) + int(row[9]) for row in rows if len(row) > 9}
+    complete = (row for row in rows if len(row) > 9 and (row[5] + row[9]).isdecimal())
+    return {row[2]: int(row[5]) + int(row[9]) for row in complete}
 
 
 def has_recent_io(saved: Reading, sectors: int, now: float) -> bool:
@@ -130,21 +142,18 @@ def collect(host: Host, previous: Reading) -> Report:
         saved = previous.get(disk.identity, {})
         sectors = sectors_by_name.get(disk.name, 0)
         is_awake = not disk.is_spinning or has_recent_io(saved, sectors, now)
-        verdict, saved = _check_disk(host, disk, is_awake, saved, now)
-        report.items.append(make_item(KIND, disk.name, verdict))
-        seen = {"name": disk.name, "is_usb": disk.is_usb, "sectors": sectors, "seen_at": now}
-        report.reading[disk.identity] = saved | seen
+        try:
+            verdict, saved = _check_disk(host, disk, is_awake, saved, now)
+        except Exception as error:  # its saved state may be corrupt
+            verdict, saved = unreadable(error), {}
+        item = make_item(KIND, disk.name, verdict)
+        report.items.append(item._replace(identity=disk.identity, is_removable=disk.is_removable))
+        report.reading[disk.identity] = saved | {"sectors": sectors, "seen_at": now}
 
-    # A dying disk often drops off the bus, which must not look like a recovery.
-    since = now - min(host.monotonic_time(), MISSING_WARNING_SECONDS)
+    # A disk that drops off the bus and returns keeps its baselines.
     for identity, saved in previous.items():
-        is_missing = identity not in report.reading and saved["seen_at"] > since
-        is_replaced = any(item.name == saved["name"] for item in report.items)
-        if is_missing and not is_replaced and "verdict" in saved and not saved["is_usb"]:
-            state = State.FAILING if saved["verdict"][0] == State.FAILING else State.WARNING
-            verdict = Verdict(state, "is no longer detected")
-            report.items.append(make_item(KIND, saved["name"], verdict))
-            report.reading[identity] = saved
+        if now - saved["seen_at"] < MISSING_SECONDS:
+            report.reading.setdefault(identity, saved)
     return report
 
 
@@ -180,6 +189,7 @@ def _update_health(host: Host, disk: Disk, is_awake: bool, saved: Reading, now: 
 
     baselines = {name: Baseline(*values) for name, values in saved.get("baselines", {}).items()}
     baselines = track_counters(baselines, parse_counters(data), now)
+    baselines = track_error_log(baselines, data, now)
     verdict = judge_disk(data, baselines, now)
     if verdict.state is State.UNKNOWN:
         return attempt | {"error": verdict.predicate}
@@ -191,11 +201,11 @@ def _last_verdict(saved: Reading, now: float) -> Verdict:
         return Verdict(State.UNKNOWN, saved["error"])
     if "verdict" not in saved:
         return Verdict(State.UNKNOWN, "may be asleep, and will be checked when it is in use")
-    state, predicate, damage, *_ = saved["verdict"]
+    state, predicate, damage, *_, causes = Verdict(*saved["verdict"])
     age = now - saved["judged_at"]
     if age >= MIN_SHOWN_AGE_SECONDS:
         predicate += f" (checked {format_duration(age)} ago; now idle)"
-    return Verdict(State(state), predicate, damage)
+    return Verdict(State(state), predicate, damage, causes=tuple(causes))
 
 
 def _query(host: Host, disk: Disk, is_awake: bool) -> SmartData | None:
@@ -211,8 +221,18 @@ def _query(host: Host, disk: Disk, is_awake: bool) -> SmartData | None:
             output = host.run("smartctl", *arguments)
         if output.status in (_ASLEEP, _POWER_MODE_UNKNOWN):
             return None
+    return _parse_output(output)
+
+
+def _parse_output(output: Output) -> SmartData:
+    """Parse smartctl's JSON. If that is damaged, the exit status may still show a failure."""
+    status = {"exit_status": max(output.status, 0)}  # negative if a signal ended the program
     try:
-        data: SmartData = json.loads(output.stdout)
-    except ValueError:
-        raise ReadError("smartctl printed no JSON, which requires smartmontools 7.0") from None
+        data = dict(json.loads(output.stdout))
+    except (ValueError, TypeError):
+        if output.status <= _USAGE_ERROR:
+            raise ReadError("smartctl printed no JSON, which requires smartmontools 7.0") from None
+        data = {}
+    if lookup(data, "smartctl", "exit_status") is None:
+        data["smartctl"] = status
     return data

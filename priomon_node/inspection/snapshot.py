@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from priomon_node.inspection.items import Item, State
+from priomon_node.inspection.items import Activity, Item, State
 from priomon_node.inspection.usage import Usage
 from priomon_node.state_file import Stored, StoredError, replace_file, unchanged
 
@@ -45,7 +45,9 @@ def _parse_item(entry: Any) -> Item:
     kind, name, reason = (str(entry[key]) for key in ("kind", "name", "reason"))
     state, damage = State(entry["state"]), int(entry["damage"])
     is_limited, is_starting = bool(entry.get("is_limited")), bool(entry.get("is_starting"))
-    return Item(kind, name, state, reason, damage, is_limited, is_starting)
+    causes = tuple(map(str, entry.get("causes", ())))
+    activity = Activity(entry["activity"]) if entry.get("activity") else None
+    return Item(kind, name, state, reason, damage, is_limited, is_starting, causes, activity)
 
 
 def _parse_usage(entry: Any) -> Usage:

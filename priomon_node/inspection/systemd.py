@@ -12,19 +12,47 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
+from priomon_core.formatting import format_duration
 from priomon_node.inspection.host import Host, ReadError
-from priomon_node.inspection.items import Reading, Report, State, Verdict, make_item
-from priomon_node.inspection.restarts import Restarts, judge_restarts, track_restarts
+from priomon_node.inspection.items import (
+    Activity,
+    Item,
+    Reading,
+    Report,
+    State,
+    Verdict,
+    failing,
+    format_count,
+    judge_safely,
+    make_item,
+    unreadable,
+    warning,
+)
+from priomon_node.inspection.restarts import (
+    MIN_LOOP_RESTARTS,
+    Restarts,
+    judge_restarts,
+    track_restarts,
+)
+from priomon_node.inspection.unit_families import (
+    belongs_to_container,
+    connection_number,
+    find_family,
+)
 
 KIND = "unit"
 # Some changes, such as a failed mount, do not show in /run/systemd/units.
 MAX_LISTING_AGE_SECONDS = 300.0
 PROPERTIES = (
-    "Id,ActiveState,SubState,Result,ExecMainStatus,NRestarts,InactiveExitTimestampMonotonic"
+    "Id,ActiveState,SubState,Result,ExecMainStatus,NRestarts,InactiveExitTimestampMonotonic,"
+    "StateChangeTimestampMonotonic,Restart,TriggeredBy"
 )
+MAX_JOB_SECONDS = 24 * 3600.0  # for a job that a timer has started
+TRANSIENT_WARNING_SECONDS = 24 * 3600.0
 
 # systemd restarts these after every logout.
 LOGIN_PROMPTS = ("getty@", "serial-getty@", "container-getty@", "console-getty.")
@@ -32,6 +60,12 @@ LOGIN_PROMPTS = ("getty@", "serial-getty@", "container-getty@", "console-getty."
 # The name and two states in a row of `systemctl list-units`. Some versions mark failed units with a
 # bullet even in plain output. The rest of a row is a description, which can contain line breaks.
 _ROW = re.compile(r"^[*● ]? ?([\w:.@\\-]+\.[a-z]+) +\S+ +(\S+) +(\S+)", re.MULTILINE | re.ASCII)
+
+# The exit statuses for a program that systemd could not start; see systemd.exec(5).
+_START_FAILURES = range(200, 246)
+# The IDs of the messages that systemd logs when a unit stops.
+_SUCCESS_MESSAGE = "7ad2d189f7e94e70a38c781354912448"
+_FAILURE_MESSAGE = "d9b373ed55a64feb8242e02dbe79a49c"
 
 _CAUSES = {
     "core-dump": "it dumped core",
@@ -50,32 +84,76 @@ def parse_listing(text: str) -> dict[str, str]:
     return {
         name: f"{active_state} {sub_state}"
         for name, active_state, sub_state in _ROW.findall(text)
-        if name.endswith(".service") or active_state == "failed"
+        if (name.endswith(".service") or active_state == "failed")
+        and not belongs_to_container(name)
     }
 
 
 def parse_units(text: str) -> list[Unit]:
     """Parse the output of `systemctl show`, which has one paragraph per unit."""
-    units: list[Unit] = []
-    for paragraph in text.strip().split("\n\n"):
-        pairs = (line.partition("=") for line in paragraph.splitlines())
-        units.append({name: value for name, _, value in pairs})
-    return units
+    units: list[dict[str, str]] = [{}]
+    last_line = ""
+    for line in map(str.strip, text.split("\n")):
+        name, _, value = line.partition("=")
+        if not line or (name in units[-1] and line != last_line):
+            units.append({})
+        if line:
+            units[-1][name] = value
+        last_line = line
+    return [unit for unit in units if unit]
 
 
-def judge_unit(unit: Unit, restarts: Restarts, now: float) -> Verdict:
-    """Return the health of a unit."""
+def judge_unit(unit: Unit, restarts: Restarts, now: float, uptime: float) -> Verdict:
+    """Return the health of a unit. `now` is the Unix time, and `uptime` that of the machine."""
     if unit["ActiveState"] == "failed":
-        return Verdict(State.FAILING, f"has failed: {_describe_result(unit)}")
+        return failing(f"has failed: {_describe_result(unit)}", unit.get("Result", "unknown"))
+    if "Id" not in unit:
+        return unreadable("systemctl does not show its properties")
     if unit["ActiveState"] != "inactive" and not unit["Id"].startswith(LOGIN_PROMPTS):
         loop = judge_restarts(restarts, now)
         if loop:
             return loop
-    awaits_restart = unit["SubState"].startswith("auto-restart")
-    if awaits_restart and unit["Result"] != "success":
-        return Verdict(State.WARNING, f"is waiting to be restarted: {_describe_result(unit)}")
-    is_starting = unit["ActiveState"] == "activating" and not awaits_restart
+    if _awaits_restart(unit):
+        if unit["Result"] != "success":
+            return warning(f"is waiting to be restarted: {_describe_result(unit)}", "crash")
+        return Verdict(State.OK, "has finished, and is waiting to be restarted")
+    is_starting = unit["ActiveState"] == "activating"
+    if is_starting and ".timer" in unit.get("TriggeredBy", ""):
+        duration = uptime - _seconds(unit, "InactiveExitTimestampMonotonic")
+        if duration >= MAX_JOB_SECONDS:
+            text = f"has been running for {format_duration(duration)}, which blocks its timer"
+            return warning(text, "hung")
     return Verdict(State.OK, f"is {unit['ActiveState']}", is_starting=is_starting)
+
+
+def judge_family(name: str, units: Sequence[Unit], failed: int, uptime: float) -> Verdict:
+    """Return the health of a family of disposable units, from those of its units that were read.
+
+    `failed` is the number of all its failed units.
+    """
+    if name.endswith("@.service"):
+        # Any client can make its connection fail, but not keep the program from starting.
+        for unit in units:
+            if (
+                unit.get("Result") == "resources"
+                or int(unit.get("ExecMainStatus", 0)) in _START_FAILURES
+            ):
+                return failing(f"cannot serve connections: {_describe_result(unit)}", "start")
+        return Verdict(State.OK, f"has had {format_count(failed, 'failed connection')}")
+    ages = (uptime - _seconds(unit, "StateChangeTimestampMonotonic") for unit in units)
+    if recent := sum(age < TRANSIENT_WARNING_SECONDS for age in ages):
+        text = f"has {format_count(recent, 'recent failure')}; see `systemctl --failed`"
+        return warning(text, "crash")
+    return Verdict(State.OK, f"has {format_count(failed, 'earlier failure')}")
+
+
+def _awaits_restart(unit: Unit) -> bool:
+    return unit["SubState"].startswith("auto-restart")
+
+
+def _seconds(unit: Unit, timestamp: str) -> float:
+    microseconds = unit.get(timestamp, "")
+    return int(microseconds) / 1e6 if microseconds.isdecimal() else 0.0
 
 
 def _describe_result(unit: Unit) -> str:
@@ -91,11 +169,21 @@ def collect(host: Host, previous: Reading) -> Report:
     if not (host.root / "run/systemd/system").is_dir():
         return Report([], {})
     reading = previous if _is_current(host, previous) else _read_units(host, previous)
-    now = host.unix_time()
-    items = [
-        make_item(KIND, name, judge_unit(unit["properties"], Restarts(*unit["restarts"]), now))
-        for name, unit in reading["units"].items()
-    ]
+    now, uptime = host.unix_time(), host.monotonic_time()
+    items: list[Item] = []
+    members: dict[str, list[Unit]] = {}
+    for name, unit in reading["units"].items():
+        properties = unit["properties"]
+        if unit.get("family"):
+            members.setdefault(unit["family"], []).append(properties)
+            continue
+        verdict = judge_safely(judge_unit, properties, Restarts(*unit["restarts"]), now, uptime)
+        is_stopped = properties["ActiveState"] in ("failed", "inactive", "deactivating")
+        activity = Activity.STOPPED if is_stopped else Activity.RUNNING
+        items.append(make_item(KIND, name, verdict)._replace(activity=activity))
+    for name, units in members.items():
+        verdict = judge_safely(judge_family, name, units, reading["failures"][name], uptime)
+        items.append(make_item(KIND, name, verdict))
     return Report(items, reading)
 
 
@@ -132,29 +220,85 @@ def _read_units(host: Host, previous: Reading) -> Reading:
     if not states:
         raise ReadError("systemctl lists no services")
 
+    sockets = {name for name, _, _ in _ROW.findall(listing) if name.endswith(".socket")}
+    families = _group_failures(states, sockets)
+    family_of = {name: family for family, names in families.items() for name in _select(names)}
+
     saved_units = previous.get("units", {})
     units = {}
     versions = {}  # of the units whose properties have to be read
     directory = host.root / "run/systemd/units"
     for name, state in states.items():
+        if name not in family_of and find_family(name, sockets):
+            continue
         invocation = _read_invocation(directory / f"invocation:{name}")
         version = f"{state} {invocation}"
-        if invocation and saved_units.get(name, {}).get("version") == version:
+        # A disposable unit runs only once.
+        if (invocation or name in family_of) and saved_units.get(name, {}).get(
+            "version"
+        ) == version:
             units[name] = saved_units[name]
         else:
             versions[name] = version
 
-    now = host.unix_time()
-    booted = now - host.monotonic_time()
+    shown = {}
     if versions:
         output = host.run("systemctl", "show", f"--property={PROPERTIES}", "--", *versions)
-        for unit in parse_units(output.checked()):
-            name = unit["Id"]
-            saved = Restarts(*saved_units[name]["restarts"]) if name in saved_units else None
-            started = booted + int(unit.get("InactiveExitTimestampMonotonic", 0)) / 1e6
-            units[name] = {
-                "version": versions.get(name),
-                "properties": unit,
-                "restarts": track_restarts(saved, int(unit.get("NRestarts", 0)), started, booted),
-            }
-    return {"changed_at": changed_at, "listed_at": now, "units": units}
+        shown = {unit.get("Id"): unit for unit in parse_units(output.checked())}
+    for name, version in versions.items():
+        # The listing alone can show that a unit has failed.
+        listed = dict(zip(("ActiveState", "SubState"), states[name].split(), strict=True))
+        properties = {**listed, **shown.get(name, {})}
+        saved = Restarts(*saved_units[name]["restarts"]) if name in saved_units else None
+        units[name] = {
+            "version": version if name in shown else None,
+            "family": family_of.get(name),
+            "properties": properties,
+            "restarts": _update_restarts(host, name, properties, saved),
+        }
+    failures = {family: len(names) for family, names in families.items()}
+    return {
+        "changed_at": changed_at,
+        "listed_at": host.unix_time(),
+        "units": units,
+        "failures": failures,
+    }
+
+
+def _group_failures(states: Mapping[str, str], sockets: Collection[str]) -> dict[str, list[str]]:
+    """Return the failed units of each family of disposable units."""
+    families: dict[str, list[str]] = {}
+    for name, state in states.items():
+        if state.startswith("failed") and (family := find_family(name, sockets)):
+            families.setdefault(family, []).append(name)
+    return families
+
+
+def _select(names: Sequence[str]) -> Sequence[str]:
+    """Return the units of a family that are worth reading. A socket may have left thousands."""
+    if connection_number(names[0]) is None:
+        return names
+    return [max(names, key=lambda name: connection_number(name) or 0)]
+
+
+def _update_restarts(host: Host, name: str, unit: Unit, saved: Restarts | None) -> Restarts:
+    """Return a service's restart statistics, including whether its last exit was a success."""
+    booted = host.unix_time() - host.monotonic_time()
+    started = booted + _seconds(unit, "InactiveExitTimestampMonotonic")
+    total = unit.get("NRestarts", "")
+    restarts = track_restarts(saved, int(total) if total.isdecimal() else 0, started, booted)
+    if _awaits_restart(unit):
+        return restarts._replace(was_clean=unit.get("Result") == "success")
+    if restarts == saved or restarts.total < MIN_LOOP_RESTARTS:
+        return restarts
+    if unit.get("Restart") != "always":
+        return restarts._replace(was_clean=unit.get("Restart") == "on-success")
+
+    # Each start resets `Result`, so only the journal says how the previous run ended.
+    messages = (f"MESSAGE_ID={message}" for message in (_SUCCESS_MESSAGE, _FAILURE_MESSAGE))
+    options = ("--boot", "--lines=1", "--output=export", "--output-fields=MESSAGE_ID")
+    with suppress(ReadError):
+        entry = host.run("journalctl", *options, "_PID=1", f"UNIT={name}", *messages).stdout
+        if _SUCCESS_MESSAGE in entry or _FAILURE_MESSAGE in entry:
+            return restarts._replace(was_clean=_SUCCESS_MESSAGE in entry)
+    return restarts._replace(was_clean=saved is not None and saved.was_clean)

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
-from priomon_core.cluster.acceptances import Acceptance, list_acceptances, revoke
+from priomon_core.cluster.acceptances import Acceptance, accept, list_acceptances, revoke
 from priomon_core.config import SECOND
-from priomon_core.shared.health import Health, publish_health, read_health
+from priomon_core.errors import PriomonError
+from priomon_core.shared.health import Health, HealthItem, publish_health, read_health
 from priomon_node.agent import Agent
 from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.inspection.compat import upgrade_readings
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.inspector import Inspector
 from priomon_node.inspection.items import Item, Reading, make_item, unreadable
@@ -44,7 +47,7 @@ def _parse(content: Mapping[str, Any]) -> SavedHealth:
     return SavedHealth(Memory.from_json(content), readings)
 
 
-HEALTH_FILE = Stored("health.json", _parse, (unchanged,))
+HEALTH_FILE = Stored("health.json", _parse, (unchanged, upgrade_readings))
 
 
 class HealthPublisher:
@@ -127,9 +130,20 @@ class HealthPublisher:
             self._published_generation = generation
             self._last_change = now, health
             publish_health(stores.status, health.counts, health.items.values(), now, generation)
+        self._record_causes(accepted.values(), health, now)
         if ended := [each for each in acceptances if self._has_ended(each, now)]:
             revoke(stores.config, ended, now)
             agent.flush()
+
+    def _record_causes(self, accepted: Iterable[HealthItem], health: Health, now: int) -> None:
+        """Add the current causes to acceptances without any, which agents before 0.4.0 write."""
+        for item in accepted:
+            current = health.items.get(item.key)
+            if item.causes or not (current and current.causes) or current.may_be_worse_than(item):
+                continue
+            with suppress(PriomonError):  # the store is full; the next run tries again
+                completed = item._replace(causes=current.causes)
+                accept(self._agent.node.stores.config, self._agent.identity.name, completed, now)
 
     def _is_due(self, health: Health, now: int) -> bool:
         if self._last_change is None:
@@ -181,5 +195,5 @@ def _unreadable_sources(kinds: Collection[str], cause: str) -> list[Item]:
 
 def _essentials(health: Health) -> object:
     """Return the part of `health` that can start or end an alert."""
-    counts = {kind: counts._replace(ok=0) for kind, counts in health.counts.items()}
+    counts = {kind: counts._replace(ok=0, running=0) for kind, counts in health.counts.items()}
     return counts, {item._replace(predicate="") for item in health.items.values()}

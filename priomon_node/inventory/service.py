@@ -11,12 +11,11 @@ from priomon_node.agent import Agent
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.inspection.host import Host
-from priomon_node.inspection.runner import KINDS
+from priomon_node.inspection.runner import KINDS, SERVICE_KINDS
 from priomon_node.inventory.alert_source import HealthAlerts
 from priomon_node.inventory.busiest import BusiestProcesses
 from priomon_node.inventory.facts import find_container, read_system_facts
 from priomon_node.inventory.publisher import HealthPublisher, SavedHealth
-from priomon_node.inventory.tracker import SERVICE_KINDS
 from priomon_node.measure.samples import Machine
 from priomon_node.network.peers import PeerClient
 from priomon_node.settings.agent import AgentSettings

@@ -18,7 +18,8 @@ from priomon_core.cluster.incidents import Subject
 from priomon_core.config import SECOND
 from priomon_core.shared.health import Counts, Health, HealthItem, ItemKey, State
 from priomon_node.inspection import containers, systemd
-from priomon_node.inspection.items import Item
+from priomon_node.inspection.items import Activity, Item
+from priomon_node.inspection.runner import SERVICE_KINDS as SERVICE_KINDS
 
 # The limit for problems, which leaves room in the status store for the file systems. As many items
 # whose problem has ended can be listed in addition, so that every alert can be resolved.
@@ -31,8 +32,6 @@ SETTLED_NS = 600 * SECOND
 # An item that is starting after a problem counts as recovered after this long. Some never finish
 # starting, such as a daemon in a unit with Type=oneshot.
 MAX_STARTING_NS = 24 * 3600 * SECOND
-
-SERVICE_KINDS = (containers.KIND, systemd.KIND)  # all other kinds are storage
 
 
 class Memory(NamedTuple):
@@ -72,6 +71,8 @@ class Tracker:
         self._clear_since: dict[ItemKey, int] = {}
         # Since when (ns) each item has been starting after a problem.
         self._starting_since: dict[ItemKey, int] = {}
+        # Since when (ns) each item has not been ok.
+        self._problem_since: dict[ItemKey, int] = {}
 
     def has_settled(self, key: ItemKey, now: int) -> bool:
         """Return whether an item has been free of its known problem for at least `SETTLED_NS`."""
@@ -115,23 +116,36 @@ class Tracker:
             predicate = f"{items[key].predicate}, and has not recovered yet"
             items[key] = HealthItem(*key, State.UNKNOWN, predicate, preexisting=True)
 
-        def priority(item: HealthItem) -> tuple[bool, bool, int, ItemKey]:
-            is_accepted = item.key in accepted and not item.may_be_worse_than(accepted[item.key])
-            can_wait = item.preexisting or is_accepted or item.state is State.UNKNOWN
-            return can_wait, item.kind in SERVICE_KINDS, -item.state.rank, item.key
-
         problems = [item for item in items.values() if item.state is not State.OK]
         endings = self._endings(items, kinds, previous, now)
         listed = {
             item.key: item
             for item in (
-                *sorted(problems, key=priority)[:MAX_LISTED_ITEMS],
+                *self._sort_by_urgency(problems, accepted, now)[:MAX_LISTED_ITEMS],
                 *endings[:MAX_LISTED_ITEMS],
             )
         }
         displaced = {item.key: item for item in problems if item.key in previous.items}
         self._previous_items = displaced | listed
-        return Health(_count(items.values(), partial_kinds), listed)
+        return Health(_count(items.values(), found, partial_kinds), listed)
+
+    def _sort_by_urgency(
+        self, problems: Collection[HealthItem], accepted: Mapping[ItemKey, HealthItem], now: int
+    ) -> list[HealthItem]:
+        """Sort problems so that a limit cuts off the least severe ones.
+
+        Among equally severe problems the kinds take turns, so that many of one kind cannot hide
+        another kind. Within a kind the newest come first, because the others have had their alert.
+        """
+        since = {item.key: self._problem_since.get(item.key, now) for item in problems}
+        self._problem_since = since
+        turns = Counter[tuple[int, str]]()
+        places = {}
+        for item in sorted(problems, key=lambda item: (-since[item.key], item.key)):
+            severity = _rate_severity(item, accepted.get(item.key))
+            turns[severity, item.kind] += 1
+            places[item.key] = -severity, turns[severity, item.kind], item.kind
+        return sorted(problems, key=lambda item: places[item.key])
 
     def _track_starting(self, found: Iterable[Item], previous: Health, now: int) -> set[ItemKey]:
         """Return the items that are starting after a problem, and so may still have it."""
@@ -205,6 +219,16 @@ class Tracker:
         return sorted(endings, key=lambda item: -self._clear_since[item.key])
 
 
+def _rate_severity(item: HealthItem, accepted: HealthItem | None) -> int:
+    """Return a number that is higher for a problem whose alert matters more."""
+    if item.preexisting or (accepted is not None and not item.may_be_worse_than(accepted)):
+        return 0
+    if item.state is State.UNKNOWN:
+        return 1
+    # A degraded array is as severe as a failed service, and a failed array is more severe.
+    return item.state.rank + (item.kind not in SERVICE_KINDS)
+
+
 def _describe_absence(before: HealthItem, kinds: Collection[str], previous: Health) -> HealthItem:
     """Return an `OK` entry for an item that had a problem and is no longer reported.
 
@@ -225,7 +249,13 @@ def _convert(item: Item) -> HealthItem:
     predicate = item.reason.removeprefix(f"{item.name} ").removesuffix(".")
     name = Subject.part("", item.kind, item.name).name
     return HealthItem(
-        item.kind, name, item.state, predicate, max(item.damage, 0), is_limited=item.is_limited
+        item.kind,
+        name,
+        item.state,
+        predicate,
+        max(item.damage, 0),
+        is_limited=item.is_limited,
+        causes=item.causes,
     )
 
 
@@ -256,10 +286,15 @@ def _may_hide_items(kind: str, items: Iterable[HealthItem]) -> bool:
     return not (has_both and all(item.preexisting for item in unknown))
 
 
-def _count(items: Iterable[HealthItem], partial_kinds: Collection[str]) -> dict[str, Counts]:
+def _count(
+    items: Iterable[HealthItem], found: Iterable[Item], partial_kinds: Collection[str]
+) -> dict[str, Counts]:
     states: dict[str, Counter[State]] = {kind: Counter() for kind in partial_kinds}
     for item in items:
         states.setdefault(item.kind, Counter())[item.state] += 1
+    activities = Counter(
+        (item.kind, item.activity) for item in found if item.kind == containers.KIND
+    )
     return {
         kind: Counts(
             failing=count[State.FAILING],
@@ -267,6 +302,8 @@ def _count(items: Iterable[HealthItem], partial_kinds: Collection[str]) -> dict[
             unknown=count[State.UNKNOWN],
             ok=count[State.OK],
             is_partial=kind in partial_kinds,
+            running=activities[kind, Activity.RUNNING],
+            stopped=activities[kind, Activity.STOPPED],
         )
         for kind, count in states.items()
     }

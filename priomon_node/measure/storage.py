@@ -5,8 +5,8 @@ however often it is mounted. In-memory file systems and images such as squashfs 
 network mounts, because a call to an unreachable server would hang. A failing disk can hang too, so
 each call runs in a thread with a timeout, and the other file systems are still measured.
 
-A file system that the kernel made read-only after an error gets its own metric, which is reported
-as not measured. That raises an alert, while `storage` continues with the other file systems.
+A file system that has errors or has turned read-only gets its own metric, which is reported as not
+measured. That raises an alert, while `storage` continues with the other file systems.
 
 On Linux, the mounts come from /proc/self/mountinfo, because psutil cannot tell a read-only view in
 a sandbox from a broken file system. Disks are selected through sysfs, because psutil also lists
@@ -26,7 +26,6 @@ from dataclasses import dataclass, field
 from errno import ENOTDIR
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
 
 from priomon_core.description import STORAGE_PREFIX
 from priomon_core.metrics import DISK, STORAGE, Metric
@@ -41,15 +40,12 @@ from priomon_node.measure import (
     read_or_empty,
     zfs,
 )
+from priomon_node.measure.mounts import FaultDetector, Mount, parse_mounts
 
-# Prefixes of file system types. The second group is remounted read-only after an error.
+# Prefixes of file system types.
 NETWORK_FILESYSTEMS = (
     *("nfs", "cifs", "smb", "afs", "ceph", "lustre", "gpfs", "beegfs"),
     *("fuse.sshfs", "fuse.glusterfs", "fuse.ceph", "fuse.rclone", "fuse.s3fs"),
-)
-REMOUNTED_FILESYSTEMS = (
-    *("ext", "btrfs", "bcachefs", "f2fs", "vfat", "exfat"),
-    *("jfs", "nilfs2", "ocfs2", "reiserfs", "ubifs"),
 )
 # Local file systems that the kernel lists as "nodev", because they use a pool or raw flash.
 LOCAL_NODEV_FILESYSTEMS = ("zfs", "ubifs", "jffs2", "yaffs2")
@@ -134,6 +130,8 @@ class Storage(Collector):
     def prepare(self) -> None:
         self._worker = TimedWorker()
         self._mountinfo = ""
+        self._fault_detector = FaultDetector(self._root)
+        self._faults: Mapping[str, str] = {}  # by mount point
         self._volumes = [portable.Volume(["/"])]
         self._pool_sizes: dict[str, int] = {}  # in bytes, or 0 if unknown
         self._pool_free: dict[str, int] = {}  # in bytes, at the time of the last listing
@@ -141,7 +139,7 @@ class Storage(Collector):
         self._mounted_names: set[str] = set()  # the metric names of all mount points, of any type
         self._broken_without_metric: set[str] = set()
         self.broken: Mapping[str, str] = {}
-        """Mount points that became read-only after an error, by metric name."""
+        """Mount points that have errors or have turned read-only, by metric name."""
         self.filesystems: Sequence[FileSystem] = ()
         """The last readings, in the order of the mount table."""
         self.excluded: Container[str] = ()
@@ -164,6 +162,8 @@ class Storage(Collector):
     def read(self, now: int) -> Mapping[str, Value]:
         """Return the usage of each file system by metric name, and the highest as `storage`."""
         self._refresh_mounts()
+        self._faults = self._fault_detector.find_faults(now)
+        self.broken = {storage_metric_name(path): path for path in self._faults}
         errors: dict[str, Value] = {}
         by_mount_point = self._read_filesystems(now, errors)
         self.filesystems = filesystems = list(dict.fromkeys(by_mount_point.values()))
@@ -173,10 +173,7 @@ class Storage(Collector):
         for name, path in self.broken.items():
             if name in self.excluded:
                 continue
-            errors[name] = (
-                f"{_display_path(path)} has been read-only since an error; "
-                "check the kernel log, and back up its data"
-            )
+            errors[name] = f"{_display_path(path)} {self._faults[path]}"
             # If no other metric would show the error, report it through `storage`.
             if name in self._broken_without_metric or not filesystems:
                 fullest = errors[name]
@@ -282,51 +279,8 @@ class Storage(Collector):
         self._volumes = [portable.Volume(paths, pools[paths[0]]) for paths in groups]
         if "/" not in pools:  # a chroot does not list the file system that contains it
             self._volumes.insert(0, portable.Volume(["/"]))
-        # Reversed, so that the first mount point of each device wins.
-        broken = {mount.device: mount.path for mount in reversed(mounts) if mount.is_broken}
-        self.broken = {storage_metric_name(path): path for path in broken.values()}
+        self._fault_detector.set_mounts(mounts)
         self._mounted_names = {storage_metric_name(mount.path) for mount in mounts}
-
-
-class Mount(NamedTuple):
-    """One line of /proc/self/mountinfo; see proc(5).
-
-    `options` are those of the file system, whereas `is_writable` describes only this mount.
-    """
-
-    path: str
-    device: str
-    kind: str
-    options: Sequence[str]
-    is_writable: bool
-    zfs_pool: str = ""
-
-    @classmethod
-    def parse(cls, line: str) -> Mount:
-        """Parse a line that was decoded as Latin-1."""
-        mount_fields, _, filesystem_fields = line.partition(" - ")
-        device, _, escaped_path, mount_options = mount_fields.split(" ")[2:6]
-        # The kernel escapes spaces as octal in every field but the last.
-        kind, source, options = filesystem_fields.split(" ", 2)
-        path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped_path)
-        path = os.fsdecode(path.encode("latin-1"))
-        pool = source.partition("/")[0] if kind == "zfs" else ""
-        return cls(path, device, kind, options.split(","), mount_options.startswith("rw"), pool)
-
-    @property
-    def is_broken(self) -> bool:
-        """Whether the kernel made the file system read-only after an error."""
-        if "emergency_ro" in self.options:  # since Linux 6.15
-            return True
-        # A file system that is read-only on purpose also has a read-only mount.
-        is_mismatched = self.is_writable and "ro" in self.options
-        return is_mismatched and self.kind.startswith(REMOUNTED_FILESYSTEMS)
-
-
-def parse_mounts(mountinfo: str) -> list[Mount]:
-    """Parse the content of /proc/self/mountinfo, skipping malformed lines."""
-    # `splitlines` would also split at bytes such as 0x85 inside multi-byte characters.
-    return list(parse_lines(mountinfo.split("\n"), Mount.parse))
 
 
 def group_mount_points(mounts: Iterable[Mount], proc_filesystems: str) -> list[list[str]]:

@@ -181,3 +181,134 @@ def test_stopped_docker_gets_no_request_that_would_make_systemd_start_it(host):
     (host.root / "run/systemd/units/invocation:docker.service").symlink_to("1f")
     serve(host)
     assert host.inspect()["web"][0] == "ok"
+
+
+def describe(host, name, state="running", *, code=0, age=DAY, labels=None, policy=None, **status):
+    """Return a container's entry in the list, and its details."""
+    created = datetime.fromtimestamp(host.now - age, UTC).isoformat()
+    entry = {"Id": name, "Names": [f"/{name}"], "State": state, "Status": f"Exited ({code})"}
+    entry |= {"Labels": labels, "Created": host.now - age, "ImageID": status.pop("image", "1")}
+    status |= {"Status": state, "ExitCode": code, "OOMKilled": False, "StartedAt": created}
+    details = {"Created": created, "RestartCount": 3 * bool(policy), "State": status}
+    return entry, details | {"HostConfig": {"RestartPolicy": policy}}
+
+
+def serve_all(host, *containers):
+    host.write(DOCKER)
+    host.responses["docker.sock", LIST_ALL] = [entry for entry, _ in containers]
+    for entry, details in containers:
+        host.responses["docker.sock", f"/containers/{entry['Id']}/json"] = details
+
+
+def answer(host, prefix, response):
+    """Answer all requests that start with `prefix`."""
+    get_json = host.get_json
+    host.get_json = lambda socket, target: (
+        response if target.startswith(prefix) else get_json(socket, target)
+    )
+
+
+@pytest.mark.parametrize(
+    ("code", "policy", "error", "expected"),
+    [
+        (
+            137,
+            {"Name": "always"},
+            "no network",
+            ("failing", "web could not be started: no network."),
+        ),
+        (2, {"Name": "unless-stopped"}, "", ("ok", "web is stopped.")),
+        (2, {"Name": "no"}, "", ("failing", "web exited with status 2.")),
+        (
+            137,
+            {"Name": "on-failure", "MaximumRetryCount": 3},
+            "",
+            ("failing", "web exited with status 137."),
+        ),
+    ],
+)
+def test_stopped_container_is_judged_with_its_policy_and_error(host, code, policy, error, expected):
+    serve_all(host, describe(host, "web", "exited", code=code, policy=policy, Error=error))
+    assert host.inspect() == {"web": expected}
+
+
+@pytest.mark.parametrize(
+    ("code", "age", "expected"), [("0", 90, "ok"), ("1", 90, "failing"), ("0", 9, "failing")]
+)
+def test_restarts_after_successful_runs_are_not_a_crash_loop(host, code, age, expected):
+    serve(host, restarts=3, uptime=1, age=age)
+    host.responses["docker.sock", DETAILS]["HostConfig"] = {"RestartPolicy": {"Name": "always"}}
+    answer(host, "/events", {"Actor": {"Attributes": {"exitCode": code}}})
+    assert [host.inspect()["web"][0] for _ in range(2)] == [expected] * 2
+
+
+def task(host, age, state="exited", code=1, **options):
+    name = f"shop.1.task{age}"
+    labels = {"com.docker.swarm.service.name": "shop", "com.docker.swarm.task.name": name}
+    return describe(host, name, state, code=code, age=age, labels=labels, **options)
+
+
+@pytest.mark.parametrize(
+    ("ages", "earlier", "state", "expected"),
+    [
+        ((7 * DAY, 6 * DAY, 5 * DAY), {}, "running", "is running"),
+        ((45, 25, 5), {}, "running", "is in a crash loop: 2 restarts, about every 20 s"),
+        ((45, 25, 5), {}, "created", "is in a crash loop"),
+        ((45, 25, 5), {"code": 137, "Health": {"Status": "unhealthy"}}, "running", "crash loop"),
+        ((45, 25, 5), {"code": 143}, "running", "is running"),
+        ((45, 25, 5), {"image": "before the update"}, "running", "is running"),
+        ((5, 25, 45), {}, "running", "is running"),  # an update has failed
+    ],
+)
+def test_swarm_service_is_judged_by_its_current_task(host, ages, earlier, state, expected):
+    *old, current = ages
+    serve_all(host, *(task(host, age, **earlier) for age in old), task(host, current, state, 0))
+    ((name, (_, reason)),) = host.inspect().items()
+    assert name == "shop.1"
+    assert expected in reason
+
+
+@pytest.mark.parametrize(("slot", "expected"), [(1, "ok"), (2, "failing")])
+def test_crashed_swarm_task_is_failing_unless_it_was_replaced_elsewhere(host, slot, expected):
+    serve_all(host, task(host, DAY))
+    answer(host, "/tasks", [{"Slot": slot, "Status": {"State": "running"}}])
+    assert host.inspect()["shop.1"][0] == expected
+
+
+def test_kubernetes_container_is_one_item_with_the_restart_count_of_its_pod(host):
+    def container(name, count, age, state="running", pod="db-0"):
+        labels = {
+            "io.kubernetes.pod.namespace": "prod",
+            "io.kubernetes.pod.name": pod,
+            "io.kubernetes.container.name": name,
+            "annotation.io.kubernetes.container.restartCount": str(count),
+        }
+        return describe(host, f"k8s_{name}_{age}", state, code=1, age=age, labels=labels)
+
+    serve_all(
+        host,
+        container("POD", 0, DAY),
+        container("db", 4, 300, "exited"),
+        container("db", 5, 200),
+        container("dump", 0, DAY, "exited", pod="dump-29000000-x7k2p"),
+        container("dump", 0, 90, pod="dump-29001440-b4n9q"),
+    )
+    states = {name: state for name, (state, _) in host.inspect().items()}
+    assert states == {"prod/db-0/db": "ok", "prod/dump/dump": "ok"}
+    serve_all(host, container("db", 5, 200, "exited"), container("db", 6, 5))
+    assert "crash loop" in host.inspect()["prod/db-0/db"][1]
+
+
+@pytest.mark.parametrize(
+    ("path", "engine"),
+    [
+        ("run/user/4321/docker.sock", "Docker"),
+        (
+            "sys/fs/cgroup/user.slice/user-4321.slice/user@4321.service/user.slice/libpod-1.scope",
+            "Podman",
+        ),
+    ],
+)
+def test_rootless_engine_of_another_user_is_unknown(host, path, engine):
+    host.write(path)
+    assert host.inspect()[f"Rootless {engine} of user 4321"][0] == "unknown"

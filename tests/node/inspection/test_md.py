@@ -38,3 +38,26 @@ def test_raid_array_state_maps_to_the_expected_verdict(host, heading, details, e
 def test_unreadable_mdstat_gives_unknown_status(host):
     (host.root / "proc/mdstat").mkdir(parents=True)
     assert host.inspect()["md RAID"][0] == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("md3 : active raid5 super 1.2 level 5, algorithm 2 [3/0] [___]", {"md3": "failing"}),
+        ("md3 : active raid1 sda[0]\n 64 blocks [U_]", {"md3": "warning"}),
+        (" 64 blocks [2/1] [U_]", {"md RAID": "warning"}),
+        ("something else", {"md RAID": "unknown"}),
+        ("Personalities : [raid1]\nunused devices: <none>", {}),
+        (
+            "mdState=STARTED\nrdevStatus.1=DISK_OK\nrdevStatus.29=DISK_NP_DSBL",
+            {"Unraid array": "ok"},
+        ),
+        (
+            "mdState=STARTED\nrdevStatus.1=DISK_OK\nrdevStatus.2=DISK_DSBL",
+            {"Unraid array": "warning"},
+        ),
+    ],
+)
+def test_unusual_layout_hides_no_damage(host, text, expected):
+    host.write("proc/mdstat", text)
+    assert {name: state for name, (state, _) in host.inspect().items()} == expected

@@ -17,8 +17,8 @@ def smart(status=0, passed=True, **sections):
     return {"smartctl": {"exit_status": status}} | health | sections
 
 
-def ata(number, name, raw, when_failed="", **options):
-    attribute = {"id": number, "name": name, "raw": {"string": str(raw)}}
+def ata(number, name, raw, when_failed="", value=100, **options):
+    attribute = {"id": number, "name": name, "value": value, "raw": {"string": str(raw)}}
     table = [attribute | {"when_failed": when_failed}]
     return smart(ata_smart_attributes={"table": table}, **options)
 
@@ -43,6 +43,22 @@ def nvme(**log):
         (ata(187, "Vendor_Specific", 7), "ok", "passes"),
         (ata(188, "Command_Timeout", 500), "ok", "passes"),
         (ata(199, "UDMA_CRC_Error_Count", 500), "ok", "passes"),
+        (ata(197, "Current_Pending_Sector", 9), "ok", "9 pending sectors"),
+        (ata(197, "Current_Pending_Sector", 10), "warning", "10 pending sectors"),
+        (ata(197, "Current_Pending_Sector", "?"), "unknown", "no value for Current_Pending"),
+        (ata(198, "Offline_Uncorrectable", 1), "warning", "1 uncorrectable sector"),
+        (ata(184, "End-to-End_Error", 3, "now", status=32), "warning", "at its threshold"),
+        (ata(177, "Wear_Leveling_Count", 3104, value=10), "warning", "90% of its rated"),
+        (ata(231, "SSD_Life_Left", 0, value=0), "warning", "100% of its rated"),
+        (ata(231, "SSD_Life_Left", 98, value=2), "ok", "passes"),
+        (ata(230, "Media_Wearout_Indicator", 1, value=1), "ok", "passes"),
+        (
+            ata(233, "Media_Wearout_Indicator", 7, value=0, in_smartctl_database=False),
+            "ok",
+            "passes",
+        ),
+        (smart(2, passed=False), "failing", "is failing"),
+        (smart(scsi_percentage_used_endurance_indicator=95), "warning", "95%"),
         (nvme(num_err_log_entries=900, percentage_used=89), "ok", "passes"),
         (nvme(percentage_used=90), "warning", "90%"),
         (nvme(media_errors=2), "warning", "2 media errors"),
@@ -197,3 +213,21 @@ def test_smartctl_is_not_started_without_access_to_the_disk(host, monkeypatch):
 )
 def test_damage_score_of_a_disk_grows_when_its_warning_gets_worse(before, after):
     assert judge_disk(before, {}, 0).damage < judge_disk(after, {}, 0).damage
+
+
+def test_growing_error_log_is_a_warning_for_a_day(host):
+    add_disk(host, rotational=0)
+    for count, delay, expected in [
+        (5, 0, "ok"),
+        (6, 600, "warning"),
+        (6, 600, "warning"),
+        (6, DAY, "ok"),
+    ]:
+        respond(host, smart(64, ata_smart_error_log={"summary": {"count": count}}))
+        assert host.inspect(after=delay)["sda"][0] == expected
+
+
+def test_exit_status_shows_a_failure_although_the_json_is_cut_off(host):
+    add_disk(host, rotational=0)
+    host.programs["smartctl"] = lambda *_: Output(8, '{"smartctl": {')
+    assert host.inspect()["sda"][0] == "failing"

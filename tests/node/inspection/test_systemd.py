@@ -125,3 +125,70 @@ def test_line_break_in_a_description_is_not_taken_for_a_unit(line_break, rest):
         "srv-my\\x2ddata.mount": "failed failed",
         "user@0.service": "active running",
     }
+
+
+def serve_failed(host, names, status=255, others=""):
+    """Serve units that have just failed, and the rows `others`."""
+    properties = f"Result=exit-code\nExecMainStatus={status}\n"
+    properties += f"StateChangeTimestampMonotonic={host.monotonic_time() * 1e6:.0f}\n"
+    listing = others + "".join(f"{name} loaded failed failed A unit\n" for name in names)
+    host.write("run/systemd/system/marker")
+    host.programs["systemctl"] = lambda verb, *words: Output(
+        0,
+        "".join(f"Id={name}\n{properties}\n" for name in words[2:]) if verb == "show" else listing,
+    )
+
+
+@pytest.mark.parametrize(("status", "expected"), [(255, "ok"), (203, "failing")])
+@pytest.mark.parametrize(
+    ("details", "others"),
+    [("-10.0.0.1:22-10.0.0.9:4000", ""), ("", "sshd.socket loaded active listening SSH\n")],
+)
+def test_connections_of_a_socket_are_one_item_that_fails_only_if_they_cannot_start(
+    host, details, others, status, expected
+):
+    names = [f"sshd@{number}{details}.service" for number in range(45)]
+    serve_failed(host, [*names, "postgresql@14-main.service"], status, others)
+    states = {name: state for name, (state, _) in host.inspect().items()}
+    assert states == {"sshd@.service": expected, "postgresql@14-main.service": "failing"}
+    assert host.commands[-1].count("sshd@") == 1
+
+
+def test_anonymous_transient_units_are_one_warning_for_a_day(host):
+    serve_failed(host, ["run-u7.service", "run-r0f3a.service", "run-p12-i13.service"])
+    reason = "run-*.service has 3 recent failures; see `systemctl --failed`."
+    assert host.inspect() == {"run-*.service": ("warning", reason)}
+    assert host.inspect(after=86400)["run-*.service"][0] == "ok"
+
+
+def test_units_of_containers_are_left_out(host):
+    key = "0f" * 32
+    serve_failed(host, [f"{key}-3fa1.service", f"{key}.timer", f"docker-{key}.scope", "a.service"])
+    assert list(host.inspect()) == ["a.service"]
+
+
+@pytest.mark.parametrize(("result", "expected"), [("success", "ok"), ("exit-code", "failing")])
+def test_restarts_are_a_crash_loop_only_after_failures(host, result, expected):
+    waiting = {"active": "activating", "sub": "auto-restart", "Result": result}
+    for count, options in enumerate([waiting, waiting, {}], start=5):
+        serve(host, uptime=1, NRestarts=count, Restart="always", **options)
+        state, _ = host.inspect(after=30)["app.service"]
+        assert count == 5 or state == expected
+
+
+@pytest.mark.parametrize(
+    ("message", "expected"),
+    [("7ad2d189f7e94e70a38c781354912448", "ok"), ("d9b373ed55a64feb8242e02dbe79a49c", "failing")],
+)
+def test_journal_says_how_the_previous_run_of_a_running_service_ended(host, message, expected):
+    host.programs["journalctl"] = lambda *_: Output(0, f"MESSAGE_ID={message}\n")
+    for count in (5, 6):
+        serve(host, uptime=1, NRestarts=count, Restart="always")
+        state, _ = host.inspect(after=30)["app.service"]
+    assert state == expected
+
+
+@pytest.mark.parametrize(("trigger", "expected"), [("app.timer", "warning"), ("", "ok")])
+def test_job_that_blocks_its_timer_for_a_day_is_a_warning(host, trigger, expected):
+    serve(host, active="activating", sub="start", uptime=86399, TriggeredBy=trigger)
+    assert [host.inspect(after=delay)["app.service"][0] for delay in (0, 1)] == ["ok", expected]

@@ -321,3 +321,17 @@ def test_agent_without_root_service_saves_its_readings_when_a_state_changes(site
     site.host("n1").write(f"{device}/error_stats", "read_errs 1")
     site.wait(70)
     assert change_marker() != before
+
+
+@pytest.mark.parametrize("has_causes", [True, False])  # agents before 0.4.0 record none
+def test_accepted_problem_alerts_again_when_it_has_a_new_cause(site, has_causes):
+    worn = item("disk", "nvme0", "failing", "is worn")._replace(causes=("wear",))
+    start(site, worn if has_causes else worn._replace(causes=()))
+    site.wait_for_message()
+    accept(site, "nvme0")
+    site.wait_for_message()
+    site.report("n1", worn)
+    site.wait(70)
+    assert [each["applies"] for each in accepted(site)] == [True]
+    site.report("n1", worn._replace(reason="nvme0 is read-only.", causes=("wear", "nvme 3")))
+    assert site.wait_for_message()["title"] == "disk nvme0 on n1 is read-only"

@@ -6,7 +6,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.shared.health import Counts, HealthItem, State
-from priomon_node.inspection.items import make_item
+from priomon_node.inspection.items import Activity, make_item
 from priomon_node.inspection.runner import KINDS
 from priomon_node.inspection.zfs import Device, Pool, judge_pool
 from priomon_node.inventory.tracker import MAX_LISTED_ITEMS, Memory, Tracker
@@ -224,3 +224,21 @@ def test_summary_does_not_count_an_unreadable_source_as_an_item(machine):
     assert described["summary"] == "containers not checked, 1 systemd unit"
     assert described["state"] == "unknown"
     assert list(described["counts"]) == ["container", "unit"]
+
+
+def test_many_problems_of_one_kind_hide_no_other_kind_and_no_newer_problem(machine):
+    disks = [item("disk", f"sd{number}", "warning") for number in range(50)]
+    crowd = [item("container", f"c{number}", "failing") for number in range(50)]
+    machine.see(SSH, *disks, *crowd)
+    listed = machine.see(FAILED_UNIT, UNHEALTHY, *disks, *crowd)
+    assert {"old.service", "web"} <= listed.keys()
+
+
+def test_summary_counts_running_and_stopped_containers(machine):
+    activities = [Activity.RUNNING, Activity.STOPPED, Activity.STOPPED]
+    machine.see(
+        *(item("container", str(n))._replace(activity=each) for n, each in enumerate(activities))
+    )
+    described = describe_health(machine.health, lambda _: False)
+    assert described["summary"] == "3 containers (1 running, 2 stopped)"
+    assert described["containers"] == {"running": 1, "stopped": 2}
