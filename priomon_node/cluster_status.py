@@ -51,9 +51,9 @@ class Check:
     """The Unix time at which the target's certificate expires."""
     results: tuple[CheckResult, ...]
     uptime: Mapping[str, float | None]
-    """The fraction of the last "1d", "30d" and "90d" in which the check was up."""
+    """The fraction of the observed time that was up, in the last "1d", "30d" and "90d"."""
     days: tuple[float | None, ...]
-    """The uptime on each of the last 30 days, ending with today."""
+    """The uptime on each of the last 30 days (UTC), ending with today."""
 
 
 @dataclass(frozen=True, slots=True)

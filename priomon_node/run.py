@@ -31,6 +31,7 @@ from priomon_node.alerts.service import ALERTS_FILE, Alerting
 from priomon_node.checks.recording import CheckRecorder
 from priomon_node.checks.service import CheckService
 from priomon_node.checks.uptime import UPTIME_FILE
+from priomon_node.checks.uptime_backfill import UptimeBackfill
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
@@ -374,6 +375,9 @@ class Program:
         is_advertised = self.settings.advertise is not None
         tasks: dict[str, TaskFunction] = {
             "seeds": partial(look_up_seeds, self.agent, self.log),
+            "gaps in the uptime": UptimeBackfill(
+                self.agent, self.checks.uptime, self.peer_client, self.log
+            ).run,
             "own address": partial(self.address_tracker.track, is_advertised),
             "state folder": partial(self.state.save_periodically, self.saved_files()),
             "saving incidents": self.shared_state.save_incidents,

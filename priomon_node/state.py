@@ -9,7 +9,7 @@
     notes.json        the shared state of releases before 0.3.0; kept current if it exists
     data.json         how much of the data budget has been used this month
     alerts.json       pending and firing alerts, and notifications that still have to be retried
-    uptime.json       how long each check was up and down, by hour and by day
+    uptime.json       how long each check was up and down, by day and for the last 24 hours
     disks.json        mount points, so that a disk that is missing after a reboot is noticed
     health.json       which units had failed at first sight, and the health collectors' counters
 

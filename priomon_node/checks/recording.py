@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
 from priomon_node.alerts.sources import WARM_UP_NS
-from priomon_node.checks.uptime import IS_UP, UptimeLog
+from priomon_node.checks.uptime import UptimeLog, availability_of
 from priomon_node.checks.views import CheckView
 
 if TYPE_CHECKING:
@@ -44,6 +44,7 @@ class CheckRecorder:
         self._sees_majority = sees_majority
         self._uptime = uptime
         self._history = history
+        self._response_times: dict[str, set[float]] = {}  # of each check's machines, last time
         self._due_at = agent.started_ns + WARM_UP_NS
 
     def poll(self) -> None:
@@ -56,13 +57,24 @@ class CheckRecorder:
         rows = self._rows() if is_current else ()
         self._uptime.record(rows, now / SECOND, time.time())
         if self._history is not None:
+            self._record_history(self._history, rows)
+
+    def _record_history(self, history: History, rows: Sequence[CheckView]) -> None:
+        """Record the median response time of each check, and each slower new one as a peak."""
+        values, peaks = {}, {}
+        previous, self._response_times = self._response_times, {}
+        for row in rows:
+            availability = availability_of(row)
             # A machine's own checks are metrics of that machine, which the history has already.
-            values = {
-                (subject_kind(row), row["name"]): _values(row)
-                for row in rows
-                if row["node"] is None and row["state"] in IS_UP
-            }
-            self._history.record_subjects(METRICS, values)
+            if row["node"] is not None or availability is None:
+                continue
+            subject = subject_kind(row), row["name"]
+            values[subject] = 100 * availability, _to_milliseconds(row["response_seconds"])
+            times = {seconds for each in row["results"] if (seconds := each["response_seconds"])}
+            self._response_times[row["name"]] = times
+            slowest = max(times - previous.get(row["name"], set()), default=None)
+            peaks[subject] = None, _to_milliseconds(slowest)
+        history.record_subjects(METRICS, values, peaks)
 
 
 def describe_metrics() -> list[dict[str, str]]:
@@ -75,6 +87,5 @@ def subject_kind(row: CheckView) -> str:
     return "heartbeat" if row["kind"] == "heartbeat" else "check"
 
 
-def _values(row: CheckView) -> tuple[float, float | None]:
-    seconds = row["response_seconds"]
-    return 100.0 * IS_UP[row["state"]], None if seconds is None else 1000 * seconds
+def _to_milliseconds(seconds: float | None) -> float | None:
+    return None if seconds is None else 1000 * seconds

@@ -1,98 +1,48 @@
 """Measures the uptime of checks and heartbeats, and saves it in uptime.json.
 
 Uptime is the time that a check was up, divided by the time that it was up or down. A warning counts
-as up. Time in which the check was unknown or paused is left out, and so is time in which this agent
-was not running. Each agent measures for itself, so their figures can differ slightly.
-
-A check has two counters for each of the last 24 hours and 90 days, whatever its state does.
+as up, except for the share of probes that fail intermittently. Time in which the check was unknown
+or paused is left out. So is time in which this agent was not running, until uptime_backfill.py has
+fetched it from a peer.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
-from datetime import date
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from priomon_node.checks.compat import convert_hourly_counters
+from priomon_node.checks.uptime_record import Interval, Record, Summary
 from priomon_node.checks.views import CheckView
 from priomon_node.state import SavedFile, Stored, unchanged
 
-HOURS = 24
-DAYS = 90
-SHOWN_DAYS = 30
 # This includes the machines' own checks, and removed checks until their room is needed.
 MAX_CHECKS = 1000
-MAX_STEP_SECONDS = 30.0  # after a longer time between two calls, the agent was suspended
+MAX_STEP_SECONDS = 30.0  # a longer time between two calls is a suspend or a change of the clock
 SAVE_SECONDS = 900  # the file is also saved within a minute after a check went up or down
 SUMMARY_SECONDS = 60  # how long the summary of a check that is up is reused
-DIGITS = 6
-IS_UP: Mapping[str, bool] = {"up": True, "warning": True, "down": False}
 
 CheckKey = tuple[str, str]  # the machine of an own check or "", and the check's name
-Counters = dict[int, list[float]]  # [seconds up, seconds down], by the number of the hour or day
-Summary = tuple[dict[str, float | None], list[float | None]]  # `uptime` and `days` of a row
 
 
-@dataclass(slots=True)
-class Record:
-    """One check's seconds of uptime and downtime, per hour and per local calendar day."""
-
-    hours: Counters = field(default_factory=dict)
-    days: Counters = field(default_factory=dict)
-
-    def add(self, seconds: float, is_up: bool, unix_now: float) -> None:
-        """Add `seconds` of uptime or downtime to the hour and the day of `unix_now`."""
-        hour, day = _hour_and_day(unix_now)
-        for counters, number, limit in ((self.hours, hour, HOURS), (self.days, day, DAYS)):
-            counters.setdefault(number, [0.0, 0.0])[0 if is_up else 1] += seconds
-            # Drop by count and not by age, so that a wrong clock cannot erase the record.
-            while len(counters) > limit:
-                del counters[max(counters, key=lambda other: abs(other - number))]
-
-    def summarize(self, unix_now: float) -> Summary:
-        """Return the uptime of the last 1, 30 and 90 days, and that of each recent day."""
-        hour, day = _hour_and_day(unix_now)
-        uptime = {
-            "1d": _uptime(self.hours, hour, HOURS),
-            "30d": _uptime(self.days, day, SHOWN_DAYS),
-            "90d": _uptime(self.days, day, DAYS),
-        }
-        return uptime, [_uptime(self.days, day - ago, 1) for ago in reversed(range(SHOWN_DAYS))]
+def availability_of(row: CheckView) -> float | None:
+    """Return the share of requests that a check's target serves now, or None if that is unknown."""
+    if row["state"] in ("up", "warning"):
+        return 1 - row["failure_rate"]
+    return 0.0 if row["state"] == "down" else None
 
 
-def _hour_and_day(unix_now: float) -> tuple[int, int]:
-    return int(unix_now // 3600), date.fromtimestamp(unix_now).toordinal()
-
-
-def _uptime(counters: Counters, last: int, count: int) -> float | None:
-    """Return the uptime of `count` hours or days up to `last`, or None if nothing was counted."""
-    pairs = [counters[number] for number in range(last - count + 1, last + 1) if number in counters]
-    up = sum(pair[0] for pair in pairs)
-    total = sum(map(sum, pairs))
-    return round(up / total, DIGITS) if total else None
-
-
-def _dump_counters(counters: Counters) -> list[tuple[int, int, int]]:
-    return [(number, round(up), round(down)) for number, (up, down) in counters.items()]
-
-
-def _parse_counters(rows: Iterable[Any]) -> Counters:
-    counters = {}
-    for number, up, down in rows:
-        if int(up) < 0 or int(down) < 0:
-            raise ValueError(f"expected seconds, found {up!r} and {down!r}")
-        counters[int(number)] = [float(up), float(down)]
-    return counters
-
-
-def _parse_file(content: Mapping[str, Any]) -> dict[CheckKey, Record]:
+def parse_records(content: Mapping[str, Any]) -> dict[CheckKey, Record]:
+    """Parse the content of uptime.json, or the result of `UptimeLog.export`."""
     return {
-        (str(node), str(name)): Record(_parse_counters(hours), _parse_counters(days))
-        for node, name, hours, days in content["checks"]
+        (str(node), str(name)): Record.from_json(intervals, days)
+        for node, name, intervals, days in content["checks"]
     }
 
 
-UPTIME_FILE = Stored("uptime.json", _parse_file, (unchanged,), durable=True)
+UPTIME_FILE = Stored(
+    "uptime.json", parse_records, (unchanged, convert_hourly_counters), durable=True
+)
 
 
 class UptimeLog:
@@ -100,12 +50,14 @@ class UptimeLog:
 
     def __init__(self) -> None:
         self.saved_file = SavedFile(UPTIME_FILE, self._content, self._change_mark)
+        self.recording_since: float | None = None
+        """When the current unbroken recording began (the agent's clock, s), or None."""
         self._records: dict[CheckKey, Record] = {}
-        self._is_up: dict[CheckKey, bool] = {}  # at the last call of `record`
+        self._availability: dict[CheckKey, float] = {}  # at the last call of `record`
         self._recorded_at = 0.0  # on the agent's clock (s)
-        self._unix_now = 0.0
-        self._state_changes = 0
-        self._changes_to_save = 0  # follows `_state_changes` once a minute, to spare the disk
+        self._unix_now = 0
+        self._changes = 0
+        self._changes_to_save = 0  # follows `_changes` once a minute, to spare the disk
         self._unrecorded = 0  # the number of checks for which there is no room
         self._summaries: dict[CheckKey, Summary] = {}
 
@@ -114,37 +66,57 @@ class UptimeLog:
         self._records = dict(saved or {})
         self._summaries = {}
 
-    def record(self, rows: Iterable[CheckView], now: float, unix_now: float) -> None:
+    def record(self, rows: Sequence[CheckView], now: float, unix_now: float) -> None:
         """Add the time since the last call to each check's uptime or downtime.
 
-        `now` is the agent's monotonic clock in seconds.
+        `now` is the agent's monotonic clock in seconds. `rows` is empty while the agent's view of
+        the checks is not current.
         """
-        elapsed = now - self._recorded_at
-        previous = self._is_up
-        self._is_up = {_key(row): IS_UP[row["state"]] for row in rows if row["state"] in IS_UP}
-        if unix_now // SUMMARY_SECONDS != self._unix_now // SUMMARY_SECONDS:
+        start, end = self._unix_now, int(unix_now)
+        is_unbroken = max(now - self._recorded_at, abs(end - start)) <= MAX_STEP_SECONDS
+        if self.recording_since is None or not is_unbroken or not rows:
+            self.recording_since = now if rows else None
+        previous = self._availability if is_unbroken else {}
+        self._availability = dict(_known_availabilities(rows))
+        if end // SUMMARY_SECONDS != start // SUMMARY_SECONDS:
             self._summaries = {}
-            self._changes_to_save = self._state_changes
-        self._recorded_at, self._unix_now = now, unix_now
+            self._changes_to_save = self._changes
+        self._recorded_at, self._unix_now = now, end
         self._unrecorded = 0
-        for key, is_up in self._is_up.items():
-            if key not in previous or elapsed > MAX_STEP_SECONDS:
+        for key, availability in self._availability.items():
+            if key not in previous:
                 continue
             if key not in self._records and not self._start_record(key):
                 self._unrecorded += 1
                 continue
-            self._records[key].add(elapsed, previous[key], unix_now)
-            if not previous[key]:  # a check that is down must not keep showing 100%
+            self._records[key].add(Interval(start, end, previous[key]), end)
+            if previous[key] < 1:  # a check that fails must not keep showing 100%
                 self._summaries.pop(key, None)
-            if is_up != previous[key]:
-                self._state_changes += 1
+            if bool(availability) != bool(previous[key]):
+                self._changes += 1
+
+    def export(self, unix_now: float) -> dict[str, Any]:
+        """Return all records as JSON, for a peer to `merge`."""
+        checks = [
+            [*key, *Record(record.recent_intervals(int(unix_now)), record.days).to_json()]
+            for key, record in self._records.items()
+        ]
+        return {"unix_seconds": unix_now, "checks": checks}
+
+    def merge(self, records: Mapping[CheckKey, Record], unix_now: float) -> None:
+        """Add the time that a peer has observed and this agent has not."""
+        for key, record in records.items():
+            if key in self._records or len(self._records) < MAX_CHECKS:
+                self._records.setdefault(key, Record()).merge(record, int(unix_now))
+        self._summaries = {}
+        self._changes += 1
 
     def fill(self, row: CheckView, unix_now: float) -> CheckView:
-        """Fill in the fields `uptime` and `days` of a check's API row, and return the row."""
+        """Fill in the fields of a `Summary` in a check's API row, and return the row."""
         key = _key(row)
         if key not in self._summaries:
-            self._summaries[key] = self._records.get(key, Record()).summarize(unix_now)
-        row["uptime"], row["days"] = self._summaries[key]
+            self._summaries[key] = self._records.get(key, Record()).summarize(int(unix_now))
+        row["uptime"], row["observed_seconds"], row["days"] = self._summaries[key]
         return row
 
     def warnings(self) -> Iterator[str]:
@@ -161,7 +133,7 @@ class UptimeLog:
         At the limit of `MAX_CHECKS`, the record that has been unused for longest is dropped.
         """
         if len(self._records) >= MAX_CHECKS:
-            unused = self._records.keys() - self._is_up.keys()
+            unused = self._records.keys() - self._availability.keys()
             if not unused:
                 return False
             del self._records[min(unused, key=self._last_day)]
@@ -173,14 +145,17 @@ class UptimeLog:
         return max(self._records[key].days, default=0)
 
     def _content(self) -> dict[str, Any] | None:
-        checks = [
-            [*key, _dump_counters(record.hours), _dump_counters(record.days)]
-            for key, record in self._records.items()
-        ]
+        checks = [[*key, *record.to_json()] for key, record in self._records.items()]
         return {"checks": checks} if checks else None
 
     def _change_mark(self) -> object:
-        return self._unix_now // SAVE_SECONDS if self._is_up else None, self._changes_to_save
+        return self._unix_now // SAVE_SECONDS if self._availability else None, self._changes_to_save
+
+
+def _known_availabilities(rows: Iterable[CheckView]) -> Iterator[tuple[CheckKey, float]]:
+    for row in rows:
+        if (availability := availability_of(row)) is not None:
+            yield _key(row), availability
 
 
 def _key(row: CheckView) -> CheckKey:

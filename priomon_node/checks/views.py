@@ -40,10 +40,14 @@ class CheckView(TypedDict):
     certificate_expires: float | None
     """The Unix time at which the target's certificate expires."""
     results: list[ResultView]
+    failure_rate: float
+    """The share of recent probes that failed, while the target fails intermittently, or else 0."""
     uptime: dict[str, float | None]
-    """The share of time, from 0 to 1, that the check was up in the last "1d", "30d" and "90d"."""
+    """The share of the observed time that the check was up in the last "1d", "30d" and "90d"."""
+    observed_seconds: dict[str, int]
+    """The time in each of these periods that `uptime` is based on."""
     days: list[float | None]
-    """The uptime on each of the last 30 days, ending with today."""
+    """The uptime on each of the last 30 days (UTC), ending with today."""
 
 
 def check_view(name: str, kind: str, target: str, state: CheckState, reason: str = "") -> CheckView:
@@ -61,6 +65,8 @@ def check_view(name: str, kind: str, target: str, state: CheckState, reason: str
         "response_seconds": None,
         "certificate_expires": None,
         "results": [],
+        "failure_rate": 0.0,
         "uptime": {"1d": None, "30d": None, "90d": None},
+        "observed_seconds": {"1d": 0, "30d": 0, "90d": 0},
         "days": [],
     }

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from itertools import pairwise
 from math import floor
 from typing import Any, NamedTuple
 
@@ -33,11 +34,13 @@ MARKS = {
     "paused": ("-", DIM),
 }
 DAYS = 30
+PERIODS = {"1d": "1 day", "30d": "30 days", "90d": "90 days"}
+NEGLIGIBLE_SHARE = 0.01
 MIN_FINE_UPTIME = 0.999  # about 90 s of downtime in a day
 MIN_WARN_UPTIME = 0.95
 MAX_NAME_COLUMNS = 32
 MIN_STATE_COLUMNS = 30  # other columns are dropped to keep this many
-MIN_DETAIL_COLUMNS = 44  # with the margin, enough for the line about uptime
+MIN_DETAIL_COLUMNS = 50  # with the margin, enough for the lines about uptime
 DETAIL_MARGIN = 22  # columns for marks, gaps, and a duration
 INDENT = "  "  # also the gap between cells
 
@@ -89,8 +92,31 @@ def _render_days(check: Json) -> Line:
     return bars
 
 
+def _shown_uptimes(check: Json) -> dict[str, float]:
+    """Return the uptime of each period, except for those that add nothing to a shorter one.
+
+    A check that is an hour old therefore claims no uptime for 90 days.
+    """
+    uptimes = {period: each for period, each in check["uptime"].items() if each is not None}
+    if observed := check.get("observed_seconds"):  # agents before 0.4.0 do not report it
+        for shorter, longer in pairwise(PERIODS):
+            if observed[longer] <= observed[shorter] * (1 + NEGLIGIBLE_SHARE):
+                uptimes.pop(longer, None)
+    return uptimes
+
+
+def _describe_uptime(check: Json) -> Iterator[str]:
+    """Yield a line with a check's uptime, and one with the time that it is based on."""
+    if uptimes := _shown_uptimes(check):
+        parts = [f"{format_uptime(each)} in {PERIODS[period]}" for period, each in uptimes.items()]
+        yield f"uptime {', '.join(parts)}"
+        if observed := check.get("observed_seconds"):
+            parts = [f"{format_duration(observed[each])} of {PERIODS[each]}" for each in uptimes]
+            yield f"observed for {', '.join(parts)}"
+
+
 def _uptime_renderer(period: str) -> Callable[[Json], Line]:
-    return lambda check: [(format_uptime(check["uptime"].get(period)), DIM)]
+    return lambda check: [(format_uptime(_shown_uptimes(check).get(period)), DIM)]
 
 
 class _Column(NamedTuple):
@@ -177,12 +203,10 @@ def render_check(check: Json, width: int) -> list[Line]:
     if check["kind"] != "heartbeat" and check["every_seconds"]:
         target += f", every {format_exact_duration(check['every_seconds'])}"
     lines.append(justify([(INDENT + target, DIM)], [], width))
-    if any(uptime is not None for uptime in check["uptime"].values()):
-        day, month, quarter = (format_uptime(check["uptime"][key]) for key in ("1d", "30d", "90d"))
-        uptime = f"uptime {day} in 1 day, {month} in 30 days, {quarter} in 90 days"
-        has_room = len(INDENT + uptime + INDENT) + DAYS <= width
-        bars = _render_days(check) if has_room else []
-        lines.append(justify([(INDENT + uptime, DIM)], bars, width))
+    for index, text in enumerate(_describe_uptime(check)):
+        has_room = len(INDENT + text + INDENT) + DAYS <= width
+        bars = _render_days(check) if index == 0 and has_room else []
+        lines.append(justify([(INDENT + text, DIM)], bars, width))
 
     sources = [_describe_source(result) for result in check["results"]]
     source_width = max(map(display_width, sources), default=0)

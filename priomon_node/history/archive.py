@@ -183,8 +183,11 @@ class Archive:
         with self._transaction() as database:
             query = f"SELECT max(start) FROM {tier.name} WHERE start < ?"
             start = _scalar(database, query, (before,))
-            if start is None:
-                return None
+        return None if start is None else self.span_at(tier, start)
+
+    def span_at(self, tier: Tier, start: int) -> Span:
+        """Return the stored blocks and events of the period that begins at `start`."""
+        with self._transaction() as database:
             rows = database.execute(
                 f"SELECT node, declared, track FROM {tier.name} JOIN metrics ON id = metrics "
                 "WHERE start = ?",

@@ -76,12 +76,16 @@ class Recorder:
             self._tracks[node][-1].end(self._current_tick())
 
     def record_subjects(
-        self, metrics: Sequence[Metric], values: Mapping[str, Sequence[float | None]]
+        self,
+        metrics: Sequence[Metric],
+        values: Mapping[str, Sequence[float | None]],
+        peaks: Mapping[str, Sequence[float | None]],
     ) -> None:
         """Record the current values of all checks and heartbeats.
 
         `values` is keyed by `subject_key`. A check or heartbeat that is missing from it is recorded
-        as unknown. `metrics` must be the same in every call.
+        as unknown. `metrics` must be the same in every call. A value in `peaks` that is higher than
+        the current one is recorded for one tick.
         """
         self.rotate()
         for key in self._subjects - values.keys():
@@ -92,9 +96,13 @@ class Recorder:
             if tuple(track.metrics) != tuple(metrics):
                 continue  # a machine has this name
             self._subjects.add(key)
+            at = self._current_tick()
+            for channel, peak in enumerate(peaks.get(key, ())):
+                if peak is not None and peak > (current[channel] or 0):
+                    at = max(at, 1)
+                    track.put(at - 1, channel, metrics[channel].level(peak))
             for channel, (metric, value) in enumerate(zip(metrics, current, strict=True)):
-                level = None if value is None else metric.level(value)
-                track.put(self._current_tick(), channel, level)
+                track.put(at, channel, None if value is None else metric.level(value))
 
     def rotate(self) -> None:
         """If the current five-minute period has ended, finish its blocks and start new ones."""

@@ -63,6 +63,7 @@ DISCOVERY_NS = 60 * SECOND
 MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be clock skew
 
 Result = TypeVar("Result")
+SubjectValues = Mapping[tuple[str, str], Sequence[float | None]]  # by kind and name
 
 
 class History:
@@ -109,11 +110,17 @@ class History:
         self._log.listeners.append(self._on_report)
 
     def record_subjects(
-        self, metrics: Sequence[Metric], values: Mapping[tuple[str, str], Sequence[float | None]]
+        self, metrics: Sequence[Metric], values: SubjectValues, peaks: SubjectValues | None = None
     ) -> None:
-        """Record the current values of all checks and heartbeats, by their kind and name."""
-        by_key = {subject_key(*subject): current for subject, current in values.items()}
-        self._recorder.record_subjects(metrics, by_key)
+        """Record the current values of all checks and heartbeats.
+
+        `peaks` has single measurements that should count towards the maximum, but not the mean.
+        """
+
+        def by_key(given: SubjectValues) -> dict[str, Sequence[float | None]]:
+            return {subject_key(*subject): current for subject, current in given.items()}
+
+        self._recorder.record_subjects(metrics, by_key(values), by_key(peaks or {}))
 
     async def run(self) -> None:
         """Write to disk periodically."""
@@ -247,8 +254,10 @@ class History:
         )
         if start is None:
             return None
-        if stored.start != start:
-            stored = Span(start, [], [])
+        if stored.start != start:  # events reach the disk sooner than the blocks of their period
+            stored = await self._run_on_disk(partial(self._archive.span_at, tier, start)) or Span(
+                start, [], []
+            )
         blocks = [block for block in unsaved_blocks if block.start == start]
         events = [event for event in unsaved_events if start <= event.at < start + tier.span]
         return Span(start, stored.blocks + blocks, stored.events + events)

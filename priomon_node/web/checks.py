@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Container, Mapping
 from dataclasses import replace
 from itertools import count
@@ -99,6 +100,11 @@ class ChecksApi:
         paused = _pop_flag(await read_json_body(request), "paused", default=True)
         self._find_owner(request).set_paused(request.path_params["name"], paused)
         return {"check": self._find_row(request)}
+
+    @endpoint("GET /v1/uptime")
+    def export_uptime(self, request: Request) -> Json:
+        """Return the uptime records to an agent that fills a gap (checks/uptime_backfill.py)."""
+        return self._service.uptime.export(time.time())
 
     @endpoint("GET /v1/check-definitions")
     def export_definitions(self, request: Request) -> Json:

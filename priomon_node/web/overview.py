@@ -104,7 +104,9 @@ def _sorted(checks: Sequence[CheckView]) -> list[CheckView]:
 def _round_uptime(check: CheckView) -> Json:
     """Round uptimes down to the displayed precision, so that rows do not change every second."""
     uptime = {period: _round_down(value) for period, value in check["uptime"].items()}
-    return {**check, "uptime": uptime, "days": [*map(_round_down, check["days"])]}
+    observed = {period: float(f"{each:.2g}") for period, each in check["observed_seconds"].items()}
+    days = [*map(_round_down, check["days"])]
+    return {**check, "uptime": uptime, "observed_seconds": observed, "days": days}
 
 
 @lru_cache(maxsize=1024)  # most days have the same uptime, and past days never change

@@ -11,6 +11,13 @@ from tests.support.alerting import KEYRING
 from tests.support.app_client import call_app
 
 
+class InlineWorker:
+    """A stand-in for `Worker` that needs no thread, and so works in virtual time."""
+
+    async def call(self, work):
+        return work()
+
+
 class ChecksClient:
     """A stand-in for `Client`. The tokens are "admin" and "reader".
 

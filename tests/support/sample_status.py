@@ -70,6 +70,7 @@ def sample_check(name, target, state="up", reason="", seconds=0.084, outages=Non
         "response_seconds": seconds,
         "results": results,
         "uptime": {"1d": days[-1], "30d": 1 - lost_days / 30, "90d": 1 - lost_days / 90},
+        "observed_seconds": {"1d": 86_400, "30d": 30 * 86_400, "90d": 90 * 86_400},
         "days": days,
     }
     return row | fields

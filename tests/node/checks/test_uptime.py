@@ -1,14 +1,16 @@
 """Tests how the uptime of checks is counted and saved."""
 
-from datetime import datetime
+import json
+from datetime import UTC, date, datetime
 
 import pytest
 
 from priomon_node.checks import uptime as uptime_module
-from priomon_node.checks.uptime import DAYS, HOURS, UPTIME_FILE, UptimeLog
+from priomon_node.checks.uptime import UPTIME_FILE, UptimeLog
+from priomon_node.checks.uptime_record import DAYS, MAX_INTERVALS
 from priomon_node.checks.views import check_view
 
-NOON = datetime(2026, 6, 1, 12).timestamp()
+NOON = datetime(2026, 6, 1, 12, tzinfo=UTC).timestamp()
 DAY = 86_400
 
 
@@ -47,6 +49,24 @@ def test_only_time_up_or_down_is_counted(harness):
         harness.spend(seconds, row(state))
     harness.spend(500, row("paused"))
     assert harness.read()["uptime"] == {"1d": 0.75, "30d": 0.75, "90d": 0.75}
+    assert harness.read()["observed_seconds"] == {"1d": 400, "30d": 400, "90d": 400}
+
+
+def test_intermittent_failures_count_in_proportion(harness):
+    harness.spend(100, row("warning") | {"failure_rate": 0.4})
+    assert harness.read()["uptime"]["1d"] == 0.6
+
+
+def test_hourly_counters_of_version_1_keep_their_uptime(harness):
+    hour, day = int(NOON // 3600), date(2026, 6, 1).toordinal()
+    hours = [[hour - 1, 2700, 900], [hour - 5, 400, 0], [hour - 3, 0, 0]]
+    days = [[day, 3100, 900], [day - 2, 1000, 3000], [day - 60, 2000, 0]]
+    saved = json.dumps({"version": 1, "checks": [["", "shop", hours, days]]})
+    harness.log.restore(UPTIME_FILE.read(saved.encode()))
+    harness.restart()
+    result = harness.read()
+    assert result["uptime"] == {"1d": 0.775, "30d": 0.5125, "90d": 0.61}
+    assert result["days"][-3:] == [0.25, None, 0.775]
 
 
 def test_uptime_falls_as_soon_as_a_check_is_down(harness):
@@ -83,11 +103,11 @@ def test_local_checks_of_different_machines_have_separate_uptime(harness):
 
 
 def test_record_of_a_check_has_a_fixed_size(harness):
-    for _ in range(200):
+    for _ in range(250):
         harness.spend(20, row("up"))
         harness.seconds += DAY
-    [(_, _, hours, days)] = harness.log.saved_file.content()["checks"]
-    assert (len(hours), len(days)) == (HOURS, DAYS)
+    [(_, _, intervals, days)] = harness.log.saved_file.content()["checks"]
+    assert (len(intervals), len(days)) == (MAX_INTERVALS, DAYS)
 
 
 def test_wrong_clock_does_not_erase_the_record(harness):

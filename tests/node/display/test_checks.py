@@ -37,14 +37,22 @@ def test_narrow_table_drops_columns_and_counts_omitted_checks():
 
 
 def test_single_check_lists_what_each_machine_saw():
-    assert [*map(plain_text, render_check(sample_checks()[1], 64))] == [
-        "✓ blog  up                                             for 4 min",
+    assert [*map(plain_text, render_check(sample_checks()[1], 72))] == [
+        "✓ blog  up                                                     for 4 min",
         "  https://blog.example/, every 1 min",
         "  uptime 100% in 1 day, 99.98% in 30 days, 99.99% in 90 days",
-        "  ✓ gateway (office)  up                                   63 ms",
-        "  ✓ mail (frankfurt)  up                                   84 ms",
-        "  ✓ garden-pi (home)  up                                  105 ms",
+        "  observed for 24 h of 1 day, 30 days of 30 days, 90 days of 90 days",
+        "  ✓ gateway (office)  up                                           63 ms",
+        "  ✓ mail (frankfurt)  up                                           84 ms",
+        "  ✓ garden-pi (home)  up                                          105 ms",
     ]
+
+
+def test_new_check_claims_no_uptime_for_longer_periods():
+    check = sample_checks()[1] | {"observed_seconds": {"1d": 300, "30d": 300, "90d": 300}}
+    lines = [*map(plain_text, render_check(check, 50))]
+    assert lines[2:4] == ["  uptime 100% in 1 day", "  observed for 5 min of 1 day"]
+    assert plain_text(render_checks([check], 200)[1]).split()[-3:] == ["100%", "-", "-"]
 
 
 @pytest.mark.parametrize("width", [38, 60, 78, 98, 200])

@@ -19,6 +19,9 @@ from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
 from priomon_node.checks.recording import METRICS as CHECK_METRICS
+from priomon_node.checks.recording import CheckRecorder
+from priomon_node.checks.uptime import UptimeLog
+from priomon_node.checks.views import check_view
 from priomon_node.history.archive import Archive, RepairedError
 from priomon_node.history.blocks import (
     EXACT,
@@ -583,3 +586,29 @@ def test_history_of_a_check_spans_several_blocks_and_its_events_name_no_machine(
 def test_long_names_of_checks_stay_distinct_and_fit_in_a_node_name() -> None:
     keys = {subject_key("heartbeat", "x" * 62 + end) for end in "ab"}
     assert len({Identity(key, 1, OTHER.address).name for key in keys}) == 2
+
+
+def test_peer_gets_the_saved_events_of_a_period_whose_blocks_are_unsaved(harness: Harness) -> None:
+    harness.publish(100)
+    harness.wait(100)
+    asyncio.run(harness.history.write())
+    span = asyncio.run(harness.history.span(EXACT, START + 300))
+    assert span is not None
+    assert [event.kind for event in span.events] == ["started"]
+
+
+def test_one_slow_probe_is_the_highest_response_time_but_not_the_mean(harness: Harness) -> None:
+    row: Any = check_view("shop", "http", "", "up") | {"response_seconds": 0.1}
+    harness.agent.last_round = 0
+    recorder = CheckRecorder(
+        harness.agent, lambda: [row], lambda: True, UptimeLog(), harness.history
+    )
+    harness.wait(60)
+    for slowest in (0.1, 4.0, 4.0, *[0.1] * 9):
+        row["results"] = [{"response_seconds": seconds} for seconds in (0.1, 0.1, slowest)]
+        recorder.poll()
+        harness.wait(5)
+    chart = asyncio.run(harness.history.query_node("check:shop", START + 60, START + 120, 1))
+    times = chart["metrics"]["response_time"]
+    assert times["high"] == [pytest.approx(4000, rel=0.1)]
+    assert times["mean"] == [pytest.approx(100, rel=0.2)]

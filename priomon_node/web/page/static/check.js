@@ -13,14 +13,15 @@ import {
   shellQuote,
 } from "./controls.js";
 import { make, setText } from "./elements.js";
+import { formatDuration, formatExactDuration, formatResponseTime, formatTime } from "./format.js";
 import {
-  formatDuration,
-  formatExactDuration,
-  formatResponseTime,
-  formatTime,
-  formatUptime,
-} from "./format.js";
-import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./uptime.js";
+  DailyBars,
+  STATES,
+  UPTIME_PERIODS,
+  describeState,
+  describeUptimes,
+  stateMark,
+} from "./uptime.js";
 
 const REFRESH_MS = 30000;
 const HISTORY_SECONDS = 86400;
@@ -206,8 +207,9 @@ export class CheckView {
     this.resultCard.append(make("h2", { textContent: "What each machine saw" }), this.results);
 
     this.uptimes = UPTIME_PERIODS.map(() => make("dd"));
+    this.bases = UPTIME_PERIODS.map(() => make("small"));
     const periods = UPTIME_PERIODS.map(({ label }, index) =>
-      make("div", {}, make("dt", { textContent: label }), this.uptimes[index]),
+      make("div", {}, make("dt", {}, label, this.bases[index]), this.uptimes[index]),
     );
     this.bars = new DailyBars();
     const axisLabels = ["30 days ago", "today"].map((text) => make("span", {}, text));
@@ -248,8 +250,9 @@ export class CheckView {
       this.results.replaceChildren(...check.results.map(resultItem));
     }
 
-    UPTIME_PERIODS.forEach(({ key }, index) => {
-      setText(this.uptimes[index], formatUptime(check.uptime[key]));
+    describeUptimes(check).forEach(({ figure, basis }, index) => {
+      setText(this.uptimes[index], figure);
+      setText(this.bases[index], basis);
     });
     this.bars.show(check.days);
   }

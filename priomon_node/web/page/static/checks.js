@@ -2,8 +2,8 @@
 
 import { button, checkHash } from "./controls.js";
 import { make, setText } from "./elements.js";
-import { formatResponseTime, formatUptime } from "./format.js";
-import { DailyBars, STATES, UPTIME_PERIODS, describeState, stateMark } from "./uptime.js";
+import { formatResponseTime } from "./format.js";
+import { DailyBars, STATES, UPTIME_PERIODS, describeState, describeUptimes, stateMark } from "./uptime.js";
 
 const COLLAPSED_ROWS = 8; // so that the machines stay within reach
 
@@ -59,8 +59,9 @@ class CheckRow {
     this.results.replaceChildren(...resultMarks(check.results));
     setText(this.response, formatResponseTime(check.response_seconds));
     this.bars.show(check.days);
-    UPTIME_PERIODS.forEach(({ key }, index) => {
-      setText(this.uptimes[index], formatUptime(check.uptime[key]));
+    describeUptimes(check).forEach(({ figure, basis }, index) => {
+      setText(this.uptimes[index], figure);
+      this.uptimes[index].title = basis;
     });
   }
 }

@@ -1,7 +1,7 @@
 // The state and uptime of a check, as the table of checks and the view of one check show them.
 
 import { make } from "./elements.js";
-import { formatUptime } from "./format.js";
+import { formatDuration, formatUptime } from "./format.js";
 
 // In the order in which checks are listed.
 export const STATES = {
@@ -17,6 +17,7 @@ export const UPTIME_PERIODS = [
   { key: "90d", label: "90 days" },
 ];
 
+const NEGLIGIBLE_SHARE = 0.01;
 const DAYS = 30;
 const DAY_MS = 86400e3;
 const MIN_FINE_UPTIME = 0.999; // about 90 s of downtime in a day
@@ -34,6 +35,17 @@ export function stateMark(state) {
   const mark = make("span", { className: "state", ariaHidden: "true" });
   mark.dataset.state = state;
   return mark;
+}
+
+// Return the texts for a check's uptime in each period, and for the time that it is based on. A
+// period that adds nothing to a shorter one has no figure, so a new check claims none for 90 days.
+export function describeUptimes({ uptime, observed_seconds: observed }) {
+  return UPTIME_PERIODS.map(({ key }, index) => {
+    const shorter = index ? observed[UPTIME_PERIODS[index - 1].key] : 0;
+    return observed[key] > shorter * (1 + NEGLIGIBLE_SHARE)
+      ? { figure: formatUptime(uptime[key]), basis: `${formatDuration(observed[key])} observed` }
+      : { figure: formatUptime(null), basis: "" };
+  });
 }
 
 function daySeverity(uptime) {
