@@ -15,14 +15,21 @@ class ChannelError(PriomonError):
     """A failure to deliver a notification. The message says why.
 
     `seconds` is the pause that the server asked for. `is_outdated` means that the notification
-    stopped being true before it was sent. `is_silent` means that the server was unreachable. These
-    names are also keys in the output of send.py, so they cannot change.
+    stopped being true before it was sent. `is_silent` means that the server was unreachable.
+    `summary` is the reason without anything that the server said, for people who are not admins.
+    These names are also keys in the output of send.py, so they cannot change.
     """
 
     def __init__(
-        self, reason: str, seconds: float = 0.0, is_outdated: bool = False, is_silent: bool = False
+        self,
+        reason: str,
+        seconds: float = 0.0,
+        is_outdated: bool = False,
+        is_silent: bool = False,
+        summary: str = "",
     ) -> None:
         super().__init__(reason)
         self.seconds = seconds
         self.is_outdated = is_outdated
         self.is_silent = is_silent
+        self.summary = summary or reason

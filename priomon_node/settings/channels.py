@@ -21,14 +21,14 @@ from priomon_node.settings.values import RawValue, parse_text
 CHANNELS = PluginKind(
     "priomon.channels",
     {
-        "http": "priomon_node.alerts.delivery.send:webhook",
-        "https": "priomon_node.alerts.delivery.send:webhook",
-        "ntfy": "priomon_node.alerts.delivery.send:ntfy",
-        "alertmanager": "priomon_node.alerts.delivery.send:alertmanager",
-        "smtp": "priomon_node.alerts.delivery.send:mail",
-        "smtps": "priomon_node.alerts.delivery.send:mail",
-        "command": "priomon_node.alerts.delivery.send:command",
-        "apprise": "priomon_node.alerts.delivery.send:apprise",
+        "http": "priomon_node.alerts.delivery.providers.web:webhook",
+        "https": "priomon_node.alerts.delivery.providers.web:webhook",
+        "ntfy": "priomon_node.alerts.delivery.providers.web:ntfy",
+        "alertmanager": "priomon_node.alerts.delivery.providers.web:alertmanager",
+        "smtp": "priomon_node.alerts.delivery.providers.mail:mail",
+        "smtps": "priomon_node.alerts.delivery.providers.mail:mail",
+        "command": "priomon_node.alerts.delivery.providers.command:command",
+        "apprise": "priomon_node.alerts.delivery.providers.apprise:apprise",
     },
 )
 

@@ -27,7 +27,7 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_lab.cli.main import main as lab
-from priomon_node.alerts.delivery.send import mail
+from priomon_node.alerts.delivery.providers.mail import mail
 from priomon_node.alerts.message import compose_message
 from priomon_node.alerts.message import make_test_part as trial
 from priomon_node.cli import inspect_service, main, systemd
@@ -605,19 +605,13 @@ def test_names_are_escaped_in_csv_and_mail(monkeypatch: pytest.MonkeyPatch) -> N
 
     class Server:
         def __init__(self, *_: Any, **__: Any) -> None:
-            self.ehlo = self.login = lambda *_, **__: None
-
-        def __enter__(self) -> Server:
-            return self
-
-        def __exit__(self, *_: object) -> None:
-            pass
+            self.ehlo = self.login = self.quit = self.close = lambda *_, **__: None
 
         def send_message(self, letter: Any) -> dict[str, Any]:
             sent.append(letter)
             return {}
 
-    monkeypatch.setattr("priomon_node.alerts.delivery.send._SecureSmtpClient", Server)
+    monkeypatch.setattr("priomon_node.alerts.delivery.providers.mail._SecureSmtpClient", Server)
     mail(
         f"{CHANNEL}?to=a@example.org",
         compose_message([trial("=?utf-8?q?x=0AReply-To:_y@example.org=0AX:?=")], "c", "s", ""),

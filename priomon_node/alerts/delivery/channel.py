@@ -14,13 +14,22 @@ from typing import Literal, NotRequired, Protocol, TypedDict
 from urllib.parse import urlsplit
 
 from priomon_node.alerts import ChannelError
+from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.concurrency import run_command
 from priomon_node.redaction import redact
 from priomon_node.settings.channels import CHANNELS, Channel
 
 State = Literal["firing", "resolved"]
 
-SEND_COMMAND = (sys.executable, "-c", "from priomon_node.alerts.delivery.send import main; main()")
+# The sender gets the agent's import path as its arguments. Without -P, Python would search the
+# current folder, in which other users may be able to create files.
+SEND_COMMAND = (
+    sys.executable,
+    "-P",
+    "-c",
+    "import sys; sys.path[:] = sys.argv[1:]; "
+    "from priomon_node.alerts.delivery.send import main; main()",
+)
 SEND_TIMEOUT_SECONDS = 45.0
 DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # by URL scheme; all others use 443
 
@@ -63,7 +72,8 @@ class Transport(Protocol):
     async def send(self, channel: Channel, message: Message, is_current: Callable[[], bool]) -> str:
         """Send a message and return the server's response. Raises `ChannelError`.
 
-        The attempt is aborted if `is_current` returns False before the message is transmitted.
+        The response may be an `Answer`. The attempt is aborted if `is_current` returns False before
+        the message is transmitted.
         """
 
     async def is_reachable(self, channel: Channel) -> bool:
@@ -75,21 +85,31 @@ class SubprocessTransport:
 
     async def send(
         self, channel: Channel, message: Message, is_current: Callable[[], bool] = lambda: True
-    ) -> str:
+    ) -> Answer:
         """Send a message and return the server's response. Raises `ChannelError`."""
         function_path = CHANNELS.resolve(channel.name)
         request = json.dumps({"place": function_path, "target": channel.target, "message": message})
+        command = [*SEND_COMMAND, *map(str, sys.path)]
         try:
             async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
-                output = await run_command(SEND_COMMAND, f"{request}\n".encode(), is_current)
+                output = await run_command(command, f"{request}\n".encode(), is_current)
                 result = json.loads(output)
         except TimeoutError:
             raise ChannelError(f"no response within {SEND_TIMEOUT_SECONDS:g} s") from None
         except (OSError, ValueError) as error:
-            raise ChannelError(_redact(str(error), channel)) from None
+            reason = _redact(str(error), channel)
+            raise ChannelError(reason, summary="the sending process failed") from None
+        summary = _redact(result["summary"], channel)
         if "error" in result:
-            raise ChannelError(_redact(result.pop("error"), channel), **result)
-        return _redact(str(result["answer"]), channel)
+            raise ChannelError(
+                _redact(result["error"], channel),
+                result["seconds"],
+                result["is_outdated"],
+                result["is_silent"],
+                summary,
+            )
+        warning = _redact(result["warning"], channel)
+        return Answer(_redact(result["answer"], channel), summary, warning)
 
     async def is_reachable(self, channel: Channel) -> bool:
         """Return whether the server in the channel's URL accepts TCP connections."""

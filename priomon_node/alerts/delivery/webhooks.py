@@ -12,10 +12,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from priomon_node.alerts.delivery import markup
+
 if TYPE_CHECKING:
     from priomon_node.alerts.delivery.channel import Message
 
 Body = dict[str, Any]
+Escape = Callable[[str], str]
 
 MAX_DISCORD_BYTES = 2000
 MAX_CHAT_BYTES = 4000  # fits Slack, Mattermost, Telegram and Google Chat
@@ -28,36 +31,41 @@ def message_level(message: Message) -> str:
     return message["severity"] if message["state"] == "firing" else "resolved"
 
 
-def shorten_text(message: Message, max_bytes: int) -> str:
-    """Return a message's text, truncated to at most `max_bytes` of UTF-8.
+def shorten_text(message: Message, max_bytes: int, escape: Escape = str) -> str:
+    """Return a message's text, escaped and then truncated to at most `max_bytes` of UTF-8.
 
     The text is cut at a line break if possible, and then ends with the number of omitted lines.
     """
-    if len(message["text"].encode()) <= max_bytes:
-        return message["text"]
-    lines = [part["text"] for part in message["alerts"]]
-    for shown in range(len(lines) - 1, 0, -1):
-        text = "\n".join([*lines[:shown], f"And {len(lines) - shown} more."])
-        if len(text.encode()) <= max_bytes:
-            return text
-    return message["text"].encode()[: max_bytes - 3].decode(errors="ignore") + "…"
+    whole = escape(message["text"])
+    if len(whole.encode()) <= max_bytes:
+        return whole
+    shortened = whole.encode()[: max_bytes - 3].decode(errors="ignore") + "…"
+    lines: list[str] = []
+    for part in message["alerts"][:-1]:
+        lines.append(escape(part["text"]))
+        text = "\n".join([*lines, f"And {len(message['alerts']) - len(lines)} more."])
+        if len(text.encode()) > max_bytes:
+            break
+        shortened = text
+    return shortened
 
 
-def _text_with_link(message: Message, max_bytes: int) -> str:
+def _chat_text(message: Message, escape: Escape, max_bytes: int = MAX_CHAT_BYTES) -> str:
+    """Return the text for a chat service, with the link to the web page on its last line."""
     link = f"\n{message['url']}" if message["url"] else ""
-    return shorten_text(message, max_bytes - len(link.encode())) + link
+    return shorten_text(message, max_bytes - len(link.encode()), escape) + link
 
 
 def _discord(message: Message) -> Body:
     # Without allowed_mentions, a machine called @everyone would ping the whole server.
     return {
-        "content": _text_with_link(message, MAX_DISCORD_BYTES),
+        "content": _chat_text(message, markup.escape_markdown, MAX_DISCORD_BYTES),
         "allowed_mentions": {"parse": []},
     }
 
 
 def _google_chat(message: Message) -> Body:
-    return {"text": _text_with_link(message, MAX_CHAT_BYTES)}  # Google Chat rejects unknown keys
+    return {"text": _chat_text(message, markup.escape_google_chat)}  # it rejects unknown keys
 
 
 def _gotify(message: Message) -> Body:
@@ -74,8 +82,7 @@ def _teams(message: Message) -> Body:
     The generic keys stay, because other Power Automate flows have similar URLs and may read them.
     """
     text = shorten_text(message, MAX_CHAT_BYTES)
-    blocks = [{"type": "TextBlock", "text": message["title"], "weight": "Bolder", "wrap": True}]
-    blocks += [{"type": "TextBlock", "text": line, "wrap": True} for line in text.splitlines()]
+    blocks = [_plain_block(message["title"], "Bolder"), *map(_plain_block, text.splitlines())]
     card: Body = {"type": "AdaptiveCard", "version": "1.2", "body": blocks}
     if message["url"]:
         card["actions"] = [
@@ -91,8 +98,22 @@ def _teams(message: Message) -> Body:
     }
 
 
-def _short_text(message: Message) -> Body:
-    return {**message, "text": shorten_text(message, MAX_CHAT_BYTES)}
+def _plain_block(text: str, weight: str = "Default") -> Body:
+    """Return a paragraph of an Adaptive Card. Unlike a TextBlock, it is not read as Markdown."""
+    run = {"type": "TextRun", "text": text, "weight": weight}
+    return {"type": "RichTextBlock", "inlines": [run]}
+
+
+def _slack(message: Message) -> Body:
+    return {**message, "text": _chat_text(message, markup.escape_slack), "mrkdwn": False}
+
+
+def _mattermost(message: Message) -> Body:
+    return {**message, "text": _chat_text(message, markup.escape_mattermost)}
+
+
+def _telegram(message: Message) -> Body:
+    return {**message, "text": _chat_text(message, markup.escape_mentions)}
 
 
 # Each pattern is matched against the end of the URL's path.
@@ -101,9 +122,9 @@ SERVICES: dict[str, Callable[[Message], Body]] = {
     r"/v1/spaces/[^/]+/messages": _google_chat,
     r"/message": _gotify,
     r"/workflows/[^/]+/triggers/[^/]+/paths/invoke": _teams,
-    r"/services/T\w+/B\w+/\w+": _short_text,  # Slack
-    r"/hooks/[a-z0-9]{26}": _short_text,  # Mattermost
-    r"/bot\d+:[^/]+/sendMessage": _short_text,  # Telegram
+    r"/services/T\w+/B\w+/\w+": _slack,
+    r"/hooks/[a-z0-9]{26}": _mattermost,
+    r"/bot\d+:[^/]+/sendMessage": _telegram,
 }
 
 

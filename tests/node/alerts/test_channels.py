@@ -16,7 +16,8 @@ import pytest
 
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.channel import SubprocessTransport
-from priomon_node.alerts.delivery.send import alertmanager, mail, ntfy, webhook
+from priomon_node.alerts.delivery.providers.mail import mail
+from priomon_node.alerts.delivery.providers.web import alertmanager, ntfy, webhook
 from priomon_node.alerts.message import compose_message, make_test_part
 from priomon_node.settings.channels import Channel
 from tests.support.certificates import Authority
@@ -72,6 +73,37 @@ def test_sender_subprocess_accepts_the_request_format_of_older_agents(hook, argu
             child.stdin.close()
         assert json.loads(child.stdout.readline()) == {"answer": "200 OK thanks"}
     assert hook.bodies == [MESSAGE]
+
+
+def test_older_agents_get_only_the_error_keys_that_they_know(hook):
+    request = {"place": "priomon_node.alerts.send:webhook", "message": MESSAGE}
+    pipe = subprocess.PIPE
+    with subprocess.Popen(
+        [sys.executable, *OLD_SEND_ARGUMENTS], stdin=pipe, stdout=pipe, text=True
+    ) as child:
+        line = json.dumps(request | {"target": f"http://{hook.address}/500"})
+        print(line, file=child.stdin, flush=True)
+        result = json.loads(child.stdout.readline())
+    assert result.keys() == {"error", "seconds", "is_outdated", "is_silent"}
+
+
+def test_sender_does_not_import_from_the_current_folder(hook, tmp_path, monkeypatch):
+    (tmp_path / "json.py").write_text("raise SystemExit('imported from the current folder')")
+    monkeypatch.setattr(sys, "path", [folder for folder in sys.path if folder])
+    monkeypatch.chdir(tmp_path)
+    assert send(f"http://{hook.address}/") == "200 OK thanks"
+
+
+def test_summary_leaves_out_what_the_server_or_program_said(hook):
+    assert send(f"http://{hook.address}/").summary == "200 OK"
+    for line, summary in [
+        (f"http://{hook.address}/301", "127.0.0.1 answered 301 Moved Permanently"),
+        ("command:sh -c 'echo thanks; exit 3'", "sh exited with code 3"),
+        ("builtins:getattr:thanks", "the channel raised TypeError"),
+    ]:
+        with pytest.raises(ChannelError) as caught:
+            send(line)
+        assert caught.value.summary == summary != str(caught.value)
 
 
 def test_ntfy_gets_title_text_and_priority(hook):
@@ -148,6 +180,12 @@ def test_apprise_sends_to_a_known_service_and_rejects_an_unknown_one(hook):
         send("apprise:nosuch://x")
 
 
+@pytest.mark.verify
+def test_apprise_counts_as_sent_if_one_of_its_services_fails(hook):
+    answer = send(f"apprise:json://{hook.address}/500 json://{hook.address}/")
+    assert answer.warning == "Apprise reached only 1 of 2 services"
+
+
 @pytest.mark.parametrize(
     ("status", "reason"),
     [
@@ -200,8 +238,8 @@ def test_custom_channel_function_receives_its_target_and_may_print_to_stdout(tmp
         "    return target + ': ' + message['title']\n"
     )
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setenv("PYTHONPATH", ":".join(sys.path))
-    assert send("pager:page:on-call") == "on-call: web-3 is down"
+    answer = send("pager:page:on-call")
+    assert (answer, answer.summary) == ("on-call: web-3 is down", "sent")
 
 
 SMTP_REPLIES = {
@@ -224,9 +262,24 @@ class SmtpHandler(socketserver.StreamRequestHandler):
                 if not self.server.confirms:
                     self.rfile.readline()  # wait until the client hangs up
                     return
-            self.wfile.write(SMTP_REPLIES.get(command, b"250 ok\r\n"))
+            if command == b"RCPT" and b"<left@" in line:
+                self.wfile.write(b"550 no such user\r\n")
+                continue
+            self.wfile.write(self.server.replies.get(command, b"250 ok\r\n"))
+            if command == b"STAR":
+                self.start_tls()
             if command == b"QUIT":
                 return
+
+    def start_tls(self):
+        self.finish()
+        self.request = self.server.tls.wrap_socket(self.request, server_side=True)
+        self.setup()
+
+    def finish(self):
+        super().finish()
+        if isinstance(self.request, ssl.SSLSocket):
+            self.request.close()
 
 
 class SmtpServer(socketserver.ThreadingTCPServer):
@@ -235,7 +288,14 @@ class SmtpServer(socketserver.ThreadingTCPServer):
     def __init__(self, confirms=True):
         super().__init__(("127.0.0.1", 0), SmtpHandler)
         self.confirms = confirms
+        self.replies = dict(SMTP_REPLIES)
         self.lines = []
+
+    def offer_starttls(self, authority):
+        self.tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        self.tls.load_cert_chain(authority.certificate, authority.key)
+        self.replies[b"EHLO"] = b"250-here\r\n250-STARTTLS\r\n250 AUTH PLAIN\r\n"
+        self.replies[b"STAR"] = b"220 go on\r\n"
 
     @property
     def transcript(self):
@@ -256,6 +316,68 @@ def test_mail_sender_address_has_a_fully_qualified_domain(monkeypatch, user, hos
     with serving(server) as port:
         mail(f"smtp://{user}127.0.0.1:{port}/?to=bob@example.org", MESSAGE)
     assert f"mail FROM:<{sender}>" in server.transcript
+
+
+def test_mail_counts_as_sent_with_a_warning_if_one_recipient_is_refused():
+    server = SmtpServer()
+    with serving(server) as port:
+        answer = send(f"smtp://127.0.0.1:{port}/?to=ann@example.org&to=left@example.org")
+    assert "Subject: web-3 is down\r\n" in server.transcript
+    assert answer.warning == "127.0.0.1 refused to accept mail for left@example.org"
+    assert "550 no such user" in answer
+    assert "no such user" not in answer.summary
+
+
+def test_mail_fails_if_every_recipient_is_refused():
+    with serving(SmtpServer()) as port, pytest.raises(OSError, match="550 no such user") as caught:
+        mail(f"smtp://127.0.0.1:{port}/?to=left@example.org", MESSAGE)
+    assert caught.value.summary == "127.0.0.1 refused to accept mail for left@example.org"
+
+
+def test_mail_counts_as_sent_if_only_the_goodbye_fails():
+    server = SmtpServer()
+    server.replies[b"QUIT"] = b"421 shutting down\r\n"
+    with serving(server) as port:
+        assert "accepted" in mail(f"smtp://127.0.0.1:{port}/?to=ann@example.org", MESSAGE)
+
+
+def test_summary_of_a_mail_error_has_only_the_code_of_the_reply():
+    server = SmtpServer()
+    server.replies[b"MAIL"] = b"554 internal detail\r\n"
+    with serving(server) as port, pytest.raises(OSError, match="554: internal detail") as caught:
+        mail(f"smtp://127.0.0.1:{port}/?to=ann@example.org", MESSAGE)
+    assert caught.value.summary == "127.0.0.1 answered 554"
+
+
+@pytest.mark.parametrize("plus", ["+", "%2B"])
+def test_mail_addresses_may_contain_a_plus(plus):
+    server = SmtpServer()
+    with serving(server) as port:
+        query = f"to=ops{plus}alerts@example.org&from=lab{plus}1@example.org"
+        mail(f"smtp://127.0.0.1:{port}/?{query}", MESSAGE)
+    assert "rcpt TO:<ops+alerts@example.org>" in server.transcript
+    assert "mail FROM:<lab+1@example.org>" in server.transcript
+
+
+def test_local_mail_server_may_have_a_self_signed_certificate(tmp_path):
+    server = SmtpServer()
+    server.offer_starttls(Authority(tmp_path))
+    with serving(server) as port:
+        mail(f"smtp://127.0.0.1:{port}/?to=ann@example.org", MESSAGE)
+    assert "STARTTLS" in server.transcript
+    assert "Subject: web-3 is down\r\n" in server.transcript
+
+
+@pytest.mark.parametrize("authority", ["ann:secret@127.0.0.1", "mail.example.org"])
+def test_certificate_is_verified_for_a_password_or_another_host(tmp_path, monkeypatch, authority):
+    server = SmtpServer()
+    server.offer_starttls(Authority(tmp_path))
+    server.handle_error = lambda *_: None  # the handshake fails on its side too
+    connect = socket.create_connection
+    monkeypatch.setattr(socket, "create_connection", lambda *_: connect(server.server_address))
+    with serving(server), pytest.raises(OSError, match="CERTIFICATE_VERIFY_FAILED"):
+        mail(f"smtp://{authority}/?to=ann@example.org", MESSAGE)
+    assert server.lines[-1] == b"STARTTLS\r\n"
 
 
 class StallingHandler(socketserver.StreamRequestHandler):

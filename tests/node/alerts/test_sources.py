@@ -8,7 +8,7 @@ from priomon_core.cluster.incidents import Incident, Subject
 from priomon_core.description import THIS_RELEASE
 from priomon_core.errors import SettingError
 from priomon_node.alerts import views
-from priomon_node.alerts.delivery.send import _labels
+from priomon_node.alerts.delivery.providers.web import _labels
 from priomon_node.alerts.message import compose_message
 from priomon_node.alerts.silences import Silence, start_silence
 from priomon_node.alerts.sources import Problem

@@ -7,7 +7,9 @@ import pytest
 
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.channel import SubprocessTransport
-from priomon_node.alerts.delivery.send import alertmanager, mail, ntfy, webhook
+from priomon_node.alerts.delivery.providers.mail import mail
+from priomon_node.alerts.delivery.providers.web import alertmanager, ntfy, webhook
+from priomon_node.alerts.delivery.webhooks import body_for
 from priomon_node.measure.custom import MetricSource
 from priomon_node.redaction import redact
 from priomon_node.settings.channels import Channel
@@ -44,7 +46,8 @@ def message_about(count):
 
 
 def card_text(body):
-    return "\n".join(block["text"] for block in body["attachments"][0]["content"]["body"][1:])
+    blocks = body["attachments"][0]["content"]["body"][1:]
+    return "\n".join(run["text"] for block in blocks for run in block["inlines"])
 
 
 @pytest.mark.parametrize(
@@ -75,6 +78,58 @@ def test_webhook_payload_uses_the_format_and_size_limit_of_the_target_service(
     assert len(text.encode()) <= limit
 
 
+SLACK = "https://hooks.example.org/services/T0/B0/abc"
+MATTERMOST = f"https://chat.example.org/hooks/{'a' * 26}"
+TELEGRAM = "https://api.example.org/bot1:abc/sendMessage?chat_id=1"
+GOOGLE_CHAT = "https://chat.example.org/v1/spaces/abc/messages"
+DISCORD = "https://chat.example.org/api/webhooks/1/abc"
+
+
+def chat_text(url, message):
+    body = body_for(url, message)
+    return body["content" if url == DISCORD else "text"]
+
+
+@pytest.mark.parametrize(
+    ("url", "text", "escaped"),
+    [
+        (
+            SLACK,
+            "<!channel> lacks <title> & more",
+            "&lt;!channel&gt; lacks &lt;title&gt; &amp; more",
+        ),
+        (
+            MATTERMOST,
+            "<!channel> <https://a.test|b>",
+            r"&lt;!channel&gt; &lt;https://a.test\|b&gt;",
+        ),
+        (MATTERMOST, "@all getty@tty1", "@\u200ball getty@tty1"),
+        (MATTERMOST, "[fix](https://a.test) *b*", r"\[fix\](https://a.test) \*b\*"),
+        (MATTERMOST, "# my_db: https://a.test/my_db#x", r"\# my\_db: https://a.test/my_db#x"),
+        (MATTERMOST, "https://a.test/[b](c)/@all", "https://a.test/\\[b\\](c)/@\u200ball"),
+        (DISCORD, r"\[fix](https://a.test) <@1>", r"\\\[fix\](https://a.test) \<@1\>"),
+        (GOOGLE_CHAT, "<users/all>", "\u2039users/all\u203a"),
+        (TELEGRAM, "@someone <b>", "@\u200bsomeone <b>"),
+    ],
+)
+def test_chat_services_get_escaped_text_and_a_link(url, text, escaped):
+    message = message_about(1) | {"text": text}
+    assert chat_text(url, message) == f"{escaped}\nhttp://10.0.0.1:7947"
+
+
+@pytest.mark.parametrize("url", [SLACK, MATTERMOST, GOOGLE_CHAT])
+@pytest.mark.parametrize(("count", "repeats"), [(1, 3000), (20, 60)])
+def test_size_limit_applies_to_the_escaped_text(url, count, repeats):
+    message = message_about(count)
+    for alert in message["alerts"]:
+        alert["text"] = "<>" * repeats
+    message["text"] = "\n".join(alert["text"] for alert in message["alerts"])
+    text = chat_text(url, message)
+    assert 3000 < len(text.encode()) <= 4000
+    assert "<" not in text
+    assert text.endswith("\nhttp://10.0.0.1:7947")
+
+
 def test_webhook_url_selects_the_payload_format_and_unknown_urls_get_the_full_message(hook):
     for path in ("/api/webhook/abc", "/api/webhooks/1/abc"):
         send(f"http://{hook.address}{path}", message_about(40))
@@ -93,7 +148,7 @@ def test_alertmanager_gets_a_subject_label_for_file_systems_only(hook):
 def test_mail_has_no_escape_codes(monkeypatch):
     server = MagicMock()
     server.return_value.send_message.return_value = {}
-    monkeypatch.setattr("priomon_node.alerts.delivery.send._SecureSmtpClient", server)
+    monkeypatch.setattr("priomon_node.alerts.delivery.providers.mail._SecureSmtpClient", server)
     mail(
         "smtps://mail.example/?to=a@example.org",
         message_about(1) | {"text": "\x1b[31mred\x1b[0m\x07\nnext", "url": ""},

@@ -1,0 +1,211 @@
+"""The channels that post JSON over HTTP: webhooks, ntfy and Alertmanager."""
+
+from __future__ import annotations
+
+import json
+import ssl
+import time
+from base64 import b64encode
+from datetime import UTC, datetime, timedelta
+from email.utils import parsedate_to_datetime
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection, responses
+from typing import IO, TYPE_CHECKING, Any
+from urllib.error import HTTPError, URLError
+from urllib.parse import unquote, urlsplit
+from urllib.request import HTTPHandler, HTTPRedirectHandler, HTTPSHandler, Request, build_opener
+
+from priomon_core.formatting import format_duration
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.delivery.answer import Answer
+from priomon_node.alerts.delivery.providers import (
+    MAX_ANSWER_LENGTH,
+    TIMEOUT_SECONDS,
+    ProviderError,
+    abort_if_outdated,
+)
+from priomon_node.alerts.delivery.webhooks import body_for, message_level, shorten_text
+from priomon_node.redaction import redact
+
+if TYPE_CHECKING:
+    from priomon_node.alerts.delivery.channel import Message, Part
+
+MAX_RESPONSE_BYTES = 8192
+BUSY_STATUSES = (429, 503)  # these may come with a Retry-After header
+NTFY_URL = "https://ntfy.sh/"
+MAX_NTFY_BYTES = 4000  # ntfy turns a longer message into an attachment
+NTFY_PRIORITIES = {"critical": 5, "warning": 3, "resolved": 2}
+NTFY_TAGS = {"critical": "rotating_light", "warning": "warning", "resolved": "white_check_mark"}
+ALERTMANAGER_TTL = timedelta(minutes=5)  # Alertmanager resolves an alert that is not repeated
+
+
+class _NoRedirectHandler(HTTPRedirectHandler):
+    """A handler that refuses redirects, which would turn the POST into a GET without a body."""
+
+    def redirect_request(
+        self, req: Request, fp: IO[bytes], code: int, msg: str, headers: Any, newurl: str
+    ) -> None:
+        return None
+
+
+class _Connection(HTTPConnection):
+    """An HTTP connection that calls `abort_if_outdated` after connecting."""
+
+    def connect(self) -> None:
+        super().connect()
+        abort_if_outdated()
+
+
+class _SecureConnection(HTTPSConnection):
+    """An HTTPS connection that calls `abort_if_outdated` after connecting."""
+
+    def connect(self) -> None:
+        super().connect()
+        abort_if_outdated()
+
+
+class _CheckingHandler(HTTPHandler, HTTPSHandler):
+    def http_open(self, req: Request) -> HTTPResponse:
+        return self.do_open(_Connection, req)
+
+    def https_open(self, req: Request) -> HTTPResponse:
+        return self.do_open(_SecureConnection, req, context=ssl.create_default_context())
+
+
+def post(url: str, document: Any) -> Answer:
+    """Post a JSON document and return the response. Raises `OSError` or `ChannelError`.
+
+    USER:PASSWORD@ in the URL is sent as basic authentication, and :TOKEN@ as a bearer token.
+    """
+    parts = urlsplit(url)
+    headers = {"Content-Type": "application/json", "User-Agent": "priomon"}
+    if parts.password and not parts.username:
+        headers["Authorization"] = f"Bearer {unquote(parts.password)}"
+    elif parts.username:
+        login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
+        headers["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
+    url_without_login = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+
+    body = json.dumps(document, ensure_ascii=False).encode()
+    opener = build_opener(_NoRedirectHandler, _CheckingHandler)
+    try:
+        request = Request(url_without_login, body, headers)
+        with opener.open(request, timeout=TIMEOUT_SECONDS) as response:
+            return _describe_response(response, url)
+    except HTTPError as error:
+        with error:
+            raise _convert_http_error(error, url) from None
+    except URLError as error:
+        reason = getattr(error.reason, "strerror", None) or str(error.reason)
+        raise ChannelError(f"{parts.hostname}: {reason}", is_silent=True) from None
+    except TimeoutError:
+        # A server that hangs looks the same as a slow one. A duplicate is better than a lost alert.
+        raise ProviderError(
+            f"{parts.hostname} did not confirm the message within {TIMEOUT_SECONDS:g} s, "
+            "and may get it more than once"
+        ) from None
+    except HTTPException as error:
+        summary = f"{parts.hostname} sent an invalid HTTP response"
+        raise ProviderError(f"{summary}: {error}", summary=summary) from None
+
+
+def _convert_http_error(error: HTTPError, url: str) -> ProviderError:
+    host = urlsplit(url).hostname
+    answer = _describe_response(error, url)
+    reason = f"{host} answered {answer}"
+    summary = f"{host} answered {answer.summary}"
+    if "Location" in error.headers:
+        reason += f"; the URL has moved to {redact(error.headers['Location'])}"
+    seconds = 0.0
+    if error.code in BUSY_STATUSES:
+        seconds = _parse_retry_after(error.headers.get("Retry-After", ""))
+    pause = f"; the server asks for a pause of {format_duration(seconds)}" if seconds else ""
+    return ProviderError(reason + pause, seconds, summary=summary + pause)
+
+
+def _describe_response(response: Any, url: str) -> Answer:
+    """Return the status and the start of the body of an HTTP response.
+
+    Secrets are removed before the body is truncated, because a truncated secret would not be
+    recognized.
+    """
+    try:
+        body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
+    except (OSError, HTTPException):
+        body = ""  # the status alone decides whether the message was delivered
+    text = " ".join([str(response.status), response.reason, *body[:MAX_ANSWER_LENGTH].split()])
+    return Answer(text, f"{response.status} {responses.get(response.status, '')}".rstrip())
+
+
+def webhook(url: str, message: Message) -> Answer:
+    """Post a message in the format of the service at `url`, and return the response.
+
+    Raises `OSError`.
+    """
+    return post(url, body_for(url, message))
+
+
+def _parse_retry_after(header: str) -> float:
+    """Return the seconds in a Retry-After header, which may be a date, or 0 if it is invalid."""
+    if header.strip().isdecimal():
+        return float(header)
+    try:
+        return max(parsedate_to_datetime(header).timestamp() - time.time(), 0.0)
+    except ValueError:
+        return 0.0
+
+
+def ntfy(target: str, message: Message) -> Answer:
+    """Publish a message to ntfy. `target` is a topic on ntfy.sh, or a topic's full URL."""
+    url = urlsplit(target if "://" in target else NTFY_URL + target)
+    base_path, _, topic = url.path.rpartition("/")
+    scheme = "http" if url.scheme == "http" else "https"
+    level = message_level(message)
+    body = {
+        "topic": topic,
+        "title": message["title"],
+        "message": shorten_text(message, MAX_NTFY_BYTES),
+        "priority": NTFY_PRIORITIES[level],
+        "tags": [NTFY_TAGS[level]],
+    }
+    if message["url"]:
+        body["click"] = message["url"]
+    answer = post(url._replace(scheme=scheme, path=base_path or "/").geturl(), body)
+    return Answer(answer.partition(" {")[0], answer.summary)  # the JSON repeats the secret topic
+
+
+def alertmanager(target: str, message: Message) -> Answer:
+    """Post a message's alerts to the Alertmanager at the URL `target`.
+
+    Alertmanager identifies an alert by its labels, so a resolution must have the same ones. It
+    resolves a firing alert by itself unless the alert is repeated.
+    """
+    now = datetime.now(UTC)
+    alerts = []
+    for part in message["alerts"]:
+        starts_at = min(datetime.fromtimestamp(part["since_unix_seconds"], UTC), now)
+        ends_at = now + ALERTMANAGER_TTL if part["state"] == "firing" else now
+        alert = {
+            "labels": _labels(part, message["cluster"]),
+            "annotations": {"summary": part["text"]},
+            "startsAt": starts_at.isoformat(),
+            "endsAt": ends_at.isoformat(),
+        }
+        if "url" in part:
+            alert["generatorURL"] = part["url"]
+        alerts.append(alert)
+    return post(f"{target.rstrip('/')}/api/v2/alerts", alerts)
+
+
+def _labels(alert: Part, cluster: str) -> dict[str, str]:
+    labels = {
+        "alertname": alert["rule"],
+        "node": alert["node"],
+        "severity": alert["severity"],
+        "cluster": cluster,
+    }
+    subject = alert.get("subject")
+    if subject and subject["kind"] != "machine":
+        labels["subject"] = subject["name"]
+        if not alert["node"]:  # a subject of the whole cluster
+            del labels["node"]
+    return labels
