@@ -18,6 +18,7 @@ from priomon_core.formatting import escape_mail_header
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.alerts.delivery.providers import TIMEOUT_SECONDS, ProviderError, abort_if_outdated
+from priomon_node.platform.trust import create_verifying_context
 from priomon_node.settings.values import is_loopback
 
 if TYPE_CHECKING:
@@ -91,7 +92,7 @@ def mail(target: str, message: Message) -> Answer:
 def _transmit(email: EmailMessage, host: str, url: SplitResult) -> Refusals:
     """Hand an e-mail to the server in `url`, and return the recipients that it refused."""
     password = unquote(url.password or "")
-    context = ssl.create_default_context()
+    context = create_verifying_context()
     if is_loopback(host) and not password:
         # A local mail server usually has a self-signed certificate, and nothing crosses a network.
         context.check_hostname = False

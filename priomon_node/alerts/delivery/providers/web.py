@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import ssl
 import time
 from base64 import b64encode
 from datetime import UTC, datetime, timedelta
@@ -24,6 +23,7 @@ from priomon_node.alerts.delivery.providers import (
     abort_if_outdated,
 )
 from priomon_node.alerts.delivery.webhooks import body_for, message_level, shorten_text
+from priomon_node.platform.trust import create_verifying_context
 from priomon_node.redaction import redact
 
 if TYPE_CHECKING:
@@ -68,7 +68,7 @@ class _CheckingHandler(HTTPHandler, HTTPSHandler):
         return self.do_open(_Connection, req)
 
     def https_open(self, req: Request) -> HTTPResponse:
-        return self.do_open(_SecureConnection, req, context=ssl.create_default_context())
+        return self.do_open(_SecureConnection, req, context=create_verifying_context())
 
 
 def post(url: str, document: Any) -> Answer:
