@@ -14,6 +14,7 @@ from enum import Enum, auto
 from math import isfinite
 from pathlib import Path
 from typing import Any, Generic, TypeVar
+from zlib import crc32
 
 from priomon_core.errors import PriomonError
 from priomon_node.platform.files import replace_with_retries, set_permission_bits, sync_folder
@@ -38,7 +39,10 @@ class Backup(Enum):
     PREVIOUS = auto()
     """The file as it was before the last save. This needs no additional write."""
     MIRROR = auto()
-    """The same as the file, for data that rarely changes and may exist nowhere else."""
+    """The same as the file, for data that rarely changes and may exist nowhere else.
+
+    Both copies have a checksum, so that a damaged one is never copied over the intact one.
+    """
 
 
 @dataclass(frozen=True)
@@ -74,6 +78,10 @@ class Stored(Generic[Content]):
                     f"a later release of PrioMon wrote the file in format version {version}, "
                     f"and this release reads up to version {newest}"
                 )
+            if self.backup is Backup.MIRROR:
+                checksum = content.pop("checksum", None)  # releases before 0.4.0 wrote none
+                if checksum not in (None, _checksum(content)):
+                    raise ValueError("the content does not match its checksum")
             for migrate in self.migrations[version:]:
                 content = migrate(content)
             return self.parse(content)
@@ -82,9 +90,15 @@ class Stored(Generic[Content]):
 
     def write(self, content: Any) -> str:
         """Return the text of a file with this content, in the newest version."""
+        if self.backup is Backup.MIRROR:
+            content = content | {"checksum": _checksum(content)}
         if self.migrations:
             content = {"version": len(self.migrations)} | content
         return json.dumps(content) + "\n"
+
+
+def _checksum(content: Any) -> int:
+    return crc32(json.dumps(content).encode())
 
 
 def _parse_finite(text: str) -> float:

@@ -298,6 +298,16 @@ def test_damaged_store_is_restored_from_its_backup_and_reported_until_it_is_dele
     asyncio.run(scenario())
 
 
+def test_changed_character_in_the_configuration_is_detected(memory: Remembering) -> None:
+    stored, entry = STORES["config"], ("silence db-1", "upgrade", 1, 1, 60, 0)
+    asyncio.run(memory.state().write(stored, {"unix_seconds": 1.5, "entries": [entry]}))
+    assert memory.folder is not None
+    file = memory.folder / stored.name
+    file.write_text(file.read_text().replace("db-1", "db-*"))
+    assert asyncio.run(memory.state().read(stored)) == (1.5, [entry])
+    assert memory.warnings == ["the content does not match its checksum"]
+
+
 def test_store_that_cannot_be_read_is_left_alone_and_loaded_later(
     memory: Remembering, monkeypatch: pytest.MonkeyPatch
 ) -> None:
