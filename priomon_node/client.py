@@ -110,11 +110,11 @@ class Client:
         method: str,
         path: str,
         field: str,
-        document: Json | None = None,
+        document: Json | bytes | None = None,
         timeout: float | None = None,
         max_bytes: int | None = None,
     ) -> Json:
-        """Send a request with the JSON body `document`, and return the JSON object in the response.
+        """Send a request with a JSON or raw body, and return the JSON object in the response.
 
         A response that lacks the key `field` or is longer than `max_bytes` is assumed to come from
         a server other than a PrioMon agent.
@@ -160,7 +160,7 @@ class Client:
 
     @contextmanager
     def _open(
-        self, method: str, path: str, timeout: float, document: Json | None = None
+        self, method: str, path: str, timeout: float, document: Json | bytes | None = None
     ) -> Iterator[HTTPResponse]:
         connection = self._connection
         if time.monotonic() - self._last_response_at > KEEP_ALIVE_SECONDS:
@@ -172,7 +172,7 @@ class Client:
             connection.request(
                 method,
                 self._path + path,
-                None if document is None else json.dumps(document),
+                json.dumps(document) if isinstance(document, dict) else document,
                 self._headers,
             )
             response = connection.getresponse()

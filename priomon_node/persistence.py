@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
@@ -10,7 +11,9 @@ from priomon_core.compat.notes import MAX_NOTES, note_error
 from priomon_core.compat.notes_bridge import store_for, to_note
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
+from priomon_core.shared.entry import Entry
 from priomon_core.shared.store import Store
+from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN
 from priomon_node.agent import Agent
 from priomon_node.state import (
     GENERATION,
@@ -28,9 +31,9 @@ from priomon_node.state import (
 
 # If the membership does not change, the members' "last seen" times are saved this often.
 MEMBERS_REFRESH_SECONDS = 300
-# The status store is saved only this often: in a large cluster it changes constantly, and peers can
-# supply it after a restart.
-STATUS_SAVE_SECONDS = 300
+# The status store and past runs of jobs are saved only this often: they are large, may change
+# constantly, and peers can supply them after a restart.
+THROTTLED_SAVE_SECONDS = 300
 # An unchanged store is saved this often, so that its file shows how long the agent was down.
 STORE_REFRESH_SECONDS = 24 * 3600
 # A smaller change of the wall clock, relative to the agent's clock, does not count as a step.
@@ -89,31 +92,62 @@ def agent_files(agent: Agent) -> list[SavedFile]:
         SavedFile(GENERATION, lambda: agent.identity.generation),
         SavedFile(PEERS, lambda: encode_peers(agent.peers.known)),
         *[store_file(agent, store) for store in agent.node.stores.persistent],
+        runs_file(agent),
         SavedFile(MEMBERS, members_content, members_marker),
     ]
 
 
 def store_file(agent: Agent, store: Store) -> SavedFile:
     """Return the state file for one of the agent's shared stores."""
-    saved_changes = -1
-    saved_interval = -1.0
+    stores = agent.node.stores
 
     def content() -> dict[str, object]:
-        return {"unix_seconds": time.time(), "entries": store.dump(agent.now_ns())}
+        entries = store.dump(agent.now_ns())
+        if store is stores.pings:
+            entries = list(filter(_is_current_ping, entries))
+        return {"unix_seconds": time.time(), "entries": entries}
 
     def marker() -> object:
         return store.changes, time.time() // STORE_REFRESH_SECONDS
 
-    def throttled_marker() -> object:
+    is_status = store is stores.status.table
+    return SavedFile(STORES[store.name], content, _throttled_marker(store) if is_status else marker)
+
+
+def runs_file(agent: Agent) -> SavedFile:
+    """Return the state file for the past runs of jobs.
+
+    They belong to the ping store, but are too many to be written again after every ping.
+    """
+    store = agent.node.stores.pings
+
+    def content() -> dict[str, object]:
+        return {"unix_seconds": time.time(), "entries": store.find(CLOSED_RUN, agent.now_ns())}
+
+    return SavedFile(STORES["runs"], content, _throttled_marker(store))
+
+
+def _is_current_ping(entry: Entry) -> bool:
+    """Return whether an entry of the ping store must be saved without waiting for `runs_file`."""
+    if entry.key.startswith(CLOSED_RUN):
+        return bool(entry.text) and entry.age < 2 * THROTTLED_SAVE_SECONDS
+    return bool(entry.text) or not entry.key.startswith(OPEN_RUN)
+
+
+def _throttled_marker(store: Store) -> Callable[[], object]:
+    """Return a change marker that follows a store once per `THROTTLED_SAVE_SECONDS`."""
+    saved_changes = -1
+    saved_interval = -1.0
+
+    def marker() -> object:
         nonlocal saved_changes, saved_interval
-        interval = time.time() // STATUS_SAVE_SECONDS
+        interval = time.time() // THROTTLED_SAVE_SECONDS
         if interval != saved_interval:
             saved_changes = store.changes
             saved_interval = interval
         return saved_changes
 
-    is_status = store is agent.node.stores.status.table
-    return SavedFile(STORES[store.name], content, throttled_marker if is_status else marker)
+    return marker
 
 
 async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonitor:
@@ -131,6 +165,8 @@ async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonito
         downtimes[store] = int(time.time() - file.unix_seconds)
         stores.restore({store.name: file.entries}, agent.now_ns(), max(0, downtimes[store]))
 
+    # The runs come first, so that the downtime of the ping store is that of its own, newer file.
+    await state.load(STORES["runs"], partial(restore, stores.pings))
     for store in stores.persistent:
         await state.load(STORES[store.name], partial(restore, store))
     if (notes := await state.read(NOTES)) is not None:

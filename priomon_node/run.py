@@ -36,6 +36,8 @@ from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
+from priomon_node.heartbeats.output import OUTPUT_FILE
+from priomon_node.heartbeats.output_exchange import OutputExchange
 from priomon_node.heartbeats.service import HeartbeatService
 from priomon_node.inspection.host import Host
 from priomon_node.inventory.publisher import HEALTH_FILE
@@ -292,6 +294,10 @@ class Program:
             HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
         )
         self.checks.row_sources.append(self.heartbeats.rows)
+        self.heartbeats.outputs.restore(await self.state.read(OUTPUT_FILE))
+        self.job_output = OutputExchange(
+            self.heartbeats, agent, lambda: self.keyring, self.peer_client
+        )
         self.shared_state = SharedState(agent, self.state)
         self.shared_state.encrypted += [
             self.shared.entries,
@@ -417,6 +423,7 @@ class Program:
             "shared alerting": self.shared.poll,
             "shared checks": self.checks.poll,
             "heartbeats": self.heartbeats.poll,
+            "job output": self.job_output.poll,
             "uptime": self.check_recorder.poll,
             "own address": self.address_tracker.poll,
         }
@@ -431,6 +438,7 @@ class Program:
             self.data_usage.saved_file,
             self.alerting.state_file,
             self.checks.uptime.saved_file,
+            self.heartbeats.outputs.saved_file,
             self.inventory.health.state_file,
             SavedFile(DISKS, lambda: {"disks": self.samples.machine.storage.expected}),
         ]

@@ -6,10 +6,12 @@
     members.json      the machines that belong to the cluster, whether they are running or not
     store-NAME.json   a copy of each shared store, such as config, members or incidents
     data-keys.json    the keys that decrypt the secret entries of the configuration
+    store-runs.json   the part of the ping store that lists past runs of jobs
     notes.json        the shared state of releases before 0.3.0; kept current if it exists
     data.json         how much of the data budget has been used this month
     alerts.json       pending and firing alerts, and notifications that still have to be retried
     uptime.json       how long each check was up and down, by day and for the last 24 hours
+    job-output.json   the end of the output of failed jobs
     disks.json        mount points, so that a disk that is missing after a reboot is noticed
     health.json       which units had failed at first sight, and the health collectors' counters
 
@@ -453,7 +455,7 @@ STORES = {
         durable=name != "status",
         backup=Backup.MIRROR if name in ("config", "members") else Backup.PREVIOUS,
     )
-    for name in ("config", "incidents", "members", "custom", "status", "pings")
+    for name in ("config", "incidents", "members", "custom", "status", "pings", "runs")
 }
 # This file is in the configuration directory, next to the key; see default_paths.py.
 CLUSTER = Stored("cluster.json", _parse_cluster, (unchanged,))

@@ -22,6 +22,7 @@ from priomon_core.strategy import Outbox, Peer, Receiver
 
 MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store
 SILENCE_PREFIX = "silence "  # of keys in the configuration store
+OPEN_RUN, CLOSED_RUN = "open ", "run "  # the prefixes of the keys of runs in the ping store
 # After a longer downtime, saved open incidents are not restored. This is how long the cluster
 # remembers that an incident was resolved.
 MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
@@ -115,7 +116,7 @@ class CustomStore(Store):
 
 
 class PingStore(Store):
-    """The latest pings of scheduled jobs, at most three entries for each heartbeat."""
+    """The latest pings and runs of scheduled jobs."""
 
     name = "pings"
     quota = 4096

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from datetime import datetime
 from urllib.parse import quote, urlsplit
 
 import click
@@ -15,12 +15,13 @@ from priomon_node.cli import examples
 from priomon_node.cli.alerts import DefaultListGroup
 from priomon_node.cli.common import agent_options, format_columns, print_result
 from priomon_node.cli.heartbeat_run import run
+from priomon_node.cli.heartbeat_setup import describe_setup
+from priomon_node.client import Client, ClientError, Json
+from priomon_node.heartbeats.schedule import strip_command
 from priomon_node.settings.values import is_loopback
 
-if TYPE_CHECKING:
-    from priomon_node.client import Client, Json
-
 ADD_TIMEOUT_SECONDS = 40.0  # the agent may wait for `SYNC_TIMEOUT_SECONDS` before it answers
+OUTPUT_TIMEOUT_SECONDS = 15.0  # the agent may have to ask another
 NO_HEARTBEATS = "There are no heartbeats. Add one with `priomon heartbeat add NAME --every 1d`."
 
 
@@ -30,6 +31,7 @@ NO_HEARTBEATS = "There are no heartbeats. Add one with `priomon heartbeat add NA
     epilog=examples(
         "priomon heartbeat add backup --cron '0 3 * * *'",
         "priomon heartbeat run backup -- restic backup /srv",
+        "priomon heartbeat show backup",
         "priomon heartbeat",
     ),
 )
@@ -63,36 +65,70 @@ def heartbeat() -> None:
         "[default: a tenth of the interval, from 1m to 1h]"
     ),
 )
+@click.option(
+    "--notify-output",
+    is_flag=True,
+    help="Put the last lines of a failed run's output in its alert, where all users can read them.",
+)
 @agent_options
-def add(agent: Client, as_json: bool, **fields: str | None) -> None:
+def add(agent: Client, name: str, notify_output: bool, as_json: bool, **fields: str | None) -> None:
     """Add a heartbeat, and print the URL that its job pings.
 
-    If NAME exists, this changes its schedule and grace period. The URL stays the same.
+    If NAME exists, this replaces all of these settings. The URL stays the same.
     """
     if (fields["every"] is None) == (fields["cron"] is None):
         raise click.UsageError(
             "the job's schedule is required; give either --every or --cron, but not both"
         )
-    if fields["cron"] is not None and fields["timezone"] is None:
-        fields["timezone"] = _local_timezone()
-    response = agent.request("POST", "/v1/heartbeats", "heartbeat", fields, ADD_TIMEOUT_SECONDS)
+    if fields["cron"] is not None:
+        fields["cron"] = strip_command(fields["cron"])  # which may contain a password
+        fields["timezone"] = fields["timezone"] or _local_timezone()
+    body = {"name": name, "notify_output": notify_output or None, **fields}
+    response = agent.request("POST", "/v1/heartbeats", "heartbeat", body, ADD_TIMEOUT_SECONDS)
     added = _with_url(agent, response["heartbeat"])
-    name, url = added["name"], added["ping_url"]
-    summary = f"{'Added' if response['is_new'] else 'Updated'} {name}: {added['schedule']}"
-    summary += f", with a grace period of {format_exact_duration(added['grace_seconds'])}."
-    lines = [
-        summary,
-        _describe_next_ping(added),
-        "",
-        "Start the job with",
-        f"  priomon heartbeat run {name} -- COMMAND",
-        "or let it request this URL when it has succeeded:",
-        f"  curl -fsS -m 10 --retry 5 -o /dev/null {url}",
-        "Append /start, /fail or /EXIT_CODE to report more. Every agent accepts this path.",
-    ]
-    if is_loopback(urlsplit(url).hostname or ""):
-        lines.append("This agent listens only on loopback, so other machines need another agent.")
-    print_result(as_json, added, "\n".join(lines))
+    summary = f"{'Added' if response['is_new'] else 'Updated'} {name}: {_describe_schedule(added)}"
+    setup = describe_setup(
+        added["ping_url"],
+        added["ping_path"],
+        response.get("fallbacks", []),  # release 0.3.0 names none
+        fields["cron"],
+        agent.ca_file,
+    )
+    print_result(as_json, added, "\n".join([summary, _describe_next_ping(added), "", *setup]))
+
+
+@heartbeat.command(epilog=examples("priomon heartbeat show backup"))
+@click.argument("name")
+@click.option(
+    "--run",
+    "run_id",
+    metavar="ID",
+    help="The run whose output to print.  [default: the latest one, if it failed]",
+)
+@agent_options
+def show(agent: Client, name: str, run_id: str | None, as_json: bool) -> None:
+    """Show a job's last runs, and the output of a failed one. Output needs admin rights."""
+    response = agent.request("GET", f"{_path(name)}/runs", "runs")
+    entry, runs = _with_url(agent, response["heartbeat"]), response["runs"]
+    state = ": ".join(filter(None, (entry["state"], entry["reason"])))
+    lines = [f"{name} is {state}", f"Schedule: {_describe_schedule(entry)}", ""]
+    rows = [("time", "result", "duration", "machine", "output"), *map(_run_row, runs)]
+    lines.append(format_columns(rows) if runs else "No run has reported yet.")
+
+    latest = next((run for run in runs if run["ended"] is not None), None)
+    shown = run_id or (latest["id"] if latest and latest["has_output"] else None)
+    output = None
+    if shown is not None:
+        path = f"{_path(name)}/runs/{quote(shown, safe='')}/output"
+        try:
+            output = agent.request("GET", path, "output", timeout=OUTPUT_TIMEOUT_SECONDS)["output"]
+            lines += ["", f"The output of run {shown} ends with:"]
+            lines += [f"  {line}" for line in output]
+        except ClientError as error:
+            if run_id is not None:
+                raise
+            lines += ["", f"Cannot show the output of the last run: {error}."]
+    print_result(as_json, {"heartbeat": entry, "runs": runs, "output": output}, "\n".join(lines))
 
 
 @heartbeat.command("list", epilog=examples("priomon heartbeat list --urls"))
@@ -167,6 +203,21 @@ def _row(entry: Json) -> Sequence[str]:
     grace = format_exact_duration(entry["grace_seconds"])
     due = _format_due(entry).removeprefix("due ")
     return entry["name"], entry["state"], entry["schedule"], grace, due, entry["reason"]
+
+
+def _run_row(run: Json) -> Sequence[str]:
+    when = datetime.fromtimestamp(run["started"] or run["ended"])
+    result = run["result"]
+    if run["exit_code"] is not None:
+        result += f" with exit code {run['exit_code']}"
+    duration = "-" if run["duration_seconds"] is None else format_duration(run["duration_seconds"])
+    output = f"--run {run['id']}" if run["has_output"] else ""
+    return f"{when:%Y-%m-%d %H:%M:%S}", result, duration, run["machine"] or "-", output
+
+
+def _describe_schedule(entry: Json) -> str:
+    grace = format_exact_duration(entry["grace_seconds"])
+    return f"{entry['schedule']}, with a grace period of {grace}."
 
 
 def _describe_next_ping(entry: Json) -> str:

@@ -13,17 +13,22 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from types import FrameType
+from typing import NamedTuple
 from urllib.parse import quote
+from uuid import uuid4
 
 import click
 
+from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
 from priomon_node.cli.common import connection_options, open_client
+from priomon_node.cli.output_capture import OutputCapture
 from priomon_node.client import Client, ClientError
+from priomon_node.default_paths import local_agent_url
 from priomon_node.platform import IS_WINDOWS
 
 START_TIMEOUT_SECONDS = 2.0  # short, because the job waits
@@ -35,8 +40,25 @@ MAX_EXIT_CODE = 255  # that a ping can report; Windows has larger ones
 FORWARDED_SIGNALS = ("SIGTERM", "SIGHUP", "SIGUSR1", "SIGUSR2")
 TERMINAL_SIGNALS = ("SIGINT", "SIGQUIT", "SIGBREAK")  # a terminal sends these to the job too
 PING_URL = re.compile(r"(?P<agent>https?://.+)(?P<path>/ping/\w+)/?")
+FLAGS = ("--capture-output", "--help")  # all other options take a value
 
-SendPing = Callable[[str, str, float], None]  # takes an agent's URL, an event and a timeout
+
+class Ping(NamedTuple):
+    """A report about a run."""
+
+    event: str
+    run_id: str
+    seconds: float | None = None
+    output: bytes = b""
+
+    @property
+    def query(self) -> str:
+        """The query string that gives the run's ID and duration."""
+        duration = "" if self.seconds is None else f"&ping={self.seconds * 1000:.0f}"
+        return f"?rid={self.run_id}{duration}"
+
+
+SendPing = Callable[[str, Ping, float], None]  # takes an agent's URL, a ping and a timeout
 
 
 class JobCommand(click.Command):
@@ -53,7 +75,7 @@ class JobCommand(click.Command):
                     arguments = [*before, "", "--", *after]
                 break
             if word.startswith("-"):
-                index += 1 if "=" in word else 2  # every option but --help takes a value
+                index += 1 if "=" in word or word in FLAGS else 2
             elif has_name:
                 arguments = [*before, "--", word, *after]
                 break
@@ -68,7 +90,7 @@ class JobCommand(click.Command):
     epilog=examples(
         "priomon heartbeat run backup -- restic backup /srv",
         "priomon heartbeat run backup --fallback http://nas:7947 -- ./backup.sh",
-        'priomon heartbeat run "$PING_URL" -- ./backup.sh',
+        'priomon heartbeat run "$PING_URL" --capture-output -- ./backup.sh',
     ),
 )
 @click.argument("name")
@@ -80,11 +102,17 @@ class JobCommand(click.Command):
     metavar="URL",
     help="Another agent to report to if the first one fails. Can be repeated.",
 )
+@click.option(
+    "--capture-output",
+    is_flag=True,
+    help="If the job fails, report the last 4 kB of its output too. Only admins can read them.",
+)
 @connection_options
 def run(
     name: str,
     command: Sequence[str],
     fallbacks: Sequence[str],
+    capture_output: bool,
     url: str,
     token_file: Path | None,
     key_file: Path | None,
@@ -92,73 +120,97 @@ def run(
 ) -> None:
     """Run a job, and report its start and its exit code.
 
-    NAME is the heartbeat's name, which needs admin rights, or its ping URL, which needs none. The
-    job runs even if no agent answers, and its exit code becomes that of this command.
+    NAME is the heartbeat's name, which needs admin rights, or its ping URL, which needs none. If
+    the agent in that URL does not answer, the fallbacks and this machine's agent are tried. The job
+    runs even if no agent answers, and its exit code becomes that of this command.
     """
     send: SendPing
     if match := PING_URL.fullmatch(name):
         from priomon_node.cli.run import hide_from_process_list
 
         hide_from_process_list(name)
-        url = match["agent"]
+        agents = [match["agent"], *fallbacks]
+        with suppress(PriomonError):  # the environment may name an invalid address
+            agents.append(url or local_agent_url(os.environ))
         send = partial(_ping_by_token, match["path"], ca_file)
     else:
+        agents = [url, *fallbacks]
         connect = partial(open_client, token_file=token_file, key_file=key_file, ca_file=ca_file)
         send = partial(_ping_by_name, name, connect)
-    agents = [url, *fallbacks]
-    _report(send, agents, "start", START_TIMEOUT_SECONDS)  # if this fails, only the end matters
-    exit_code = _run_job(command)
+    reporter, run_id = Reporter(send, agents), str(uuid4())
+    reporter.report(Ping("start", run_id), START_TIMEOUT_SECONDS)  # only the end must arrive
+    capture = OutputCapture() if capture_output else None
+    started = time.monotonic()
+    exit_code = _run_job(command, capture)
+    seconds = time.monotonic() - started
     event = str(exit_code if exit_code <= MAX_EXIT_CODE else "fail")
-    problem = _report(send, agents, event, END_TIMEOUT_SECONDS)
-    for seconds in END_RETRY_SECONDS:
-        if problem is not None:
-            time.sleep(seconds)
-            problem = _report(send, agents, event, END_TIMEOUT_SECONDS)
-    if problem is not None:
+    output = capture.tail() if capture is not None and exit_code else b""
+    if problem := reporter.report_end(Ping(event, run_id, seconds, output)):
         click.echo(
             f"priomon: no agent confirmed receiving the job's exit code: {problem}", err=True
         )
+    if capture is not None:
+        capture.wait()
     sys.exit(exit_code)
 
 
-def _report(send: SendPing, agents: Sequence[str], event: str, timeout: float) -> str | None:
-    """Send `event` to each agent in turn until one accepts it.
+class Reporter:
+    """Sends each ping to the first of several agents that accepts it."""
 
-    Return None on success, or the agents' error messages if all of them failed.
-    """
-    problems = []
-    for url in agents:
-        try:
-            send(url, event, timeout)
-        except Exception as error:  # whatever it is, the job must run and keep its exit code
-            problems.append(str(error))
-        else:
-            return None
-    return "; ".join(dict.fromkeys(problems))
+    def __init__(self, send: SendPing, urls: Sequence[str]) -> None:
+        self._send = send
+        self._urls = list(dict.fromkeys(urls))
+
+    def report(self, ping: Ping, timeout: float) -> str | None:
+        """Try each agent once. Return None on success, or else the agents' error messages."""
+        problems = []
+        for url in self._urls:
+            try:
+                self._send(url, ping, timeout)
+            except Exception as error:  # whatever it is, the job must run and keep its exit code
+                problems.append(str(error))
+            else:
+                self._urls.remove(url)
+                self._urls.insert(0, url)  # the next ping need not wait for a dead agent
+                return None
+        return "; ".join(dict.fromkeys(problems))
+
+    def report_end(self, ping: Ping) -> str | None:
+        """Like `report`, but retry. The last attempt omits the output, in case it is too long."""
+        problem = self.report(ping, END_TIMEOUT_SECONDS)
+        for attempt, seconds in enumerate(END_RETRY_SECONDS, start=1):
+            if problem is None:
+                break
+            time.sleep(seconds)
+            if attempt == len(END_RETRY_SECONDS):
+                ping = ping._replace(output=b"")
+            problem = self.report(ping, END_TIMEOUT_SECONDS)
+        return problem
 
 
 def _ping_by_name(
-    name: str, connect: Callable[[str], Client], url: str, event: str, timeout: float
+    name: str, connect: Callable[[str], Client], url: str, ping: Ping, timeout: float
 ) -> None:
     if not name or "/" in name:  # do not send or print it, because it may contain a token
         raise ClientError("expected a heartbeat's name, or a URL that ends in /ping/TOKEN")
-    path = f"/v1/heartbeats/{quote(name, safe='')}/ping"
+    path = f"/v1/heartbeats/{quote(name, safe='')}/ping{ping.query}"
+    body = {"event": ping.event, "output": ping.output.decode(errors="replace")}
     with closing(connect(url)) as client:
-        client.request("POST", path, "ok", {"event": event}, timeout)
+        client.request("POST", path, "ok", body, timeout)
 
 
-def _ping_by_token(path: str, ca_file: Path | None, url: str, event: str, timeout: float) -> None:
+def _ping_by_token(path: str, ca_file: Path | None, url: str, ping: Ping, timeout: float) -> None:
     url = url.rstrip("/").removesuffix(path)  # a fallback may be a whole ping URL
     try:
         if not url.startswith(("http://", "https://")):
             raise ClientError(f"--fallback {url}: expected something like http://nas:7947")
         with closing(Client(url, ca_file=ca_file)) as client:
-            client.request("POST", f"{path}/{event}", "ok", timeout=timeout)
+            client.request("POST", f"{path}/{ping.event}{ping.query}", "ok", ping.output, timeout)
     except ClientError as error:  # cron mails the message, so it must not contain the token
         raise ClientError(str(error).replace(path, "/ping/***")) from None
 
 
-def _run_job(command: Sequence[str]) -> int:
+def _run_job(command: Sequence[str], capture: OutputCapture | None) -> int:
     """Run a command with this process's input and output, and return its exit code."""
     process: subprocess.Popen[bytes] | None = None
     unsent: list[int] = []  # the signals that arrive while the job is starting
@@ -171,26 +223,35 @@ def _run_job(command: Sequence[str]) -> int:
 
     with _handling_signals(on_signal):
         try:
-            process = _start_job(command)
+            process = _start_job(command, None if capture is None else subprocess.PIPE)
         except OSError as error:
-            click.echo(f"priomon: cannot run {command[0]}: {error.strerror}", err=True)
+            message = f"priomon: cannot run {command[0]}: {error.strerror}"
+            click.echo(message, err=True)
+            if capture is not None:
+                capture.add(message.encode(errors="replace"))
             return NOT_FOUND if isinstance(error, FileNotFoundError) else CANNOT_EXECUTE
+        if capture is not None:
+            capture.start(process)
         for number in unsent:
             on_signal(number, None)
         code = process.wait()
     return code if code >= 0 else SIGNAL_BASE - code
 
 
-def _start_job(command: Sequence[str]) -> subprocess.Popen[bytes]:
+def _start_job(command: Sequence[str], output: int | None) -> subprocess.Popen[bytes]:
     """Start a command as a shell would. Raises `OSError`."""
-    try:
+
+    def start(arguments: Sequence[str]) -> subprocess.Popen[bytes]:
         # Keep inherited descriptors open, such as a lock that the caller holds for the job.
-        return subprocess.Popen(command, close_fds=False)
+        return subprocess.Popen(arguments, stdout=output, stderr=output, close_fds=False)
+
+    try:
+        return start(command)
     except OSError as error:
         if error.errno != errno.ENOEXEC or IS_WINDOWS:
             raise
     # A script without a #! line works in a crontab, because the shell then interprets it.
-    return subprocess.Popen(["/bin/sh", "-c", 'exec "$@"', "sh", *command], close_fds=False)
+    return start(["/bin/sh", "-c", 'exec "$@"', "sh", *command])
 
 
 def _is_in_foreground() -> bool:

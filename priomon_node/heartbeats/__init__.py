@@ -1,9 +1,14 @@
 """Heartbeats: scheduled jobs ping any agent, and a job that fails or is late raises an alert.
 
-definitions    a heartbeat's name, token and schedule
-schedule       when the next ping is due
-pings          the latest pings of each job, replicated to all agents
-status         a job's state, as a pure function of the above
-alerts         the alert source
-service        adds and removes heartbeats, and accepts pings
+definitions      a heartbeat's name, token and schedule
+schedule         when the next ping is due
+timezones        the time zone of a cron schedule
+runs             matches the end of each run to its start
+pings            the pings and runs of each job, replicated to all agents
+compat           the pings of release 0.3.0
+status           a job's state, as a pure function of the above
+output           the output of failed runs, which stays on the agent that received it
+alerts           the alert source
+service          adds and removes heartbeats, and accepts pings
+output_exchange  fetches output from other agents
 """

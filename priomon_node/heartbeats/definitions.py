@@ -32,7 +32,7 @@ DEFAULT_GRACE_SHARE = 0.1
 MIN_DEFAULT_GRACE_SECONDS = 60
 MAX_DEFAULT_GRACE_SECONDS = 3600
 SYNC_TIMEOUT_SECONDS = 30  # how long adding a heartbeat waits for the agent to be in sync
-REQUEST_KEYS = ("name", "every", "cron", "timezone", "grace")
+REQUEST_KEYS = ("name", "every", "cron", "timezone", "grace", "notify_output")
 
 
 @dataclass(frozen=True)
@@ -45,6 +45,8 @@ class Heartbeat:
     token: str = field(repr=False)
     """The secret in the ping URL. It is random, so it does not depend on the cluster's key."""
     paused: bool = False
+    notify_output: bool = False
+    """Whether the alert about a failed run includes the end of its output."""
 
     @cached_property
     def id(self) -> str:
@@ -54,6 +56,8 @@ class Heartbeat:
     def to_stored(self) -> dict[str, Any]:
         """Return the fields for the configuration store, including the token."""
         fields = {"grace": self.grace_seconds, "token": self.token, "paused": self.paused}
+        if self.notify_output:
+            fields["notify_output"] = True
         if isinstance(self.schedule, Interval):
             return {"every": self.schedule.seconds, **fields}
         return {"cron": self.schedule.expression, "timezone": self.schedule.timezone, **fields}
@@ -67,7 +71,8 @@ class Heartbeat:
         else:
             schedule = Cron(str(fields["cron"]), str(fields["timezone"]))
         grace = float(fields["grace"])
-        return cls(name, schedule, grace, str(fields["token"]), bool(fields["paused"]))
+        token, paused = str(fields["token"]), bool(fields["paused"])
+        return cls(name, schedule, grace, token, paused, bool(fields.get("notify_output")))
 
 
 def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
@@ -87,7 +92,11 @@ def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
     else:
         grace = round(DEFAULT_GRACE_SHARE * interval)
         grace = min(max(grace, MIN_DEFAULT_GRACE_SECONDS), MAX_DEFAULT_GRACE_SECONDS)
-    return Heartbeat(name, schedule, grace, secrets.token_hex(TOKEN_BYTES))
+    notify_output = fields.get("notify_output") or False
+    if not isinstance(notify_output, bool):
+        raise SettingError("notify_output: expected true or false")
+    token = secrets.token_hex(TOKEN_BYTES)
+    return Heartbeat(name, schedule, grace, token, notify_output=notify_output)
 
 
 def _parse_schedule(given: Mapping[str, str]) -> Schedule:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -16,9 +17,11 @@ from priomon_node.alerts.sources import WARM_UP_NS
 from priomon_node.checks.views import CheckView, check_view
 from priomon_node.encrypted_table import EncryptedTable
 from priomon_node.heartbeats.definitions import KIND, MAX_HEARTBEATS, Heartbeat, parse_heartbeat
-from priomon_node.heartbeats.pings import PingLog, Pings
+from priomon_node.heartbeats.output import OutputStore, clean_output
+from priomon_node.heartbeats.pings import PingDetails, PingLog, Pings, run_limit
+from priomon_node.heartbeats.runs import ANONYMOUS, Run, client_run_id
 from priomon_node.heartbeats.schedule import typical_interval
-from priomon_node.heartbeats.status import JobStatus, job_status
+from priomon_node.heartbeats.status import JobStatus, describe_failure, job_status
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import suggest_name
 
@@ -28,6 +31,7 @@ PING_INTERVAL_SECONDS = 3  # after a burst
 # A heartbeat that has had no entry in the ping store for this long has lost them.
 LOST_PINGS_NS = 180 * SECOND
 POLL_INTERVAL_NS = 10 * SECOND  # for finding such heartbeats
+NO_DETAILS = PingDetails()
 
 
 class UnknownHeartbeatError(SettingError):
@@ -53,6 +57,7 @@ class HeartbeatService:
         self._table = EncryptedTable(agent, keyring, KIND, Heartbeat.from_stored, MAX_HEARTBEATS)
         self.entries = self._table.entries
         self._log = PingLog(agent.node.stores.pings)
+        self.outputs = OutputStore()
         self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
         self._without_pings_since: dict[str, int] = {}  # ns, by id
         self._poll_at = 0
@@ -142,7 +147,7 @@ class HeartbeatService:
             return
         if not paused:
             now = self._agent.now_ns()
-            self._log.clear_problems(heartbeat.id, now)
+            self._log.clear_problems(heartbeat.id, heartbeat.grace_seconds, now)
             self._log.reset(heartbeat.id, now)
         self._table.put(name, replace(heartbeat, paused=paused).to_stored())
 
@@ -171,7 +176,7 @@ class HeartbeatService:
 
     # Pings
 
-    def ping(self, heartbeat: Heartbeat, event: str) -> None:
+    def ping(self, heartbeat: Heartbeat, event: str, details: PingDetails = NO_DETAILS) -> None:
         """Record a job's start, success or failure, and send that event to peers.
 
         `event` is a result of `parse_event`. Raises `TooManyPingsError`.
@@ -186,12 +191,33 @@ class HeartbeatService:
                 f"{PING_INTERVAL_SECONDS} s"
             )
         self._bucket_full_at[heartbeat.id] = full_at
-        self._log.record(heartbeat.id, event, now)
+        run, limit = self._create_run(heartbeat, event, details), run_limit(len(self.heartbeats))
+        self._log.record(heartbeat.id, run, heartbeat.grace_seconds, limit, now)
         self._agent.flush()
+
+    def _create_run(self, heartbeat: Heartbeat, event: str, details: PingDetails) -> Run:
+        """Return a ping as a run that is not matched yet. If it is a failure, keep its output."""
+        random_id = secrets.token_hex(5)
+        run_id = client_run_id(details.run_id) if details.run_id else ANONYMOUS + random_id
+        run = Run(run_id, event, None, details.machine, self._agent.identity.name)
+        if run.has_failed and (output := clean_output(details.output)):
+            self.outputs.add(heartbeat.id, random_id, output)
+            run = run._replace(output_id=random_id)
+        return run if run.is_open else run._replace(seconds=details.seconds)
 
     def pings(self, heartbeat: Heartbeat) -> Pings:
         """Return a job's latest pings."""
-        return self._log.read(heartbeat.id, self._agent.now_ns())
+        return self._log.read(heartbeat.id, heartbeat.grace_seconds, self._agent.now_ns())
+
+    def runs(self, heartbeat: Heartbeat) -> list[Run]:
+        """Return a job's runs, the latest first."""
+        return self._log.runs(heartbeat.id, heartbeat.grace_seconds, self._agent.now_ns())
+
+    def describe_failure(self, heartbeat: Heartbeat) -> str:
+        """Return the details for the alert about a job's failed run."""
+        pings = self.pings(heartbeat)
+        run = pings.failed_run
+        return describe_failure(heartbeat, pings, self.outputs.get(run.output_id) if run else None)
 
     def may_lack_pings(self) -> bool:
         """Return whether a machine that may still be booting could have newer pings on its disk."""

@@ -8,7 +8,11 @@ from priomon_core.errors import SettingError
 from priomon_core.formatting import format_duration
 from priomon_node.checks.views import CheckState
 from priomon_node.heartbeats.definitions import Heartbeat
-from priomon_node.heartbeats.pings import FAILURE, RESUMED, Pings
+from priomon_node.heartbeats.pings import RESUMED, Pings
+from priomon_node.heartbeats.runs import FAILURE, first_failure, last_success
+
+MAX_EXCERPT_LINES = 5
+MAX_EXCERPT_CHARACTERS = 400
 
 
 class JobStatus(NamedTuple):
@@ -39,7 +43,9 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
 
     running = pings.running_seconds
     if running is not None:
-        activity = f"started {_ago(running)} and has not finished"
+        machines = [run.machine for run in pings.runs if run.is_open]
+        place = f" on {machines[-1]}" if machines and machines[-1] else ""
+        activity = f"started {_ago(running)}{place} and has not finished"
     elif pings.end_age is not None:
         activity = f"last ran {_ago(pings.end_age)}"
     elif pings.outcome == RESUMED:
@@ -52,7 +58,9 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
     if pings.has_failed and pings.end_age is not None:
         failure = "failed" if pings.outcome == FAILURE else f"failed with exit code {pings.outcome}"
         reason = f"the last run {failure}"
-        return JobStatus("down", reason, pings.end_age, due_in, lateness, failure)
+        first = first_failure(pings.runs)
+        since = max(pings.end_age, 0 if first is None else first.age)
+        return JobStatus("down", reason, since, due_in, lateness, failure)
     if lateness:
         return JobStatus("down", f"late, {lateness}", late_seconds, due_in, lateness)
     if running is not None:
@@ -60,6 +68,27 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
     elif pings.end_age is None:
         activity = "waiting for the first ping"
     return JobStatus("unknown" if pings.end_age is None else "up", activity, None, due_in)
+
+
+def describe_failure(heartbeat: Heartbeat, pings: Pings, output: str | None) -> str:
+    """Return sentences about a job's failed run, given its output if this agent has it."""
+    run = pings.failed_run
+    if run is None:
+        return ""
+    sentences = []
+    place = f" on {run.machine}" if run.machine else ""
+    duration = "" if run.seconds is None else f" for {format_duration(run.seconds)}"
+    if place or duration:
+        sentences.append(f"It ran{place}{duration}.")
+    if success := last_success(pings.runs):
+        sentences.append(f"It last succeeded {_ago(success.age)}.")
+    if output and heartbeat.notify_output:
+        lines = [line.strip() for line in output.splitlines() if line.strip()]
+        excerpt = " | ".join(lines[-MAX_EXCERPT_LINES:])[-MAX_EXCERPT_CHARACTERS:]
+        sentences.append(f"Its output ends with: {excerpt}")
+    elif run.output_id:
+        sentences.append(f"`priomon heartbeat show {heartbeat.name}` prints its output.")
+    return " ".join(sentences)
 
 
 def _ago(seconds: float) -> str:

@@ -37,6 +37,7 @@ from priomon_node.alerts.silences import Silence, end_silence, start_silence
 from priomon_node.checks.recording import describe_metrics, subject_kind
 from priomon_node.data_usage import DataUsage, ResourceUsage
 from priomon_node.health import find_problems, stuck_reason
+from priomon_node.heartbeats.output_exchange import OutputExchange
 from priomon_node.heartbeats.service import HeartbeatService, UnknownHeartbeatError
 from priomon_node.history.blocks import TIERS
 from priomon_node.history.timeline import subject_key
@@ -44,6 +45,7 @@ from priomon_node.machines import Json
 from priomon_node.measure import AccessDenied
 from priomon_node.network.invitations import InvitationError, Invitations
 from priomon_node.network.nat import answers_ping
+from priomon_node.network.peers import PeerClient
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.settings import deprecated
 from priomon_node.settings.rules import normalize_mount_point
@@ -116,8 +118,10 @@ class Components(Protocol):
     history: History | None
     http: Address | None
     inventory: Inventory
+    job_output: OutputExchange
     invitations: Invitations
     messenger: Dispatcher
+    peer_client: PeerClient
     reload_warnings: list[str]
     restart_needed: list[str]
     samples: Sampler

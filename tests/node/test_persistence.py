@@ -107,6 +107,25 @@ def test_downtime_is_subtracted_from_the_ttl_of_restored_entries(
     assert [(note.key, note.life) for note in restarted.notes.find("", 0)] == [("long", 3500)]
 
 
+def test_past_runs_are_restored_without_being_written_after_every_ping(tmp_path: Path) -> None:
+    agent: Any = FakeAgent()
+    restarted: Any = FakeAgent()
+    pings, folder = agent.node.stores.pings, StateDirectory(tmp_path, SimpleNamespace())
+    files = [persistence.store_file(agent, pings), persistence.runs_file(agent)]
+
+    async def scenario() -> None:
+        pings.put({"run job old": "text"}, agent.now, None, age=HOUR)
+        await folder.save(files[1:])
+        pings.put({"end job": "ok", "run job new": "text"}, agent.now, None)
+        await folder.save(files[:1])
+        await persistence.restore_stores(restarted, folder)
+
+    asyncio.run(scenario())
+    assert "old" not in (tmp_path / "store-pings.json").read_text()
+    keys = [entry.key for entry in restarted.node.stores.pings.dump(0)]
+    assert keys == ["end job", "run job new", "run job old"]
+
+
 @pytest.mark.parametrize("saved", [None, (1.0, [Note("\ud800", "", 1, 1, 9)])])
 def test_invalid_saved_entry_is_skipped(saved: Any) -> None:
     agent: Any = FakeAgent()

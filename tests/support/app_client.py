@@ -13,10 +13,12 @@ from priomon_node.web.server import App
 from priomon_node.web.streams import EventSource
 
 
-async def call_app(app: App, method: str, path: str, body=None, token=None) -> tuple[int, Any]:
+async def call_app(
+    app: App, method: str, path: str, body=None, token=None, headers=None
+) -> tuple[int, Any]:
     """Send one request to an ASGI app. Return the status and the parsed JSON body."""
     path, _, query = path.partition("?")
-    headers = {"host": "localhost"}
+    headers = {"host": "localhost"} | (headers or {})
     if token is not None:
         headers["authorization"] = f"Bearer {token}"
     if body is not None:
@@ -31,7 +33,7 @@ async def call_app(app: App, method: str, path: str, body=None, token=None) -> t
     sent = []
 
     async def receive():
-        content = b"" if body is None else json.dumps(body).encode()
+        content = json.dumps(body).encode() if isinstance(body, dict | list) else body or b""
         return {"type": "http.request", "body": content, "more_body": False}
 
     async def send(message):

@@ -1,14 +1,16 @@
-"""Tests `priomon heartbeat run`, and how `add` finds the time zone."""
+"""Tests `priomon heartbeat run`, and what `add` prints and finds out."""
 
 import os
+import re
 import signal
 import socket
 import subprocess
 import sys
+from urllib.parse import parse_qs
 
 import pytest
 
-from priomon_node.cli import heartbeat, heartbeat_run
+from priomon_node.cli import heartbeat, heartbeat_run, heartbeat_setup
 from priomon_node.client import Client, UnreachableError
 from tests.support.agent_process import IN_TERMINAL
 from tests.support.agent_server import run
@@ -17,15 +19,25 @@ from tests.support.waiting import WAIT_SECONDS
 TOKEN = "0123abcd"
 
 
+class SentPings(list):
+    def __init__(self):
+        self.queries, self.outputs = [], []
+
+
 @pytest.fixture
 def pings(monkeypatch):
     """Record the URLs that are pinged. The agent at http://dead does not answer."""
-    sent = []
+    sent = SentPings()
+    monkeypatch.setattr(heartbeat_run, "local_agent_url", lambda _: "http://dead")
 
     def request(client, method, path, field, document=None, timeout=None):
         if client.url == "http://dead":
             raise UnreachableError(f"no answer for {path}")
-        sent.append(client.url + path + (f" {document['event']}" if document else ""))
+        path, _, query = path.partition("?")
+        is_by_name = isinstance(document, dict)
+        sent.append(client.url + path + (f" {document['event']}" if is_by_name else ""))
+        sent.queries.append(parse_qs(query))
+        sent.outputs.append(document["output"].encode() if is_by_name else document)
 
     monkeypatch.setattr(Client, "request", request)
     monkeypatch.setattr(heartbeat_run, "END_RETRY_SECONDS", (0.0,))
@@ -54,6 +66,7 @@ def test_exit_code_is_reported_and_passed_on(pings, command, code):
         ["job", "--url", "http://a", "--"],
         ["job", "--url", "http://a"],
         ["--url=http://a", "job"],
+        ["--capture-output", "job"],
         ["--url", "http://a", "--"],  # the shell has dropped an unset $PING_URL
     ],
 )
@@ -84,6 +97,78 @@ def test_ping_url_is_tried_on_the_fallback_agent(pings, fallback):
     result = run("heartbeat", "run", url, "--fallback", fallback, "--", "true")
     assert pings == [f"http://b/ping/{TOKEN}/start", f"http://b/ping/{TOKEN}/0"]
     assert result.output == ""
+
+
+def test_local_agent_is_tried_if_the_agent_in_the_url_is_dead(pings, monkeypatch):
+    monkeypatch.setattr(heartbeat_run, "local_agent_url", lambda _: "http://local")
+    run("heartbeat", "run", f"http://dead/ping/{TOKEN}", "--", "true")
+    assert pings == [f"http://local/ping/{TOKEN}/start", f"http://local/ping/{TOKEN}/0"]
+
+
+def test_end_goes_first_to_the_agent_that_accepted_the_start():
+    tried = []
+
+    def send(url, ping, timeout):
+        tried.append(url)
+        if url == "dead":
+            raise UnreachableError("no answer")
+
+    reporter = heartbeat_run.Reporter(send, ["dead", "alive"])
+    reporter.report(heartbeat_run.Ping("start", "id"), 1)
+    reporter.report_end(heartbeat_run.Ping("0", "id"))
+    assert tried == ["dead", "alive", "alive"]
+
+
+def test_each_run_has_its_own_id(pings):
+    for _ in range(2):
+        run("heartbeat", "run", "job", "--url", "http://a", "--", "true")
+    first, first_end, second, second_end = (query["rid"] for query in pings.queries)
+    assert first == first_end != second == second_end
+
+
+@pytest.mark.parametrize("name", ["job", f"http://a/ping/{TOKEN}"])
+@pytest.mark.parametrize(
+    ("options", "code", "is_sent"),
+    [(["--capture-output"], 3, True), (["--capture-output"], 0, False), ([], 3, False)],
+)
+def test_output_is_passed_on_and_reported_only_on_request_and_failure(
+    pings, capfd, name, options, code, is_sent
+):
+    job = f"seq 5000 >&2; exit {code}"
+    run("heartbeat", "run", name, "--url", "http://a", *options, "--", "sh", "-c", job)
+    printed = capfd.readouterr()
+    assert (printed.out, printed.err.split()) == ("", [str(n) for n in range(1, 5001)])
+    assert pings.outputs == [b"", printed.err[-4096:].encode() if is_sent else b""]
+
+
+def printed_commands(folder, monkeypatch, program):
+    """Install `program` outside cron's PATH, and return the commands that `add` prints."""
+    script = folder / "50% odd" / "priomon"
+    script.parent.mkdir()
+    script.write_text(program)
+    script.chmod(0o755)
+    monkeypatch.setattr(sys, "argv", [str(script)])
+    path = f"/ping/{TOKEN}"
+    lines = heartbeat_setup.describe_setup(f"http://a{path}", path, ["http://b"], "@daily", None)
+    return [line.strip() for line in lines if "COMMAND" in line]
+
+
+def test_printed_crontab_line_works_with_the_path_of_cron(tmp_path, monkeypatch):
+    line, _ = printed_commands(tmp_path, monkeypatch, '#!/bin/sh\necho "$@"')
+    command = re.split(r"(?<!\\)%", line.removeprefix("@daily"))[0].replace("\\%", "%")
+    output = subprocess.check_output(["/bin/sh", "-c", command], env={"PATH": "/usr/bin:/bin"})
+    expected = f"heartbeat run http://a/ping/{TOKEN} --fallback http://b -- COMMAND\n"
+    assert output.decode() == expected
+
+
+@pytest.mark.parametrize(("job", "hosts"), [("true", ["a", "b"]), ("false", [])])
+def test_printed_curl_line_tries_a_second_agent_only_for_a_success(
+    tmp_path, monkeypatch, job, hosts
+):
+    _, line = printed_commands(tmp_path, monkeypatch, "")
+    script = 'curl() { echo "$@"; return 7; }; ' + line.replace("COMMAND", job)
+    result = subprocess.run(["/bin/sh", "-c", script], capture_output=True, text=True, check=False)
+    assert re.findall(r"http://(\w+)", result.stdout) == hosts
 
 
 @pytest.mark.parametrize(
@@ -127,8 +212,9 @@ def test_signal_reaches_a_job_that_has_no_terminal(name):
     job = f"trap 'exit 7' {name}; echo ready; while :; do sleep 0.1; done"
     with socket.socket() as closed_port:
         closed_port.bind(("127.0.0.1", 0))
-        url = f"http://127.0.0.1:{closed_port.getsockname()[1]}/ping/{TOKEN}"
-        command = [sys.executable, "-c", script, url, "--", "sh", "-c", job]
+        agent = f"http://127.0.0.1:{closed_port.getsockname()[1]}"
+        url = f"{agent}/ping/{TOKEN}"
+        command = [sys.executable, "-c", script, url, "--url", agent, "--", "sh", "-c", job]
         with subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True) as process:
             try:
                 assert process.stdout.readline() == b"ready\n"

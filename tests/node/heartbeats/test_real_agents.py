@@ -1,6 +1,7 @@
 """Tests heartbeats with real agents, the real command line and a real webhook."""
 
 import json
+import re
 import sys
 from urllib.parse import urlsplit
 from urllib.request import ProxyHandler, build_opener
@@ -59,8 +60,11 @@ def test_failed_and_missed_jobs_are_sent_and_pings_survive_their_agent(start, tm
         path = urlsplit(added["ping_url"]).path
         until(lambda: len(states(second)) == 3)
 
-        job = ("--", sys.executable, "-c", "raise SystemExit(3)")
-        assert priomon(second, "heartbeat run broken", *job).exit_code == 3
+        job = ("--", sys.executable, "-c", "print('no space left'); raise SystemExit(3)")
+        assert priomon(second, "heartbeat run broken --capture-output", *job).exit_code == 3
+        shown = priomon(second, "heartbeat show broken").stdout
+        assert re.search(r"failed with exit code 3 +\d+ s +second", shown)
+        assert shown.endswith("ends with:\n  no space left\n")
         url = f"http://127.0.0.1:{second.http}{path}"
         build_opener(ProxyHandler({})).open(url, b"log " * 10_000, WAIT_SECONDS).close()
         assert saved_outcomes("second") == ["3", "ok"]  # on disk before the answer
@@ -81,6 +85,7 @@ def test_failed_and_missed_jobs_are_sent_and_pings_survive_their_agent(start, tm
 
     alone = start("second")  # it has only its own disk
     assert states(alone)["fine"] == "up"
+    assert "failed with exit code 3" in priomon(alone, "heartbeat show broken").stdout
     assert priomon(alone, "heartbeat pause fine").stdout.startswith("Paused fine.")
     assert "The next ping is due in 24 h." in priomon(alone, "heartbeat resume fine").stdout
     assert priomon(alone, "heartbeat remove missed").stdout == "Removed missed.\n"

@@ -10,6 +10,7 @@ from priomon_core.shared.store import StoreFullError
 from priomon_node.heartbeats import service as service_module
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
 from priomon_node.heartbeats.definitions import MAX_HEARTBEATS
+from priomon_node.heartbeats.output_exchange import OutputExchange
 from priomon_node.heartbeats.service import PING_BURST, HeartbeatService
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, Tokens
@@ -29,6 +30,13 @@ class HeartbeatSite(Site):
         self.services = {}
         self.keyrings = dict.fromkeys((*NAMES, "n3"), KEYRING)
         self.disk_error = None
+        self.exchanges = {}
+        self.peer_client = SimpleNamespace(url_of=lambda peer: f"http://{peer.name}", get=self.get)
+
+    def get(self, url, path, _field):
+        """Answer one agent's request to another, as the route for encrypted output does."""
+        exchange = self.exchanges[url.removeprefix("http://")]
+        return {"encrypted": exchange.encrypt(path.rpartition("/")[2])}
 
     def extend(self, name, alerting):
         agent, evaluator = self.agents[name], alerting.evaluator
@@ -36,19 +44,24 @@ class HeartbeatSite(Site):
             agent, lambda: self.keyrings[name], lambda: not evaluator.outages.lacks_majority
         )
         evaluator.sources.add(HeartbeatAlerts(service, agent.node.stores.replicator.catch_up))
-        return [service.poll]
+        exchange = self.exchanges[name] = OutputExchange(
+            service, agent, lambda: self.keyrings[name], self.peer_client
+        )
+        return [service.poll, exchange.poll]
 
     def add(self, every="1h", grace="5s"):
         self.job = self.services["n0"].put({"name": "job", "every": every, "grace": grace})
         self.wait(1)
 
-    def request(self, method, path, body=None, token=None, node="n0"):
+    def request(self, method, path, body=None, token=None, node="n0", headers=None):
         async def commit():
             return self.disk_error
 
         program = SimpleNamespace(
             agent=self.agents[node],
             heartbeats=self.services[node],
+            job_output=self.exchanges[node],
+            peer_client=self.peer_client,
             checks=SimpleNamespace(catalog=SimpleNamespace(definitions={"shop": None})),
             shared_state=SimpleNamespace(commit=commit, commit_pings=commit),
             page_url=lambda: "http://10.0.0.1:7947",
@@ -57,7 +70,7 @@ class HeartbeatSite(Site):
         tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
         tokens.trusts_localhost = False
         app = create_app(program, tokens, EventSource(), lambda: None)
-        return self.loop.run_until_complete(call_app(app, method, path, body, token))
+        return self.loop.run_until_complete(call_app(app, method, path, body, token, headers))
 
     def ping(self, suffix="", node="n0"):
         status, _ = self.request("GET", f"/ping/{self.job.token}{suffix}", node=node)
@@ -353,6 +366,120 @@ def test_ping_token_is_shown_only_to_admins_and_authorizes_only_pings(site):
     assert site.request("GET", "/v1/heartbeats", token=token)[0] == 401
     assert site.request("POST", "/v1/heartbeats/job/ping", {}, "reader")[0] == 403
     assert site.request("GET", f"/ping/{token}") == (200, {"ok": True})
+
+
+def runs_on(site, node="n0"):
+    return site.request("GET", "/v1/heartbeats/job/runs", token="reader", node=node)[1]["runs"]
+
+
+def test_every_agent_lists_runs_with_their_machine_and_duration(site):
+    site.add(grace="1m")
+    headers = {"x-forwarded-for": site.agents["n2"].identity.address.host}
+    site.request("POST", f"/ping/{site.job.token}/start?rid=1", headers=headers)
+    site.ping("/start/?rid=2")
+    site.wait(12)
+    site.ping("/3?rid=1", node="n1")
+    site.wait(1)
+    fields = ("result", "exit_code", "machine", "duration_seconds")
+    for node in NAMES:
+        assert [[run[field] for field in fields] for run in runs_on(site, node)] == [
+            ["failed", 3, "n2", pytest.approx(12, abs=1)],
+            ["running", None, None, None],
+        ]
+
+
+@pytest.mark.parametrize(
+    ("method", "suffix", "headers", "status", "results"),
+    [
+        ("POST", "/log", {}, 200, []),
+        ("GET", "", {"user-agent": "Slackbot-LinkExpanding 1.0"}, 403, []),
+        ("GET", "/fail", {"user-agent": "TelegramBot (like TwitterBot)"}, 403, []),
+        ("GET", "", {"sec-purpose": "prefetch"}, 403, []),
+        ("POST", "", {"user-agent": "preview-builder"}, 200, ["succeeded"]),
+        ("GET", "", {"user-agent": "certbot/2.1"}, 200, ["succeeded"]),
+        ("GET", "?status=up&msg=OK&ping=", {}, 200, ["succeeded"]),
+        ("GET", "?status=up&ping=nan", {}, 200, ["succeeded"]),
+        ("GET", "?status=up&msg=start", {}, 200, ["running"]),
+        ("GET", "?status=down&msg=no+disk", {}, 200, ["failed"]),
+    ],
+)
+def test_request_counts_as_what_its_client_means(site, method, suffix, headers, status, results):
+    site.add()
+    assert site.request(method, f"/ping/{site.job.token}{suffix}", headers=headers)[0] == status
+    assert [run["result"] for run in runs_on(site)] == results
+
+
+@pytest.fixture
+def inline_worker(monkeypatch):
+    """Run an agent's requests to its peers without a thread, which virtual time would not await."""
+
+    async def call(_, work):
+        return work()
+
+    monkeypatch.setattr("priomon_node.concurrency.Worker.call", call)
+
+
+def fail_with_output(site, node="n1"):
+    """Report a failure, and return the path of its output."""
+    body = b"x" * 100_000 + b"\n\x1b[31mpassword hunter2\x1b[0m\r\nis wrong\xff\n"
+    assert site.request("POST", f"/ping/{site.job.token}/3", body, node=node)[0] == 200
+    site.wait(1)
+    return f"/v1/heartbeats/job/runs/{runs_on(site)[0]['id']}/output"
+
+
+@pytest.mark.usefixtures("inline_worker")
+def test_output_is_not_gossiped_and_only_admins_get_it_on_any_agent(site):
+    site.add()
+    path = fail_with_output(site)
+    site.wait(15)
+    assert site.titles == [FAILED]
+    encrypted = f"/v1/job-output/{site.services['n1'].runs(site.job)[0].output_id}"
+    public = [
+        site.channels[0].messages,
+        site.agents["n1"].node.stores.snapshot(site.agents["n1"].now_ns()),
+        site.request("GET", encrypted, token="reader", node="n1")[1]["encrypted"],
+        runs_on(site, "n1"),
+    ]
+    assert "hunter2" not in str(public)
+    assert site.request("GET", path, token="reader", node="n1")[0] == 403
+    for node in NAMES:
+        first, *rest = site.request("GET", path, token="admin", node=node)[1]["output"]
+        assert rest == ["password hunter2", "is wrong\N{REPLACEMENT CHARACTER}"]
+        assert 4000 < len(first) < 4096
+
+
+def test_output_on_a_dead_agent_is_reported_as_missing(site):
+    site.add()
+    path = fail_with_output(site)
+    site.crash("n1")
+    site.wait(20)
+    error = "the output is on n1, whose agent is not running"
+    assert site.request("GET", path, token="admin") == (503, {"error": error})
+
+
+@pytest.mark.usefixtures("inline_worker")
+def test_every_agent_has_the_output_for_its_alert_if_the_heartbeat_asks(site):
+    site.job = site.services["n0"].put({"name": "job", "every": "1h", "notify_output": True})
+    site.wait(1)
+    fail_with_output(site)
+    site.wait(2)
+    for service in site.services.values():
+        assert "hunter2 | is wrong" in service.describe_failure(site.job)
+
+
+def test_output_is_dropped_with_its_heartbeat(site):
+    site.add()
+    fail_with_output(site)
+    outputs, exchange = site.services["n1"].outputs, site.exchanges["n1"]
+    exchange._clean_up()
+    assert outputs.jobs() == {site.job.id}
+    site.services["n1"].remove("job")
+    exchange._clean_up()
+    assert not outputs.jobs()
+
+
+def test_adding_names_other_agents_as_fallbacks(site):
+    assert site.post("n0")[1]["fallbacks"] == ["http://n1", "http://n2"]
 
 
 def test_ping_errors_have_their_own_status(site):

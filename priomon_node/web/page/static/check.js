@@ -14,6 +14,7 @@ import {
 } from "./controls.js";
 import { make, setText } from "./elements.js";
 import { formatDuration, formatExactDuration, formatResponseTime, formatTime } from "./format.js";
+import { RunList } from "./runs.js";
 import {
   DailyBars,
   STATES,
@@ -223,20 +224,23 @@ export class CheckView {
     );
 
     this.actions = new CheckActions(onRemoved);
+    this.runs = new RunList();
     const cards = make("div", { className: "cards" }, this.resultCard, uptimeCard);
     this.history = new CheckHistory();
-    element.append(cards, this.history.element, this.actions.element);
+    element.append(cards, this.runs.element, this.history.element, this.actions.element);
   }
 
   close() {
     this.#check = null;
     this.history.close();
+    this.runs.close();
   }
 
   show(check, hasHistory) {
     const isSameCheck = this.#check !== null && checkKey(this.#check) === checkKey(check);
     if (!isSameCheck) this.close();
     if (hasHistory && !check.node) this.history.show(check);
+    if (check.kind === "heartbeat") this.runs.show(check.name);
 
     if (check === this.#check) return; // the agent sends a check only when it has changed
     this.#check = check;
