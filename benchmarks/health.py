@@ -2,13 +2,17 @@
 
     PYTHONPATH=. python benchmarks/health.py cluster
     PYTHONPATH=. python benchmarks/health.py agent SECONDS [BASELINE...]
+    PYTHONPATH=. python benchmarks/health.py history
 
 `cluster` runs whole agents in virtual time. `agent` compares real, idle agents side by side, on
-Linux. Each BASELINE is a checkout of an earlier version, which is measured too.
+Linux. Each BASELINE is a checkout of an earlier version, which is measured too. `history`
+records a week of 30 containers.
 """
 
 from __future__ import annotations
 
+import asyncio
+import random
 import sys
 import time
 from contextlib import ExitStack
@@ -20,20 +24,28 @@ import psutil
 from benchmarks.shared_state import Traffic
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS
 from priomon_node.inspection.usage import Usage
+from priomon_node.inventory.container_history import (
+    DAY_SECONDS,
+    RETENTION_SECONDS,
+    STEP_SECONDS,
+    ContainerHistory,
+    Point,
+)
 from tests.support.agent_process import Running
 from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
-from tests.support.inspected_site import InspectedSite, inline_workers, item
+from tests.support.inspected_site import InspectedSite, container, inline_workers, item
 from tests.support.virtual_cluster import VirtualLoop
 
 MACHINES = 20
 TRAFFIC_SECONDS = 400
 WARM_UP_SECONDS = 45
 ITEMS = [
-    *(item("container", f"project-service-{number}") for number in range(30)),
+    *(container(f"project-service-{number}") for number in range(30)),
     *(item("unit", f"daemon-{number}.service", predicate="is active") for number in range(40)),
     *(item("disk", f"sd{letter}", predicate="passes its SMART health check") for letter in "abcd"),
 ]
 BUSIEST = [Usage("process", f"program-{number}", 1.0, 10**8) for number in range(20)]
+USAGE = [Usage("container", f"project-service-{number}", 1.25, 10**8) for number in range(30)]
 MDSTAT = "md0 : active raid1 sda1[0] sdb1[1]\n      976 blocks super 1.2 [2/{working}] [UU]\n"
 
 
@@ -82,7 +94,7 @@ def _print_delay(site: InspectedSite, failed_at: float) -> None:
 def measure_agents(folder: Path, seconds: float, baselines: list[str]) -> None:
     """Print the CPU time and memory of idle agents with and without inspection."""
     with_service, without_service = folder / "service", folder / "own"
-    report_as_root_service(with_service, ITEMS, BUSIEST)
+    report_as_root_service(with_service, ITEMS, BUSIEST, USAGE)
     (without_service / "proc").mkdir(parents=True)
     (without_service / "proc/mdstat").write_text(MDSTAT.format(working=2))
 
@@ -100,7 +112,7 @@ def measure_agents(folder: Path, seconds: float, baselines: list[str]) -> None:
     def wait(duration: float) -> None:
         end = time.monotonic() + duration
         while (remaining := end - time.monotonic()) > 0:
-            report_as_root_service(with_service, ITEMS, BUSIEST)
+            report_as_root_service(with_service, ITEMS, BUSIEST, USAGE)
             time.sleep(min(remaining, INTERVAL_SECONDS))
 
     with ExitStack() as stack:
@@ -114,6 +126,24 @@ def measure_agents(folder: Path, seconds: float, baselines: list[str]) -> None:
             per_minute = (_cpu_seconds(agent) - before[label]) * 60 / seconds
             memory = psutil.Process(agent.process.pid).memory_info().rss
             print(f"{label}: {1000 * per_minute:.0f} ms of CPU a minute, {memory / 1e6:.1f} MB")
+
+
+async def measure_history(folder: Path) -> None:
+    """Print the size of the history of 30 busy containers just before its oldest day is deleted."""
+    history = ContainerHistory(folder)
+    generator = random.Random(1)
+    end = RETENTION_SECONDS + DAY_SECONDS
+    for now in range(0, end, STEP_SECONDS):
+        loads = {
+            each.name: (generator.uniform(0, 99), generator.uniform(1e9, 9e9)) for each in USAGE
+        }
+        await history.record(
+            {name: Point(100, cpu, cpu, size, size) for name, (cpu, size) in loads.items()}, now
+        )
+    size = sum(file.stat().st_size for file in folder.iterdir())
+    started = time.process_time()
+    await history.read(USAGE[0].name, RETENTION_SECONDS, end)
+    print(f"{size / 1e6:.1f} MB; reading a week takes {time.process_time() - started:.2f} s of CPU")
 
 
 def _cpu_seconds(agent: Running) -> float:
@@ -130,5 +160,7 @@ if __name__ == "__main__":
                     measure_cluster(Path(directory))
             case ["agent", seconds, *baselines]:
                 measure_agents(Path(directory), float(seconds), baselines)
+            case ["history"]:
+                asyncio.run(measure_history(Path(directory)))
             case _:
                 sys.exit(__doc__)

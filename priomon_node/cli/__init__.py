@@ -38,6 +38,7 @@ SECTIONS: dict[str, Section] = {
         "check": "priomon_node.cli.check:check",
         "heartbeat": "priomon_node.cli.heartbeat:heartbeat",
         "accept": "priomon_node.cli.accept:accept",
+        "require": "priomon_node.cli.require:require",
     },
     "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",

@@ -27,6 +27,7 @@ from priomon_node.display.checks import MARKS, natural_check_width, render_check
 from priomon_node.display.status import (
     describe_capacity,
     render_busiest,
+    render_containers,
     render_facts,
     render_health,
 )
@@ -95,7 +96,7 @@ def _release(node: Json) -> str:
 @click.argument("node", required=False, shell_complete=complete_machine_name)
 @agent_options
 def show(agent: Client, node: str | None, as_json: bool) -> None:
-    """Show a machine's values, facts, health and busiest processes.
+    """Show a machine's values, facts, health, containers and busiest processes.
 
     Without NODE, it shows the values of all machines, their health problems, and all checks.
 
@@ -104,6 +105,8 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
     path = f"/v1/nodes/{quote(node, safe='')}" if node else "/v1/nodes"
     machines = agent.request("GET", path, "nodes")["nodes"]
     if as_json:
+        if node and (containers := _get_containers(agent, machines[-1])):
+            machines[-1]["containers"] = containers
         click.echo(json.dumps(machines))
         return
 
@@ -121,6 +124,7 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
         machine = machines[-1]
         _print_section(render_facts(machine.get("facts")))  # agents before 0.3.0 have none
         _print_section(render_health(machine.get("health")))
+        _print_section(render_containers(_get_containers(agent, machine)))
         path = f"/v1/busiest/{quote(machine['name'], safe='')}"
         _print_section(render_busiest(_get_if_supported(agent, path, "busiest")))
     else:
@@ -136,6 +140,14 @@ def _print_section(lines: list[Line]) -> None:
     format_line = line_formatter(os.environ, sys.stdout.encoding, sys.stdout.isatty())
     if lines:
         click.echo("\n".join(["", *map(format_line, lines)]))
+
+
+def _get_containers(agent: Client, machine: Json) -> Any:
+    """Return the list of a machine's containers, or None if it reports none."""
+    if not (machine.get("health") or {}).get("containers"):
+        return None
+    path = f"/v1/containers/{quote(machine['name'], safe='')}"
+    return _get_if_supported(agent, path, "containers")
 
 
 def _check_section(agent: Client) -> list[Line]:

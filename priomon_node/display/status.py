@@ -1,4 +1,4 @@
-"""Renders a machine's facts, health and busiest processes as text, like its web page.
+"""Renders a machine's facts, health, containers and busiest processes as text, like its page.
 
 Each function takes the JSON of /v1/nodes or /v1/busiest, which is None if the machine reports none.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from priomon_core.formatting import format_quantity
-from priomon_node.display.text import BAD, BOLD, DIM, PLAIN, WARN, Line, align_left
+from priomon_node.display.text import BAD, BOLD, DIM, PLAIN, WARN, Line, align_left, display_width
 
 Json = dict[str, Any]
 
@@ -40,6 +40,33 @@ def render_health(health: Json | None) -> list[Line]:
         if item["note"]:
             line.append((f" {item['note']}", DIM))
         lines.append(line)
+    return lines
+
+
+def render_containers(containers: Json | None) -> list[Line]:
+    """Render a table of a machine's containers, from the JSON of /v1/containers."""
+    if containers is None:
+        return []
+    width = max([len("Container"), *(display_width(each["name"]) for each in containers["items"])])
+
+    def format_row(name: str, state: str, cpu: str, memory: str) -> str:
+        return f"{align_left(name, width)}  {state:10}  {cpu:>7}  {memory:>7}".rstrip()
+
+    def format_usage(value: float | None, unit: str) -> str:
+        return "-" if value is None else format_quantity(value, unit)
+
+    lines: list[Line] = []
+    for each in containers["items"]:
+        usage = format_usage(each["cpu_percent"], "%"), format_usage(each["memory_bytes"], "B")
+        line = [(format_row(each["name"], each["state"], *usage), PLAIN)]
+        if each["health"] in MARKS:
+            mark, style = MARKS[each["health"]]
+            line.append((f"  {mark} {each['health']}", style))
+        lines.append(line)
+    if lines:
+        lines.insert(0, [(format_row("Container", "State", "CPU", "Memory"), BOLD)])
+    if containers["note"]:
+        lines.append([(containers["note"], DIM)])
     return lines
 
 

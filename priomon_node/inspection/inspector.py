@@ -24,7 +24,13 @@ from priomon_node.inspection.snapshot import (
     Snapshot,
     read_snapshot,
 )
-from priomon_node.inspection.usage import Usage, UsageMeter
+from priomon_node.inspection.usage import (
+    CONTAINER,
+    UsageMeter,
+    read_container_counters,
+    read_counters,
+    select_busiest,
+)
 from priomon_node.state_file import StoredError
 
 # The agent itself runs systemctl less often than the root service does, to keep its own load low.
@@ -46,9 +52,10 @@ class Inspector:
         Save the readings whenever this set changes. Otherwise a power cut would restore older
         readings, in which a failing disk is still healthy.
         """
+        self.urgent_kinds: Collection[str] = ()
+        """The kinds to which `AGENT_INTERVALS_SECONDS` does not apply."""
         self._host = host
         self._meter = UsageMeter(host)
-        self._busiest: list[Usage] = []
         self._reports: dict[str, Report] = {}  # by kind
         self._collected_at: dict[str, float] = {}  # by kind
         self._service_snapshot: Snapshot | None = None
@@ -57,9 +64,9 @@ class Inspector:
     def inspect(self, measure_usage: bool = True, kinds: Collection[str] = KINDS) -> Snapshot:
         """Return the root service's results if they are fresh, or else what this process can read.
 
-        The result has only items of the given `kinds`. Each collector runs at most once in
-        `INTERVAL_SECONDS`, however often this is called. Without `measure_usage`, this process does
-        not look for the busiest processes itself.
+        The result has only items of the given `kinds`. Except for `urgent_kinds`, each collector
+        runs at most once in `INTERVAL_SECONDS`. Without `measure_usage`, this process does not
+        look for the busiest processes itself.
         """
         try:
             snapshot = self._read_service() or self._collect_due(kinds, measure_usage)
@@ -82,6 +89,7 @@ class Inspector:
             kind
             for kind in kinds
             if kind not in self._collected_at
+            or kind in self.urgent_kinds
             or now - self._collected_at[kind] >= AGENT_INTERVALS_SECONDS.get(kind, INTERVAL_SECONDS)
         ]
         return self._collect(due, measure_usage)
@@ -100,11 +108,17 @@ class Inspector:
             for item in items
             if item.kind not in SERVICE_KINDS
         }
-        if measure_usage:
-            running = containers.running_containers(readings.get(containers.KIND, {}))
-            self._busiest = self._meter.measure(running)
-        pool_space = {} if zfs.KIND in unread_kinds else readings.get(zfs.KIND, {})
-        return Snapshot(started, items, unread_kinds, self._busiest, pool_space)
+        running = containers.running_containers(readings.get(containers.KIND, {}))
+        read = read_counters if measure_usage else read_container_counters
+        usages = self._meter.measure_counters(read(self._host, running))
+        return Snapshot(
+            started,
+            items,
+            unread_kinds,
+            busiest=select_busiest(usages) if measure_usage else [],
+            pool_space={} if zfs.KIND in unread_kinds else readings.get(zfs.KIND, {}),
+            container_usage=[usage for usage in usages if usage.kind == CONTAINER],
+        )
 
     def _read_service(self) -> Snapshot | None:
         """Return the results that the privileged inspection service last wrote to its file.

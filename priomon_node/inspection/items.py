@@ -61,6 +61,8 @@ class Item(NamedTuple):
     """A hardware ID or UUID, for storage whose name can change."""
     is_removable: bool = False
     """Whether this storage may disappear while it is healthy, as a USB disk does."""
+    is_required: bool = False
+    """Whether a user requires it to run. The agent sets this, not the collector."""
 
 
 class Report(NamedTuple):

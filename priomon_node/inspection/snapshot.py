@@ -6,7 +6,7 @@ It has names, states and counts, but no command lines, environment variables or 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -35,6 +35,8 @@ class Snapshot(NamedTuple):
     pool_space: Mapping[str, tuple[int, int]]
     """The used and free bytes of each ZFS pool."""
     from_service: bool = False
+    container_usage: Sequence[Usage] = ()
+    """The load from each running container."""
 
     def is_fresh(self, monotonic_seconds: float) -> bool:
         """Return whether the snapshot is recent enough to describe the machine."""
@@ -64,6 +66,7 @@ def _parse(content: Any) -> Snapshot:
         busiest=[_parse_usage(entry) for entry in content["busiest"]],
         pool_space={name: (int(used), int(free)) for name, (used, free) in pools},
         from_service=True,
+        container_usage=[_parse_usage(entry) for entry in content.get("container_usage", ())],
     )
 
 
@@ -77,6 +80,7 @@ def write_snapshot(root: Path, snapshot: Snapshot) -> None:
         "items": [item._asdict() for item in snapshot.items],
         "unread_kinds": sorted(snapshot.unread_kinds),
         "busiest": [usage._asdict() for usage in snapshot.busiest],
+        "container_usage": [usage._asdict() for usage in snapshot.container_usage],
         "pool_space": snapshot.pool_space,
     }
     # The agent runs as a dynamic user, which has no fixed group that could be given access.

@@ -11,7 +11,7 @@ import mmap
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -70,6 +70,15 @@ def top_by_memory(usages: Iterable[Usage], count: int) -> list[Usage]:
     return sorted(resident, key=lambda usage: usage.memory_bytes, reverse=True)[:count]
 
 
+def select_busiest(usages: Sequence[Usage]) -> list[Usage]:
+    """Return the busiest entries of each kind, by CPU and then by memory."""
+    busiest = []
+    for kind in (PROCESS, CONTAINER, SERVICE):
+        of_kind = [usage for usage in usages if usage.kind == kind]
+        busiest += top_by_cpu(of_kind, MAX_LISTED) + top_by_memory(of_kind, MAX_LISTED)
+    return list(dict.fromkeys(busiest))
+
+
 class UsageMeter:
     """Turns successive readings of CPU counters into the load between them."""
 
@@ -84,8 +93,12 @@ class UsageMeter:
 
         `containers` has the ID and the main process of each running container, by name.
         """
+        return select_busiest(self.measure_counters(read_counters(self._host, containers)))
+
+    def measure_counters(self, readings: Iterable[Counter]) -> list[Usage]:
+        """Return the load of all entries since the previous call."""
         now = self._host.monotonic_time()
-        counters = list(read_counters(self._host, containers))
+        counters = list(readings)
         groups = defaultdict(list)
         for counter in counters:
             groups[counter.kind, counter.name].append(counter)
@@ -95,12 +108,7 @@ class UsageMeter:
         ]
         self._measured_at = now
         self._cpu_seconds = {counter.key: counter.cpu_seconds for counter in counters}
-
-        busiest = []
-        for kind in (PROCESS, CONTAINER, SERVICE):
-            of_kind = [usage for usage in usages if usage.kind == kind]
-            busiest += top_by_cpu(of_kind, MAX_LISTED) + top_by_memory(of_kind, MAX_LISTED)
-        return list(dict.fromkeys(busiest))
+        return usages
 
     def _cpu_percent(self, group: Iterable[Counter], now: float) -> float | None:
         if self._measured_at is None or now <= self._measured_at:
@@ -119,7 +127,7 @@ class UsageMeter:
         if not used:
             return None
         available = (now - self._measured_at) * self._processors
-        return round(min(100 * sum(used) / available, 100.0), 1)
+        return round(min(100 * sum(used) / available, 100.0), 2)
 
 
 def _total_memory(group: list[Counter]) -> int:
@@ -137,6 +145,18 @@ def read_counters(host: Host, containers: Mapping[str, tuple[str, int]]) -> Iter
         yield from _read_containers(host, containers)
     else:
         yield from _read_services(host, containers)
+
+
+def read_container_counters(
+    host: Host, containers: Mapping[str, tuple[str, int]]
+) -> Iterator[Counter]:
+    """Yield only the containers of `read_counters`, which is much cheaper."""
+    if not containers:
+        return
+    if read_optional(host.root / "proc/1/stat"):
+        yield from _read_containers(host, containers)
+    else:
+        yield from (each for each in _read_services(host, containers) if each.kind == CONTAINER)
 
 
 def read_portable_processes(host: Host) -> Iterator[Counter]:

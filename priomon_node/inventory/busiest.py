@@ -8,39 +8,32 @@ three, so that they reach the notification even through NAT.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import suppress
 from functools import partial
 
 from priomon_core.config import SECOND
-from priomon_core.errors import PriomonError
 from priomon_core.shared.busiest import (
     FIELD_BY_METRIC,
-    Busiest,
     Consumer,
     publish_busiest,
     rank_consumers,
     read_busiest,
 )
-from priomon_core.shared.status import DECODE_ERRORS, decode_text
+from priomon_core.shared.status import decode_text
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.wording import RESOURCE_BY_METRIC
-from priomon_node.bounded_dict import BoundedDict
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.inspection import containers
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.usage import PROCESS, Usage, UsageMeter
 from priomon_node.inventory.publisher import HealthPublisher
+from priomon_node.inventory.queries import MachineQueries, Query
 from priomon_node.machine_status import ALERT_NOTE, Json, describe_busiest
-from priomon_node.network.peers import PeerClient
 
 MAX_LISTED = 10
 SAMPLE_SECONDS = 1.0  # between the two readings from which CPU usage is computed
-TIMEOUT_SECONDS = 4.0  # shorter than the timeout of the command line's client
-CACHE_NS = 5 * SECOND  # all requests for one machine within this time share one answer
-MAX_CACHED_MACHINES = 32
-MAX_PARALLEL_REQUESTS = 4
 
 ALERT_POLL_SECONDS = 5.0
 REFRESH_PENDING_NS = 60 * SECOND  # so that the notification has recent values
@@ -61,18 +54,16 @@ class BusiestProcesses:
         host: Host,
         health: HealthPublisher,
         evaluator: AlertEvaluator,
-        client: PeerClient,
+        queries: MachineQueries,
     ) -> None:
         self.is_enabled = True
         self._agent = agent
         self._host = host
         self._health = health
         self._evaluator = evaluator
-        self._client = client
+        self._queries = queries
         self._worker = Worker()
         self._measuring = asyncio.Lock()
-        self._request_slots = asyncio.Semaphore(MAX_PARALLEL_REQUESTS)
-        self._answers = BoundedDict[str, tuple[int, asyncio.Future[Json]]](MAX_CACHED_MACHINES)
 
     # Measuring
 
@@ -136,25 +127,11 @@ class BusiestProcesses:
 
         `note` says why the two lists are empty or outdated, if they are.
         """
-        now = self._agent.now_ns()
-        cached = self._answers.get(machine)
-        if cached is None or now - cached[0] >= CACHE_NS:
-            is_own = machine == self._agent.identity.name
-            fetch = self._describe_own if is_own else partial(self._ask, machine)
-            cached = now, asyncio.ensure_future(self._fetch_or_explain(machine, fetch))
-            self._answers[machine] = cached
-        return await asyncio.shield(cached[1])
+        explain = partial(self._explain, machine)
+        query = Query("/v1/busiest", "busiest", self._describe_own, _decode_answer, explain)
+        return await self._queries.ask(machine, query)
 
-    async def _fetch_or_explain(self, machine: str, fetch: Callable[[], Awaitable[Json]]) -> Json:
-        try:
-            async with asyncio.timeout(TIMEOUT_SECONDS):
-                return await fetch()
-        except TimeoutError:
-            cause = f"there was no answer within {TIMEOUT_SECONDS:g} s"
-        except (PriomonError, OSError) as error:
-            cause = str(error).rstrip(".")
-        except DECODE_ERRORS:
-            cause = "its answer was not understood"
+    def _explain(self, machine: str, cause: str) -> Json:
         note = f"The current processes of {machine} are not available: {cause}."
         if recorded := read_busiest(self._agent.node.stores.status, machine):
             return describe_busiest(recorded, f"{ALERT_NOTE} {note}")
@@ -168,32 +145,14 @@ class BusiestProcesses:
         note = "" if sees_processes else NO_PROCESSES_NOTE
         return describe_busiest(rank_consumers(consumers, MAX_LISTED), note)
 
-    async def _ask(self, machine: str) -> Json:
-        """Fetch the lists of the busiest processes from the agent on `machine`."""
-        identity = self._agent.replica.latest.current(machine)
-        member = self._evaluator.machines.get(machine)
-        if identity is None or member is None or not member.is_live:
-            raise PriomonError("its agent is not running")
-        url = self._client.url_of(identity)
-        if url is None:
-            raise PriomonError(
-                f"{machine} cannot be queried, because it is behind NAT or has a public address "
-                f"without HTTPS; open the web page on {machine} instead"
-            )
-        async with self._request_slots:
-            response = await Worker().call(partial(self._client.get, url, "/v1/busiest", "busiest"))
-        if response["node"] != machine:  # such as a second agent on the same host
-            raise PriomonError(f"the agent at {url} belongs to a machine other than {machine}")
-        answer = response["busiest"]
-        return describe_busiest(_decode_lists(answer), decode_text(answer["note"]))
 
-
-def _decode_lists(answer: Json) -> Busiest:
+def _decode_answer(answer: Json) -> Json:
     """Parse the lists of the busiest processes that a peer sent. Raises one of `DECODE_ERRORS`."""
-    return {
+    lists = {
         metric: [
             Consumer.decode([entry[field] for field in Consumer._fields])
             for entry in answer[metric][:MAX_LISTED]
         ]
         for metric in FIELD_BY_METRIC
     }
+    return describe_busiest(lists, decode_text(answer["note"]))

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
 from priomon_core.cluster.acceptances import Acceptance, accept, list_acceptances, revoke
+from priomon_core.cluster.requirements import list_requirements, remove_requirements
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
-from priomon_core.shared.health import Health, HealthItem, publish_health, read_health
+from priomon_core.shared.health import Health, HealthItem, ItemKey, publish_health, read_health
 from priomon_node.agent import Agent
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.inspection.compat import upgrade_readings
@@ -21,6 +22,7 @@ from priomon_node.inspection.inspector import Inspector
 from priomon_node.inspection.items import Item, Reading, make_item, unreadable
 from priomon_node.inspection.runner import SOURCES
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS, MAX_AGE_SECONDS, Snapshot
+from priomon_node.inventory.required import RequiredItems
 from priomon_node.inventory.tracker import Memory, Tracker
 from priomon_node.state import SavedFile
 from priomon_node.state_file import Stored, unchanged
@@ -53,10 +55,16 @@ HEALTH_FILE = Stored("health.json", _parse, (unchanged, upgrade_readings))
 class HealthPublisher:
     """Inspects `host`, and publishes the health of its containers, disks and other items.
 
-    Only items whose kind is in `kinds` are inspected.
+    Only items whose kind is in `kinds` are inspected. `on_inspected` gets each result.
     """
 
-    def __init__(self, agent: Agent, host: Host, saved: SavedHealth | None) -> None:
+    def __init__(
+        self,
+        agent: Agent,
+        host: Host,
+        saved: SavedHealth | None,
+        on_inspected: Callable[[Snapshot], Awaitable[None]],
+    ) -> None:
         memory, readings = saved or SavedHealth()
         self.kinds: Collection[str] = ()
         self.inspector = Inspector(host, readings)
@@ -64,7 +72,9 @@ class HealthPublisher:
         """The results of the last run."""
         self.state_file = SavedFile(HEALTH_FILE, self._content, self._change_mark)
         self._agent = agent
+        self._on_inspected = on_inspected
         self._tracker = Tracker(memory)
+        self._required_items = RequiredItems()
         self._worker = Worker()
         self._service_kinds: set[str] = set()  # those in the root service's last report
         self._last_change: tuple[int, Health] | None = None
@@ -74,13 +84,16 @@ class HealthPublisher:
         """Inspect the machine periodically."""
         await asyncio.sleep(START_DELAY_SECONDS)
         while True:
+            self._prune_requirements()
             await self._inspect()
             has_service = self.snapshot is not None and self.snapshot.from_service
             await sleep_until_tick(INTERVAL_SECONDS if has_service else OWN_INTERVAL_SECONDS)
 
     async def _inspect(self) -> None:
+        self.inspector.urgent_kinds = {kind for kind, _ in self._read_required()}
         if not self.kinds:
-            if self._read_published() is not None:  # withdraw what was published earlier
+            # Withdraw what was published earlier, and report requirements that cannot be checked.
+            if self._read_published() is not None or self.inspector.urgent_kinds:
                 self._update((), ())
             return
         inspect = partial(self.inspector.inspect, measure_usage=False, kinds=self.kinds)
@@ -100,7 +113,8 @@ class HealthPublisher:
         # The root service's file has gone, and the agent itself finds no trace of these items.
         lost_kinds = self._service_kinds.intersection(self.kinds) - found_kinds - unread_kinds
         lost = _unreadable_sources(lost_kinds, "the root service has stopped")
-        self._update([*items, *lost], unread_kinds | lost_kinds)
+        items = self._update([*items, *lost], unread_kinds | lost_kinds)
+        await self._on_inspected(self.snapshot._replace(items=items))
 
     async def _report_blocked(self) -> None:
         """Report a blocked inspection, and repeat that in case the agent's generation changes."""
@@ -117,12 +131,29 @@ class HealthPublisher:
     def _read_published(self) -> Health | None:
         return read_health(self._agent.node.stores.status, self._agent.identity.name)
 
-    def _update(self, items: Collection[Item], unread_kinds: Collection[str]) -> None:
+    def _read_required(self) -> list[ItemKey]:
+        agent = self._agent
+        requirements = list_requirements(agent.node.stores.config, agent.now_ns())
+        return [(kind, name) for node, kind, name in requirements if node == agent.identity.name]
+
+    def _prune_requirements(self) -> None:
+        """Delete the requirements of machines that have been removed from the cluster."""
+        agent = self._agent
+        config, now = agent.node.stores.config, agent.now_ns()
+        requirements = list_requirements(config, now)
+        if ended := [each for each in requirements if agent.registry.is_removed(each.machine, now)]:
+            remove_requirements(config, ended, now)
+            agent.flush()
+
+    def _update(self, found: Collection[Item], unread_kinds: Collection[str]) -> list[Item]:
+        """Publish the results of the collectors, and return them with the requirements applied."""
         agent = self._agent
         stores = agent.node.stores
         now = agent.now_ns()
         acceptances = list_acceptances(stores.config, now)
         accepted = {item.key: item for node, item in acceptances if node == agent.identity.name}
+        read_kinds = set(self.kinds).difference(unread_kinds)
+        items = self._required_items.apply(found, self._read_required(), read_kinds, now)
         published = self._read_published()
         health = self._tracker.update(items, self.kinds, unread_kinds, published, accepted, now)
         generation = agent.identity.generation  # also changes with the address or the tags
@@ -134,6 +165,7 @@ class HealthPublisher:
         if ended := [each for each in acceptances if self._has_ended(each, now)]:
             revoke(stores.config, ended, now)
             agent.flush()
+        return items
 
     def _record_causes(self, accepted: Iterable[HealthItem], health: Health, now: int) -> None:
         """Add the current causes to acceptances without any, which agents before 0.4.0 write."""

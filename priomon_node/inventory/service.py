@@ -14,8 +14,11 @@ from priomon_node.inspection.host import Host
 from priomon_node.inspection.runner import KINDS, SERVICE_KINDS
 from priomon_node.inventory.alert_source import HealthAlerts
 from priomon_node.inventory.busiest import BusiestProcesses
+from priomon_node.inventory.container_history import FOLDER_NAME, ContainerHistory
+from priomon_node.inventory.containers import ContainerList
 from priomon_node.inventory.facts import find_container, read_system_facts
 from priomon_node.inventory.publisher import HealthPublisher, SavedHealth
+from priomon_node.inventory.queries import MachineQueries
 from priomon_node.measure.samples import Machine
 from priomon_node.network.peers import PeerClient
 from priomon_node.settings.agent import AgentSettings
@@ -45,11 +48,17 @@ class Inventory:
         self._read_facts = partial(read_system_facts, host.root, host.environment, settings.scope)
         self._is_container = bool(find_container(host.root, host.environment, settings.scope))
         self._worker = Worker()
-        self.health = HealthPublisher(agent, host, saved)
-        self.busiest = BusiestProcesses(agent, host, self.health, evaluator, client)
+        queries = MachineQueries(agent, evaluator, client)
+        history = None
+        if settings.state_dir is not None and settings.history is not None:
+            history = ContainerHistory(settings.state_dir / FOLDER_NAME)
+        self.containers = ContainerList(host, queries, history)
+        self.health = HealthPublisher(agent, host, saved, self.containers.update)
+        self.busiest = BusiestProcesses(agent, host, self.health, evaluator, queries)
         self.configure(settings)
         evaluator.sources.add(HealthAlerts(agent.node.stores))
         evaluator.problem_sources.append(self.health.warnings)
+        evaluator.problem_sources.append(self.containers.warnings)
 
     def configure(self, settings: AgentSettings) -> None:
         """Apply the setting `disable_health`."""

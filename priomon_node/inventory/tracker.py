@@ -5,7 +5,8 @@ Two kinds of problem are *preexisting*, which means that they are shown but rais
 - Units that had failed when PrioMon first read them. Many machines have a few that nobody misses.
 - Items and sources that have never been readable, such as Docker for an agent without rights.
 
-An unhealthy container, a degraded array or a failing disk raises an alert even at first sight.
+An unhealthy container, a degraded array, a failing disk or a required item raises an alert even at
+first sight.
 """
 
 from __future__ import annotations
@@ -95,8 +96,10 @@ class Tracker:
         published = published or Health({}, {})
         previous = Health(published.counts, {**published.items, **self._previous_items})
         items = {item.key: item for item in map(_convert, found)}
+        required = {_convert(item).key for item in found if item.is_required}
         for key, item in items.items():
-            if item.state is not State.OK and self._is_preexisting(item, unread_kinds):
+            is_exempt = item.state is State.OK or key in required
+            if not is_exempt and self._is_preexisting(item, unread_kinds):
                 items[key] = item._replace(preexisting=True)
         partial_kinds = {kind for kind in unread_kinds if _may_hide_items(kind, items.values())}
         starting = self._track_starting(found, previous, now)

@@ -53,7 +53,7 @@ from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from priomon_node.web.checks import ChecksApi
-from priomon_node.web.endpoints import ROUTES, endpoint, read_json_body
+from priomon_node.web.endpoints import ROUTES, endpoint, number_parameter, read_json_body
 from priomon_node.web.heartbeats import HeartbeatsApi
 from priomon_node.web.inventory import InventoryApi
 from priomon_node.web.overview import Overview
@@ -102,6 +102,7 @@ DURABLE_PATHS = (
     "/v1/check-definitions",
     "/v1/heartbeats",
     "/v1/accepted",
+    "/v1/required",
     "/v1/unreadable",
     "/v1/shared-state",
 )
@@ -279,7 +280,7 @@ class Api:
     async def query_node(self, request: Request) -> Json:
         """Read a node's values from a quorum of other nodes: ?level=majority&deadline=2."""
         name = self._require_known_name(request)
-        deadline = _number_parameter(request, "deadline", 2, MAX_QUERY_SECONDS)
+        deadline = number_parameter(request, "deadline", 2, MAX_QUERY_SECONDS)
         level = parse_level(request.query_params.get("level", "majority"))
         outcome = await self._agent.query(name, level, round(deadline * SECOND))
         return {"query": machines.describe_query(self._agent, name, outcome)}
@@ -350,9 +351,9 @@ class Api:
     async def _query_chart(self, key: str, request: Request) -> Json:
         history = self._history
         now = time.time()
-        seconds = _number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS)
-        until = _number_parameter(request, "until", now, now)
-        points = ceil(_number_parameter(request, "points", 300, MAX_POINTS))
+        seconds = number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS)
+        until = number_parameter(request, "until", now, now)
+        points = ceil(number_parameter(request, "points", 300, MAX_POINTS))
         metric = request.query_params.get("metric")
         return await history.query_node(key, until - seconds, until, points, metric)
 
@@ -360,9 +361,9 @@ class Api:
     async def list_past_events(self, request: Request) -> Json:
         """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
         now = time.time()
-        until = _number_parameter(request, "until", now, now)
+        until = number_parameter(request, "until", now, now)
         history = self._history
-        seconds = _number_parameter(request, "seconds", DAY_SECONDS, MAX_HISTORY_SECONDS)
+        seconds = number_parameter(request, "seconds", DAY_SECONDS, MAX_HISTORY_SECONDS)
         return await history.events(until - seconds, until)
 
     @endpoint("GET /v1/history")
@@ -373,7 +374,7 @@ class Api:
         if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
         now = time.time()
-        before = _number_parameter(request, "before", now, 2 * now)
+        before = number_parameter(request, "before", now, 2 * now)
         return await self._history.export_span(tier, before)
 
     # Prometheus
@@ -391,8 +392,9 @@ class Api:
             "data_budget": program.data_usage.budget,
         }
         machine, checks = program.samples.machine, _check_rows(program)
+        containers = program.inventory.containers.list_own()
         chunks = []
-        for chunk in prometheus.render_chunks(self._agent, counters, machine, checks):
+        for chunk in prometheus.render_chunks(self._agent, counters, machine, checks, containers):
             chunks.append(chunk)
             await asyncio.sleep(0)  # let the event loop answer probes during a long export
         return PlainTextResponse("".join(chunks), headers={"content-type": prometheus.CONTENT_TYPE})
@@ -401,7 +403,7 @@ class Api:
     def list_targets(self, request: Request) -> Response:
         """Return the live nodes for Prometheus service discovery: ?port=9100."""
         own_port = HTTP_PORT if self._program.http is None else self._program.http.port
-        port = int(_number_parameter(request, "port", own_port, MAX_PORT))
+        port = int(number_parameter(request, "port", own_port, MAX_PORT))
         return JSONResponse(prometheus.discovery_targets(self._agent, port))
 
     # The agent
@@ -598,16 +600,6 @@ class Api:
 
     def _rules(self) -> list[Json]:
         return views.list_rules(self._agent, self._program.alerts, self._program.shared)
-
-
-def _number_parameter(request: Request, name: str, default: float, maximum: float) -> float:
-    """Return a numeric query parameter. Raises a 400 unless it is above 0 and at most `maximum`."""
-    text = request.query_params.get(name, str(default))
-    with suppress(ValueError):
-        if 0 < float(text) <= maximum:
-            return float(text)
-    expected = f"more than 0 and up to {maximum:.10g}"
-    raise HTTPException(400, f"{name}: expected {expected}, found {text!r}")
 
 
 def _notices(program: Components) -> list[Json]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, TypeVar
 
 from starlette.exceptions import HTTPException
@@ -44,3 +45,13 @@ async def read_json_body(request: Request, max_bytes: int = MAX_BODY_BYTES) -> J
     if not isinstance(document, dict):
         raise HTTPException(400, "expected a JSON object")
     return document
+
+
+def number_parameter(request: Request, name: str, default: float, maximum: float) -> float:
+    """Return a numeric query parameter. Raises a 400 unless it is above 0 and at most `maximum`."""
+    text = request.query_params.get(name, str(default))
+    with suppress(ValueError):
+        if 0 < float(text) <= maximum:
+            return float(text)
+    expected = f"more than 0 and up to {maximum:.10g}"
+    raise HTTPException(400, f"{name}: expected {expected}, found {text!r}")

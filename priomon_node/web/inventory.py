@@ -1,4 +1,4 @@
-"""The API's endpoints for accepted problems and for the busiest processes."""
+"""The API's endpoints for accepted problems, required items, containers and processes."""
 
 from __future__ import annotations
 
@@ -8,10 +8,19 @@ from typing import TYPE_CHECKING, Protocol
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_core.cluster.requirements import (
+    Requirement,
+    add_requirement,
+    list_requirements,
+    remove_requirements,
+)
+from priomon_core.errors import SettingError
 from priomon_node.inventory import accepting
-from priomon_node.machines import Json
+from priomon_node.inventory.container_history import DAY_SECONDS, RETENTION_SECONDS
+from priomon_node.inventory.required import parse_requirement
+from priomon_node.machines import Json, describe_nodes
 from priomon_node.network.tokens import Permission
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import endpoint, number_parameter, read_json_body
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -46,12 +55,7 @@ class InventoryApi:
     @endpoint("POST /v1/accepted")
     async def change_accepted(self, request: Request) -> Json:
         """Accept a problem: {"node": "nas", "name": "md0"}. "kind" and "undo" are optional."""
-        match {"kind": "", "undo": False} | await read_json_body(request):
-            case {"node": str(node), "kind": str(kind), "name": str(name), "undo": bool(undo)}:
-                pass
-            case _:
-                expected = '{"node": text, "name": text}, and optionally "kind" and "undo": true'
-                raise HTTPException(400, f"expected {expected}")
+        node, kind, name, undo = await _read_change(request)
         if not undo:
             self._require_machine(node)
         agent = self._program.agent
@@ -61,17 +65,101 @@ class InventoryApi:
         changed = {"kind": item.kind, "name": item.name, "reason": item.reason}
         return self.list_accepted(request) | {"item": changed}
 
+    @endpoint("GET /v1/required")
+    def list_required(self, request: Request) -> Json:
+        """Return the required items, and whether the caller may change them."""
+        agent = self._program.agent
+        requirements = list_requirements(agent.node.stores.config, agent.now_ns())
+        return {
+            "required": [_describe_requirement(each) for each in requirements],
+            "may_change": request.auth is Permission.COMMAND,
+        }
+
+    @endpoint("POST /v1/required")
+    async def change_required(self, request: Request) -> Json:
+        """Require an item: {"node": "nas", "name": "web"}. "kind" and "undo" are optional."""
+        node, kind, name, undo = await _read_change(request)
+        requirement = parse_requirement(node, kind, name)
+        agent = self._program.agent
+        config, now = agent.node.stores.config, agent.now_ns()
+        if undo:
+            if requirement not in list_requirements(config, now):
+                raise SettingError(
+                    f"the {requirement.kind} {requirement.name} is not required on {node}"
+                )
+            remove_requirements(config, [requirement], now)
+        else:
+            self._require_machine(node)
+            if any(_ignores_requirements(each) for each in describe_nodes(agent, node)[-1:]):
+                raise SettingError(f"{node} cannot check this; upgrade it to PrioMon 0.4.0 first")
+            add_requirement(config, requirement, now)
+        agent.flush()
+        return self.list_required(request) | {"item": _describe_requirement(requirement)}
+
+    @endpoint("GET /v1/containers")
+    async def get_own_containers(self, request: Request) -> Json:
+        """Return all containers of this machine. Other agents call this."""
+        return await self.get_containers(request)
+
+    @endpoint("GET /v1/containers/{name:machine}")
+    async def get_containers(self, request: Request) -> Json:
+        """Return all containers of any machine."""
+        name = self._select_machine(request)
+        return {"node": name, "containers": await self._program.inventory.containers.describe(name)}
+
+    @endpoint("GET /v1/container-history")
+    async def get_own_container_history(self, request: Request) -> Json:
+        """Return the history of a container on this machine. Other agents call this."""
+        return await self.get_container_history(request)
+
+    @endpoint("GET /v1/container-history/{name:machine}")
+    async def get_container_history(self, request: Request) -> Json:
+        """Return the history of a container on any machine: ?container=web&seconds=86400."""
+        name = self._select_machine(request)
+        container = request.query_params.get("container")
+        if not container:
+            raise HTTPException(400, "container: expected the name of a container")
+        seconds = number_parameter(request, "seconds", DAY_SECONDS, RETENTION_SECONDS)
+        history = await self._program.inventory.containers.describe_history(
+            name, container, seconds
+        )
+        return {"node": name, "history": history}
+
     @endpoint("GET /v1/busiest")
     async def get_own_busiest(self, request: Request) -> Json:
         """Return the busiest processes of this machine. Other agents call this."""
-        return await self._describe_busiest(self._program.agent.identity.name)
+        return await self.get_busiest(request)
 
     @endpoint("GET /v1/busiest/{name:machine}")
     async def get_busiest(self, request: Request) -> Json:
         """Return the busiest processes of any machine."""
-        name = request.path_params["name"]
-        self._require_machine(name)
-        return await self._describe_busiest(name)
-
-    async def _describe_busiest(self, name: str) -> Json:
+        name = self._select_machine(request)
         return {"node": name, "busiest": await self._program.inventory.busiest.describe(name)}
+
+    def _select_machine(self, request: Request) -> str:
+        """Return the machine that a request's path names, or else this one."""
+        name: str | None = request.path_params.get("name")
+        if name is None:
+            return self._program.agent.identity.name
+        self._require_machine(name)
+        return name
+
+
+async def _read_change(request: Request) -> tuple[str, str, str, bool]:
+    """Return the machine, kind and name of the item that a request changes, and "undo"."""
+    match {"kind": "", "undo": False} | await read_json_body(request):
+        case {"node": str(node), "kind": str(kind), "name": str(name), "undo": bool(undo)}:
+            return node, kind, name, undo
+    expected = '{"node": text, "name": text}, and optionally "kind" and "undo": true'
+    raise HTTPException(400, f"expected {expected}")
+
+
+def _describe_requirement(requirement: Requirement) -> Json:
+    return {"node": requirement.machine, "kind": requirement.kind, "name": requirement.name}
+
+
+def _ignores_requirements(node: Json) -> bool:
+    """Return whether a machine is known to run a release before 0.4.0."""
+    if node["release"] is None:
+        return node["age_seconds"] is not None  # it has sent data, but no version
+    return bool(node["release"].startswith(("0.1.", "0.2.", "0.3.")))

@@ -148,7 +148,10 @@ def fake_program(agent: Any, *channels: str) -> Any:
         state=SimpleNamespace(failure=None),
         shared_state=SharedState(agent, StateDirectory(None, cast(Log, log))),
         data_usage=spending,
-        inventory=SimpleNamespace(busiest=SimpleNamespace(describe=describe_recorded_busiest)),
+        inventory=SimpleNamespace(
+            busiest=SimpleNamespace(describe=describe_recorded_busiest),
+            containers=SimpleNamespace(list_own=list),
+        ),
         invitations=None,
         http=None,
         supervisor=SimpleNamespace(status=list, counters=dict),

@@ -40,6 +40,7 @@ def start_inspecting_agent(
     return Running(root, name, *options, environment=defaults | (environment or {}))
 
 
-def report_as_root_service(root: Path, items, busiest=()) -> None:
+def report_as_root_service(root: Path, items, busiest=(), usage=()) -> None:
     """Write the root service's file under `root`."""
-    write_snapshot(root, Snapshot(time.monotonic(), list(items), frozenset(), list(busiest), {}))
+    snapshot = Snapshot(time.monotonic(), list(items), frozenset(), list(busiest), {})
+    write_snapshot(root, snapshot._replace(container_usage=usage))

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 
 from priomon_node.concurrency import Worker
-from priomon_node.inspection.items import Item, State
+from priomon_node.inspection.items import Activity, Item, State
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS, Snapshot, write_snapshot
 from priomon_node.inventory.publisher import HEALTH_FILE
 from priomon_node.inventory.service import Inventory
@@ -26,6 +26,11 @@ MACHINE = SimpleNamespace(memory=MemoryUsage(4 * 10**9, 16 * 10**9), cores=4)
 def item(kind, name, state="ok", predicate="is running", damage=0):
     """Return an item as a collector would."""
     return Item(kind, name, State(state), f"{name} {predicate}.", damage)
+
+
+def container(name, activity="running"):
+    """Return a healthy container as the collector would."""
+    return item("container", name, "ok", f"is {activity}")._replace(activity=Activity(activity))
 
 
 @contextmanager

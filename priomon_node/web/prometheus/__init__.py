@@ -6,6 +6,7 @@
     priomon_check_*     checks and heartbeats
     priomon_line_*      nodes that limit their sending rate because of a slow network link
     priomon_machine_*   the exact values of this agent's machine
+    priomon_container_* the containers of this agent's machine
     priomon_agent_*     this agent
     priomon_build_info, process_*   as in other exporters
 
@@ -21,6 +22,7 @@ from typing import TYPE_CHECKING
 
 from priomon_node import machines
 from priomon_node.web.prometheus.checks import check_families
+from priomon_node.web.prometheus.containers import container_families
 from priomon_node.web.prometheus.nodes import discovery_targets, line_families, node_families
 from priomon_node.web.prometheus.old_names import deprecated_families
 from priomon_node.web.prometheus.own_agent import agent_families, counter_families, machine_families
@@ -30,6 +32,7 @@ from priomon_node.web.prometheus.text_format import CONTENT_TYPE, Family, format
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.checks.views import CheckView
+    from priomon_node.inventory.containers import ContainerStatus
     from priomon_node.measure.samples import Machine as LocalMachine
 
 __all__ = ["CONTENT_TYPE", "discovery_targets", "render_chunks", "render_metrics"]
@@ -50,6 +53,7 @@ def render_chunks(
     counters: Mapping[str, int],
     machine: LocalMachine,
     checks: Sequence[CheckView] = (),
+    containers: Sequence[ContainerStatus] = (),
 ) -> Iterator[str]:
     """Yield the body of /metrics one metric family at a time, so the caller can pause in between.
 
@@ -62,6 +66,7 @@ def render_chunks(
         check_families(checks),
         line_families(agent),
         machine_families(machine),
+        container_families(containers),
         agent_families(agent),
         counter_families(counters),
         process_families(),

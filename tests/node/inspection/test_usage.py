@@ -8,12 +8,14 @@ import psutil
 import pytest
 
 from priomon_node.inspection.host import Host
+from priomon_node.inspection.inspector import Inspector
 from priomon_node.inspection.usage import (
     Usage,
     UsageMeter,
     read_counters,
     read_portable_processes,
 )
+from tests.node.inspection.test_containers import describe, serve_all
 
 CONTAINER_ID = "ab" * 32
 PAGE = mmap.PAGESIZE
@@ -126,3 +128,16 @@ def test_cpu_of_a_service_without_cpu_accounting_is_unknown_instead_of_zero(host
     meter.measure({})
     host.now += 10
     assert meter.measure({}) == [Usage("service", "db.service", None, 3000)]
+
+
+def test_agent_without_root_service_measures_all_its_containers(host):
+    names = [f"c{number}" for number in range(8)]
+    serve_all(host, *(describe(host, name, Pid=50 + pid) for pid, name in enumerate(names)))
+    write_process(host, 1, "init")
+    for pid, name in enumerate(names, start=50):
+        host.write(f"proc/{pid}/cgroup", f"0::/docker/{name}")
+        write_cgroup(host, f"docker/{name}", 1, pid)
+    snapshot = Inspector(host).inspect(measure_usage=False)
+    assert {each.name: each.memory_bytes for each in snapshot.container_usage} == dict(
+        zip(names, range(50, 58), strict=True)
+    )

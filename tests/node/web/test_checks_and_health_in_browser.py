@@ -1,5 +1,7 @@
 """Checks and a machine's health on the page, in a real browser with real agents."""
 
+import asyncio
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 
@@ -7,8 +9,12 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from priomon_node.inspection.usage import Usage
+from priomon_node.inventory.container_history import ContainerHistory, Point
 from priomon_node.network.keys import Key, write_key
 from tests.support.browser import PHONE
+from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
+from tests.support.inspected_site import container
 from tests.support.page_browser import is_listening, log_in_as_admin
 from tests.support.ports import free_port
 from tests.support.sample_status import MARKUP
@@ -146,3 +152,31 @@ def test_machine_page_shows_facts_and_health_and_admin_accepts_a_problem(
     until(lambda: "md0" not in visitor.read("#notices"))
     visitor.until_legible()
     visitor.keep("health-accepted-phone")
+
+
+def test_machine_page_lists_containers_and_charts_the_selected_one(visitor, tmp_path):
+    async def record_an_hour():
+        history = ContainerHistory(tmp_path / "state/containers")
+        for step in range(13):
+            sample = Point(100, step % 4, 2 * (step % 4), 1e9, 1.2e9)
+            await history.record({"jellyfin": sample}, time.time() - 300 * (12 - step))
+
+    asyncio.run(record_an_hour())
+    items = [container("jellyfin"), container("paperless", "stopped"), container(MARKUP)]
+    report_as_root_service(
+        tmp_path / "root", items, usage=[Usage("container", "jellyfin", 3.4, 10**9)]
+    )
+    options = ("--state-dir", str(tmp_path / "state"))
+    agent = start_inspecting_agent(tmp_path / "root", "nas", *options, is_quick=True)
+    try:
+        until(lambda: agent.nodes()["nas"]["health"])
+        visitor.site = f"http://127.0.0.1:{agent.http}"
+        visitor.open("/#machine=nas")
+        until(lambda: "paperless stopped" in visitor.read("#containers"))
+        assert MARKUP in visitor.read("#containers")
+        assert "2 running, 1 stopped" in visitor.read("#health")
+        visitor.press("jellyfin")
+        until(lambda: len(visitor.driver.find_elements(By.CSS_SELECTOR, "#containers canvas")) == 2)
+        check_appearance(visitor, "containers")
+    finally:
+        agent.end()

@@ -1,10 +1,11 @@
 // The view of one machine: its health and facts, its metrics with their history, its busiest
-// processes, its file systems, its events, and the last contacts with it.
+// processes, its containers, its file systems, its events, and the last contacts with it.
 
 import { get, pathSegment } from "./api.js";
 import { BusiestCard } from "./busiest.js";
 import { MetricCard, drawEvents, drawList } from "./card.js";
 import { loadChartLibrary } from "./charts.js";
+import { ContainerCard } from "./containers.js";
 import { make } from "./elements.js";
 import { formatBytes, formatDuration, formatPercent, formatTime, formatUsage } from "./format.js";
 import { HealthCard } from "./health.js";
@@ -71,11 +72,13 @@ export class MachineView {
     this.healthCard = new HealthCard(() => (this.#lastRefresh = -Infinity));
     this.factCard = Object.assign(listCard(), { id: "facts" });
     this.busiestCard = new BusiestCard();
+    this.containerCard = new ContainerCard();
     this.filesystemCard = listCard();
     this.eventCard = listCard();
     this.contactCard = listCard();
     this.metricCards = make("div", { id: "metrics", className: "cards" });
     this.listCards = make("div", { className: "cards" });
+    this.listCards.append(this.containerCard.element);
     this.listCards.append(this.filesystemCard, this.eventCard, this.contactCard);
     const topCards = make("div", { className: "cards" }, this.healthCard.element, this.factCard);
     element.append(topCards, this.spanButtons, this.metricCards, this.listCards);
@@ -94,6 +97,7 @@ export class MachineView {
     if (node.name !== this.#name) {
       // Hide the previous machine's cards until they are filled again.
       this.#name = node.name;
+      this.containerCard.close();
       for (const card of this.element.querySelectorAll(".card")) card.hidden = true;
     }
 
@@ -153,7 +157,11 @@ export class MachineView {
     const explanation = why ? explainState(why.why) : [];
     drawList(this.contactCard, "Last contact", explanation.map((text) => ({ text })));
 
-    if (details) this.#drawDetails(details.nodes.at(-1));
+    if (!details) return;
+    const node = details.nodes.at(-1);
+    this.#drawDetails(node);
+    if (node.health?.containers) this.containerCard.refresh(name, span);
+    else this.containerCard.close();
   }
 
   #drawDetails({ name, health, facts, filesystems: mounted }) {
