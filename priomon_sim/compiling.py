@@ -54,7 +54,8 @@ class CompileCommand(build_ext):  # type: ignore[misc]
         self.parallel = os.cpu_count()
         if not (Path(sysconfig.get_path("include")) / "Python.h").exists():
             raise PlatformError("Python.h is missing (Debian, Ubuntu: apt install python3-dev)")
-        if not shutil.which(os.environ.get("CC", "cc")):
+        compiler = os.environ.get("CC") or "cc"  # may have several words, such as "ccache gcc"
+        if not shutil.which(compiler) and not shutil.which(compiler.split()[0]):
             if not find_spec("ziglang"):
                 raise PlatformError(
                     "there is no C compiler "
