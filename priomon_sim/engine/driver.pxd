@@ -32,7 +32,7 @@ cdef class RelayArrival(Arrival):
 cdef class Crossing(Scheduled):
     cdef Driver driver
     cdef int source, target, position
-    cdef long long number
+    cdef long long sequence
     cdef Arrival arrival
 
 cdef class Timer(Scheduled):

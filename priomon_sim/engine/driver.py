@@ -113,7 +113,7 @@ class Crossing(Scheduled):
         self.driver = driver
         self.source = source
         self.target = target
-        self.number = number
+        self.sequence = number  # the event queue overwrites the attribute `number`
         self.position = position
         self.arrival = arrival
 
@@ -499,7 +499,7 @@ class Driver:
         A lost datagram has no next step, and a duplicated datagram has two.
         """
         source, target = crossing.source, crossing.target
-        number = crossing.number
+        number = crossing.sequence
         arrival = crossing.arrival
         steps = self.links.cross(source, target, number, crossing.position, arrival.size, now)
         for at, position in steps:
