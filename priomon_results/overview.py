@@ -20,7 +20,14 @@ from priomon_results.formatting import (
     format_seconds,
     short_class_name,
 )
-from priomon_results.measure.catalog import BYTES_KEY, Summary, custom_entries, describe_warmup
+from priomon_results.measure.catalog import (
+    BYTES_KEY,
+    MESSAGES_KEY,
+    Summary,
+    custom_entries,
+    describe_warmup,
+    spreads_metrics,
+)
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import BASELINE_DESCRIPTION, Saving, find_saving, variants_of
 from priomon_results.schema import Run
@@ -45,6 +52,8 @@ def sentences(run: Run) -> list[str]:
     summary = run.summary
     if not summary:
         return result
+    if not spreads_metrics(summary):
+        return result + _own_protocol_sentences(summary)
     if summary["convergence_seconds"] is None:
         result.append(
             "The cluster did not converge: at the end, "
@@ -82,6 +91,8 @@ def overview_rows(run: Run) -> list[OverviewRow]:
     summary = run.summary
     if not summary:
         return []
+    if not spreads_metrics(summary):
+        return [*_traffic_rows(summary), *_message_rows(summary), *_custom_rows(summary)]
     return [
         *_speed_rows(summary),
         *_priority_rows(summary),
@@ -90,10 +101,7 @@ def overview_rows(run: Run) -> list[OverviewRow]:
         *_accuracy_rows(summary),
         *_failure_rows(summary),
         *_optional_rows(summary),
-        *(
-            OverviewRow(entry.name, entry.format(summary), entry.meaning)
-            for entry in custom_entries([summary])
-        ),
+        *_custom_rows(summary),
     ]
 
 
@@ -107,6 +115,35 @@ def overview_footnotes(run: Run) -> list[str]:
             "python -m priomon_sim saving SCENARIO"
         )
     return [note for note in notes if note]
+
+
+def _own_protocol_sentences(summary: Summary) -> list[str]:
+    """Describe a run whose protocol spreads no metrics."""
+    result = []
+    if summary[BYTES_KEY] is not None:
+        result.append(f"A node sent {format_bytes(summary[BYTES_KEY])}/s.")
+    if step := summary.get("step_seconds"):
+        result.append(f"Time advanced in steps of {step * 1000:g} ms; a message took at least one.")
+    if summary["published"]:  # the nodes had replicas
+        result.append(
+            "The protocol did not use its replica; set has_replica = False in its class for a much "
+            "faster run."
+        )
+    return result
+
+
+def _message_rows(summary: Summary) -> list[OverviewRow]:
+    if not summary[MESSAGES_KEY]:
+        return []
+    meaning = f"datagrams that a node sends; {format_percent(summary['loss'])} were lost"
+    return [OverviewRow("Messages", f"{format_number(summary[MESSAGES_KEY])}/s", meaning)]
+
+
+def _custom_rows(summary: Summary) -> list[OverviewRow]:
+    return [
+        OverviewRow(entry.name, entry.format(summary), entry.meaning)
+        for entry in custom_entries([summary])
+    ]
 
 
 def _conditions_sentence(run: Run) -> str:

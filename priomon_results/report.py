@@ -27,7 +27,9 @@ from priomon_results.measure.catalog import (
     custom_entries,
     measures_in,
     metric_measures,
+    metrics_of,
     reported_entries,
+    spreads_metrics,
 )
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
 from priomon_results.overview import overview_footnotes, overview_rows
@@ -77,6 +79,7 @@ def write_report(
     ]
     entries = reported_entries([run.summary]) if run.summary else []
     saving = run_saving_findings(run, store)
+    main = MAIN_PLOTS if spreads_metrics(run.summary) else ("custom",)
     html = render_template(
         "report.html",
         run=run,
@@ -89,8 +92,8 @@ def write_report(
         metrics=_metric_rows(run),
         sections=saving.sections if saving else [],
         baseline=_baseline_comparison(run.summary),
-        main_plots=[plot for plot in plots if plot["name"] in MAIN_PLOTS],
-        other_plots=[plot for plot in plots if plot["name"] not in MAIN_PLOTS],
+        main_plots=[plot for plot in plots if plot["name"] in main],
+        other_plots=[plot for plot in plots if plot["name"] not in main],
         caption=describe_runs(stored),
         parameters=yaml.safe_dump(dict(run.parameters), sort_keys=False, allow_unicode=True),
         machine=run.machine,
@@ -126,7 +129,7 @@ def seeds_section(
 
 def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]:
     measures = measures_in(reported_entries(summaries))
-    for metric in summaries[0]["published"]:
+    for metric in metrics_of(summaries[0]):
         measures += metric_measures(metric)
     if not details:
         main = {*MAIN_MEASURES, *(f"{priority} latency p50" for priority in PRIORITIES)}
@@ -156,7 +159,8 @@ def _format_precisely(value: float | None) -> str:
 def _metric_rows(run: Run) -> list[dict[str, str]]:
     """Return one table row per metric, with its count of published samples and its error."""
     rows = []
-    for name, published in run.summary.get("published", {}).items():
+    for name in metrics_of(run.summary):
+        published = run.summary["published"][name]
         total = published + run.summary["filtered"][name]
         rows.append(
             {

@@ -1,14 +1,14 @@
 """The PrioMon simulator: the protocol of `priomon_core` on a simulated network, in virtual time.
 
 Scenarios are written in YAML or passed as keyword arguments. The main entry points are `run`,
-`sweep`, `reopen`, `load` and `Protocol`; see api.py.
+`sweep`, `reopen`, `load`, `Protocol` and `ArrayProtocol`; see api.py.
 """
 
 from typing import Any
 
 import priomon_core as priomon_core  # importing it selects compiled or plain modules, here too
 
-__all__ = ["Protocol", "Run", "Sweep", "load", "reopen", "run", "sweep"]
+__all__ = ["ArrayProtocol", "Protocol", "Run", "Sweep", "load", "reopen", "run", "sweep"]
 
 
 def __getattr__(name: str) -> Any:

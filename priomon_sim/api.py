@@ -15,7 +15,7 @@ class instead of its name: `gossip={"strategy": MyStrategy}`.
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from html import escape
 from inspect import isclass
@@ -28,12 +28,13 @@ from sqlite_utils import Database
 from priomon_core.errors import SettingError
 from priomon_results.files import Frame, to_data_frame
 from priomon_results.formatting import format_count
+from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.overview import overview_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_custom_measures
 from priomon_results.plots.groups import group_by_scenario
 from priomon_results.plots.render import render_svg, save_chart, save_chart_as
-from priomon_results.plots.run import PLOTS
+from priomon_results.plots.run import available_plots
 from priomon_results.recording import render_player, write_player
 from priomon_results.report import sentences
 from priomon_results.schema import TABLES, VIEWS, RunRows
@@ -41,6 +42,7 @@ from priomon_results.store import MemoryStore, Store, StoreError
 from priomon_results.sweep.plots import plot_measure, plot_overview
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import point_section, read_runs, read_table, table_columns
+from priomon_sim.array_protocol import ArrayProtocol as ArrayProtocol
 from priomon_sim.protocol import Protocol as Protocol
 from priomon_sim.runner.experiment import execute
 from priomon_sim.runner.processes import Process, Processes
@@ -152,7 +154,7 @@ class Run:
         The runs in `others` are included for comparison. Raises `SettingError` for an unknown name.
         """
         runs = [self._rows, *(run._rows for run in others)]
-        plots = {plot.name: plot for plot in PLOTS}
+        plots = {plot.name: plot for plot in available_plots(runs)}
         custom = self.summary.get("custom_measures", {})
         if name in custom:
             return Figure(plot_custom_measures(group_by_scenario(runs), only=name))
@@ -163,7 +165,12 @@ class Run:
         return Figure(plots[name].draw(runs))
 
     def play(self) -> Replay:
-        """Return an animated replay that shows updates spreading from node to node."""
+        """Return an animated replay that shows updates spreading from node to node.
+
+        Raises `SettingError` for a protocol without replicas.
+        """
+        if not self._recording and not spreads_metrics(self.summary):
+            raise SettingError("a replay shows how metrics spread, and this protocol spreads none")
         return Replay(self._recording, self._rows.run.scenario)
 
 
@@ -192,13 +199,21 @@ class Sweep:
         caption = f"{section.title}. {section.note}"
         return _render_html_table(caption, section.headings, section.rows)
 
-    def plot(self, x: str = "", y: str = "", by: str | None = None) -> Figure:
+    def plot(
+        self,
+        x: str = "",
+        y: str = "",
+        by: str | None = None,
+        theory: Callable[[float], float] | None = None,
+    ) -> Figure:
         """Plot the measure `y` against the setting `x`, or an overview if they are omitted.
 
         Example: `sweep.plot("gossip.fanout", "lag p99", by="network.loss")`.
+
+        `theory` adds a dashed curve: the function that gives the expected `y` for a value of `x`.
         """
         if x and y:
-            return Figure(plot_measure(self._results, x, y, by))
+            return Figure(plot_measure(self._results, x, y, by, theory))
         return Figure(plot_overview(self._results))
 
 

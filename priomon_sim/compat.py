@@ -82,12 +82,17 @@ def fill_placeholders(protocol: object, base: type) -> None:
     subclass: type = type(protocol)
     for name, placeholders in _PLACEHOLDERS.items():
         provided = vars(base)[name]
-        declared = getattr_static(protocol, name)
+        declared = vars(protocol).get(name, _class_attribute(subclass, name))
         is_placeholder = (
             isinstance(declared, int | list | tuple | None) and declared in placeholders
         )
         if is_placeholder and not _adds_to(subclass, name):
             setattr(protocol, name, provided.__get__(protocol))
+
+
+@cache
+def _class_attribute(subclass: type, name: str) -> object:
+    return getattr_static(subclass, name)
 
 
 @cache

@@ -23,6 +23,7 @@ from functools import lru_cache
 from random import Random
 from typing import Any, Generic, TypeVar
 
+from priomon_core.config import GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import DELTA_HEADER_BYTES, Delta, Digest, Message
@@ -62,10 +63,12 @@ class Host:
     """The services that the simulator provides to a protocol.
 
     `call_later(delay, callback)` calls `callback(now)` after `delay` ns on the node's clock.
+    `send(peer, message, size)` is set only for a protocol without a replica, which has no outbox.
     """
 
     call_later: Callable[[int, Callable[[int], None]], None]
     measures: CustomMeasures
+    send: Callable[[int, Any, int], None] | None = None
 
 
 class ProtocolTimer:
@@ -95,8 +98,12 @@ class Protocol(Scuttlebutt):
 
     Override `begin`, and any of `asked`, `received`, `pushed` and `published`. Nodes are numbered
     from 0. `now` is the node's time in nanoseconds since the start of the run.
+
+    Set `has_replica = False` if the protocol only uses `send`. Its nodes then keep no copy of each
+    other's metrics, which makes a run much faster and allows far more nodes.
     """
 
+    has_replica = True
     adapts_rate = False  # congestion control must not interfere with the protocol under study
     now = 0
 
@@ -106,6 +113,25 @@ class Protocol(Scuttlebutt):
     __random = Random(0)
     __measured: Callable[[], Mapping[str, float]] = dict
     __host: Host
+    __used_replica = False
+
+    def __init__(self, replica: Any, settings: GossipSettings) -> None:
+        if self.has_replica:
+            super().__init__(replica, settings)
+        else:
+            self.settings = settings
+
+    def has_used_replica(self) -> bool:
+        """Return whether this node has called a method that needs its replica."""
+        return self.__used_replica
+
+    def __use_replica(self, method: str) -> None:
+        if not self.has_replica:
+            raise SettingError(
+                f"{type(self).__name__}: {method}() needs a replica, but the class sets "
+                "has_replica = False; use send() instead, or remove that line"
+            )
+        self.__used_replica = True
 
     def join(
         self,
@@ -187,6 +213,7 @@ class Protocol(Scuttlebutt):
 
         Versions start again at 1 when that node restarts.
         """
+        self.__use_replica("version_of")
         return self.replica.versions[self.__slots[node]]
 
     def set_timer(
@@ -226,10 +253,12 @@ class Protocol(Scuttlebutt):
 
     def ask(self, peer: int) -> None:
         """Send a peer a digest of the versions that this node has, for the peer's `asked` hook."""
+        self.__use_replica("ask")
         self.send_digest((peer,))
 
     def tell(self, peer: int, known: Digest) -> None:
         """Send a peer the updates that it lacks, according to its digest `known`."""
+        self.__use_replica("tell")
         assert known.versions is not None
         _, newest = self.__merge_versions(known)
         row = zero_row(known.count)
@@ -239,6 +268,7 @@ class Protocol(Scuttlebutt):
 
     def fetch(self, peer: int, known: Digest) -> None:
         """Request the updates that this node lacks, according to the peer's digest `known`."""
+        self.__use_replica("fetch")
         own, newest = self.__merge_versions(known)
         row = zero_row(known.count)
         _, _, count, size = answer_digest(own, newest, row)
@@ -291,6 +321,7 @@ class Protocol(Scuttlebutt):
 
         `note` is passed to the peer's `pushed`, and adds `size` bytes.
         """
+        self.__use_replica("push")
         versions = self.replica.versions
         slots = []
         row = zero_row(len(versions))
@@ -307,7 +338,9 @@ class Protocol(Scuttlebutt):
 
     def send(self, peer: Any, message: Any, size: Any) -> None:  # type: ignore[override]
         """Send a peer any object, as a datagram of `size` bytes plus the IP and UDP headers."""
-        if isinstance(peer, Delta):
+        if not self.has_replica:
+            self.__simulator().send(peer, message, size)  # type: ignore[misc]
+        elif isinstance(peer, Delta):
             # The base class calls its own method of this name as send(delta, peer, now).
             super().send(peer, message, size)
         else:

@@ -223,7 +223,7 @@ class LiveRun:
         """Return the summary of the run so far."""
         details = {
             "lost": self.traces.lost(),
-            "faults": len(self._dispatcher.fault_rows()),
+            "faults": self._dispatcher.count_faults(),
             "examination": self.traces.check_invariants().to_dict(),
         }
         details |= {

@@ -365,6 +365,16 @@ COMMON_ENTRIES = (
         _worst_metric_reader("settled_error_in_bounds"), SETTLED_ERROR, "bounds", parts={"max": ""}
     ),
 )
+"""Catalog entries that apply to every run that spreads metrics."""
+
+TRAFFIC_MEASURES = (
+    "bytes per node",
+    "busiest node",
+    "messages per node",
+    "bytes per message",
+    "datagrams lost",
+)
+TRAFFIC_ENTRIES = tuple(entry for entry in COMMON_ENTRIES if entry.name in TRAFFIC_MEASURES)
 """Catalog entries that apply to every run."""
 
 DETECTION_ENTRIES = (
@@ -551,11 +561,20 @@ OPTIONAL_ENTRIES = {
 """Entries that only some runs have, by the summary key that holds their values."""
 
 
+def spreads_metrics(summary: Summary) -> bool:
+    """Return whether a run's protocol spreads metrics, so that lag, error and saving apply."""
+    return bool(summary.get("spreads_metrics", True))
+
+
 def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     """Return the catalog entries that all of the runs have. Older releases recorded fewer.
 
     The alarm entries are omitted if no run had an alarm.
     """
+    if not all(map(spreads_metrics, summaries)):
+        is_limited = all(summary.get("bottleneck") for summary in summaries)
+        bottleneck = BOTTLENECK_ENTRIES if is_limited else ()
+        return [*TRAFFIC_ENTRIES, *bottleneck, *custom_entries(summaries)]
     entries: list[CatalogEntry] = []
     if all(summary.get("start") != "known" for summary in summaries):
         entries += COLD_START_ENTRIES
@@ -683,6 +702,11 @@ def reported_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
 def measures_in(entries: Iterable[CatalogEntry]) -> list[Measure]:
     """Expand catalog entries into a flat list of their individual measures."""
     return [measure for entry in entries for measure in entry.measures()]
+
+
+def metrics_of(summary: Summary) -> list[str]:
+    """Return the names of the metrics that a run's protocol has spread."""
+    return [*summary.get("published", ())] if spreads_metrics(summary) else []
 
 
 def metric_measures(metric: str) -> list[Measure]:

@@ -11,6 +11,9 @@ from dataclasses import dataclass
 from numbers import Real
 from typing import Any, Literal
 
+import numpy as np
+from numpy.typing import ArrayLike
+
 from priomon_core.errors import SettingError
 from priomon_results.measure.catalog import built_in_identifiers, measure_identifier
 
@@ -36,6 +39,13 @@ class Aggregate:
         self.minimum = min(self.minimum, value)
         self.maximum = max(self.maximum, value)
 
+    def merge(self, other: Aggregate) -> None:
+        """Include all values of another aggregate."""
+        self.count += other.count
+        self.total += other.total
+        self.minimum = min(self.minimum, other.minimum)
+        self.maximum = max(self.maximum, other.maximum)
+
 
 @dataclass(slots=True)
 class _Measure:
@@ -55,6 +65,24 @@ class CustomMeasures:
         """Add to a counter, or record a value. Raises `SettingError` for a bad name or value."""
         if not isinstance(value, Real) or not math.isfinite(value):
             raise SettingError(f"measure {name!r}: found {value!r}, expected a finite number")
+        measure = self._find(kind, name, unit)
+        measure.whole_run.add(float(value))
+        measure.since_probe.add(float(value))
+
+    def add_values(self, name: str, values: ArrayLike, unit: str) -> None:
+        """Record an array of values. Raises `SettingError` for a bad name or value."""
+        array = np.asarray(values)
+        if array.dtype.kind not in "biuf" or not np.isfinite(array).all():
+            raise SettingError(f"measure {name!r}: found {values!r}, expected finite numbers")
+        if array.size:
+            total = float(array.sum(dtype=np.float64))
+            added = Aggregate(array.size, total, float(array.min()), float(array.max()))
+            measure = self._find("value", name, unit)
+            measure.whole_run.merge(added)
+            measure.since_probe.merge(added)
+
+    def _find(self, kind: Kind, name: str, unit: str) -> _Measure:
+        """Return the measure with this name, and create it if it is new."""
         if name not in self._measures:
             self._check_new_name(name)
             self._measures[name] = _Measure(kind, unit, Aggregate(), Aggregate())
@@ -64,8 +92,7 @@ class CustomMeasures:
                 f"measure {name!r}: use either count_event or record_value for one name, "
                 "and always the same unit"
             )
-        measure.whole_run.add(float(value))
-        measure.since_probe.add(float(value))
+        return measure
 
     def _check_new_name(self, name: str) -> None:
         if not isinstance(name, str) or not name.strip():

@@ -41,7 +41,7 @@ from priomon_results.formatting import (
     format_percent,
     short_class_name,
 )
-from priomon_results.measure.catalog import BYTES_KEY, COMMON_ENTRIES, Summary
+from priomon_results.measure.catalog import BYTES_KEY, COMMON_ENTRIES, Summary, spreads_metrics
 from priomon_results.measure.every_update_once import (
     AGE_BYTES,
     WIRE_OVERHEAD_FACTOR,
@@ -137,11 +137,13 @@ class Saving:
 def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | None:
     """Return the bandwidth saving of `strategy`, given the summaries of the `measured` variants.
 
-    Return None for the baseline itself, and for a run that sent nothing.
+    Return None for the baseline itself, and for a run that sent no metrics.
     """
     filtered = measured.get((strategy, True))
     unfiltered = measured.get((strategy, False))
     summary = filtered or unfiltered or {}
+    if not spreads_metrics(summary):
+        return None
     computed = summary.get("prototype_bytes_per_node_per_second")
     encoded = summary.get("prototype_in_our_codec_bytes_per_node_per_second")
     if strategy == PROTOTYPE_STRATEGY or not computed or not encoded or not summary[BYTES_KEY]:

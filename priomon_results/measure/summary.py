@@ -1,6 +1,6 @@
 """Builds the summary of a run, which `--json` prints and which reports and comparisons read.
 
-Simulated and live runs have the same keys.
+Simulated and live runs have the same keys. A run without replicas has only those that apply.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from priomon_results.measure.bottleneck import Bandwidth, find_bottleneck
+from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.dissemination import (
     SHARES,
     alarm_delays,
@@ -140,6 +141,35 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "budget_used": budget_used,
         "saving_vs_baseline": None,
         "custom_measures": {},
+        "spreads_metrics": True,
+    }
+
+
+def summarise_traffic(
+    *,
+    seconds: float,
+    uptime: float,
+    bytes_sent: int,
+    busiest_bytes: int,
+    datagrams: int,
+    lost: Mapping[str, int],
+) -> Summary:
+    """Return the measures of a run without replicas, which has traffic but spreads no metrics.
+
+    `uptime` is the total time in seconds for which the nodes were running. There is no warm-up.
+    """
+    return {
+        "spreads_metrics": False,
+        "virtual_seconds": seconds,
+        "bytes_per_node_per_second": bytes_sent / uptime if uptime else None,
+        "busiest_node_bytes_per_second": busiest_bytes / seconds if seconds else None,
+        "messages_per_node_per_second": datagrams / uptime if uptime else None,
+        "lost": dict(lost),
+        "loss": sum(lost.values()) / datagrams if datagrams else None,
+        "settled": None,
+        "saving_vs_baseline": None,
+        # The results by metric.
+        **{key: {} for key in ("published", "filtered", "error", "error_in_bounds")},
     }
 
 
@@ -148,6 +178,8 @@ def compare_with_baseline(
 ) -> dict[str, Any] | None:
     """Return the baseline's traffic divided by the run's, with the baseline's lag and error."""
     if not summary["bytes_per_node_per_second"]:
+        return None
+    if not (spreads_metrics(summary) and spreads_metrics(baseline)):
         return None
     return {
         "scenario": baseline["scenario"],

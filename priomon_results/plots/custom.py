@@ -6,11 +6,13 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from priomon_results.plots.chart import Axis, Chart, Panel
+from priomon_results.plots.chart import Axis, Chart, Floats, Panel
+from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Curve, Groups, draw_bands, filter_groups, make_chart
 from priomon_results.schema import RunRows
 
 MAX_PANELS = 6
+LOG_AXIS_FACTOR = 300  # use a log axis if the values differ by more than this factor
 
 
 def has_custom_measures(runs: Sequence[RunRows]) -> bool:
@@ -43,7 +45,12 @@ def plot_custom_measures(groups: Groups, only: str | None = None) -> Chart:
             group: [_curve(run, name, is_counter) for run in members]
             for group, members in groups.items()
         }
-        draw_bands(panel, filter_groups(curves, lambda curve: len(curve[0]) > 0))
+        curves = filter_groups(curves, lambda curve: len(curve[0]) > 0)
+        draw_bands(panel, curves)
+        if curves:
+            values = np.concatenate([y for members in curves.values() for _, y in members])
+            _fit_axis(panel.y, values, allow_log=not is_counter and details["unit"] != "%")
+            mark_faults(panel, runs)
         panels.append(panel)
     note = (
         f"the first {MAX_PANELS} of {len(described)} measures"
@@ -53,6 +60,15 @@ def plot_custom_measures(groups: Groups, only: str | None = None) -> Chart:
     if not panels:
         return make_chart("Custom measures", groups, reason="No custom measure was stored.")
     return make_chart("Custom measures", groups, panels, note)
+
+
+def _fit_axis(axis: Axis, values: Floats, allow_log: bool) -> None:
+    """Leave room above a curve, and use a log scale for values such as a shrinking error."""
+    low, high = float(values.min()), float(values.max())
+    if allow_log and high > LOG_AXIS_FACTOR * low > 0:
+        axis.log, axis.low, axis.high = True, low / 1.5, high * 1.5
+    elif high > 0:
+        axis.high = 1.03 * high
 
 
 def _curve(run: RunRows, name: str, is_counter: bool) -> Curve:

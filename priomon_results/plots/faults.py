@@ -85,7 +85,7 @@ def mark_faults(panel: Panel, runs: Sequence[RunRows]) -> None:
     Crashes and leaves are drawn as vertical lines or dots, and other faults as shaded time spans.
     """
     common = set.intersection(*(_fault_spans(run) for run in runs))
-    last = max(float(run.rows("sample")["t"][-1]) for run in runs)
+    last = max(float(run.rows("sample")["t"].max(initial=0.0)) for run in runs)
     for kind, colour in SPAN_COLOURS.items():
         spans = [
             (begin, min(end, last))

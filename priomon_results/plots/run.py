@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.saving import (
     BASELINE_DESCRIPTION,
     find_saving,
@@ -289,6 +290,20 @@ PLOTS = (
 )
 
 
+# The plots that also apply to a protocol that spreads no metrics.
+PLOTS_WITHOUT_METRICS = ("traffic", "traffic_by_strategy", "alive", "custom")
+
+
+def available_plots(runs: Sequence[RunRows]) -> list[Plot]:
+    """Return the plots that make sense for the protocols of all of these runs."""
+    if all(spreads_metrics(run.run.summary) for run in runs):
+        return [*PLOTS]
+    names = {*PLOTS_WITHOUT_METRICS}
+    if all(len(run.rows("node")["node"]) for run in runs):
+        names.add("traffic_by_node")
+    return [plot for plot in PLOTS if plot.name in names]
+
+
 def draw_all(store: Store, runs: Sequence[int], folder: Path, **options: Any) -> list[Path]:
     """Save the plots that apply to the runs with these ids in `folder`, and return the files.
 
@@ -299,7 +314,7 @@ def draw_all(store: Store, runs: Sequence[int], folder: Path, **options: Any) ->
     ]
     folder.mkdir(parents=True, exist_ok=True)
     files = []
-    for plot in PLOTS:
+    for plot in available_plots(loaded):
         if plot.applies_to(loaded):
             files += save_chart(plot.draw(loaded), folder / plot.name, **options)
     return files
@@ -326,7 +341,8 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
         "delivery": has_deliveries(runs),
     }
     files = []
+    has_metrics = all(spreads_metrics(run.run.summary) for run in runs)
     for name, draw in OVERLAYS.items():
-        if applies.get(name, True):
+        if applies.get(name, True) and (has_metrics or name in PLOTS_WITHOUT_METRICS):
             files += save_chart(draw(groups), folder / name)
     return files

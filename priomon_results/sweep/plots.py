@@ -8,13 +8,13 @@ that share a value.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
 from priomon_results.measure.catalog import resolve_measure_name
-from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel
+from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel
 from priomon_results.stats.quantiles import interval_name
 from priomon_results.sweep.store import SweepError
 from priomon_results.sweep.table import (
@@ -27,6 +27,7 @@ from priomon_results.sweep.table import (
     main_measures,
 )
 
+THEORY_POINTS = 50
 MAX_LINES = 6  # per panel; more values make a heat map
 MAX_LABELLED_CELLS = 60  # larger heat maps show no numbers
 CATEGORY_OFFSET = 0.08  # separates the points of one category, in category widths
@@ -154,8 +155,16 @@ def plot_heat_map(table: SweepTable, x: str, y: str, measures: Sequence[str]) ->
     return _sweep_chart(table, panels, "medians of the seeds; darker is larger")
 
 
-def plot_measure(table: SweepTable, x: str, y: str, by: str | None = None) -> Chart:
+def plot_measure(
+    table: SweepTable,
+    x: str,
+    y: str,
+    by: str | None = None,
+    theory: Callable[[float], float] | None = None,
+) -> Chart:
     """Plot the measure `y` against the setting `x`, with a colour for each value of `by`.
+
+    `theory` gives the expected value for each `x`, and is drawn as a dashed curve.
 
     Raises `SweepError` for a setting that does not vary, and `SettingError` for an unknown measure.
     """
@@ -165,9 +174,21 @@ def plot_measure(table: SweepTable, x: str, y: str, by: str | None = None) -> Ch
                 f"{path}: the sweep does not vary this setting; it varies {', '.join(table.paths)}"
             )
     y = resolve_measure_name(y, table.measures)
-    if by and len(table.levels(by)) > len(PALETTE):
+    if theory is None and by and len(table.levels(by)) > len(PALETTE):
         return plot_heat_map(table, x, by, [y])
-    return plot_lines(table, [(x, y)], by)
+    chart = plot_lines(table, [(x, y)], by)
+    if theory is not None:
+        if not all(map(is_number, table.levels(x))):
+            raise SweepError(f"{x}: a theoretical curve needs a setting whose values are numbers")
+        _draw_theory(chart.panels[0], [float(level) for level in table.levels(x)], theory)
+    return chart
+
+
+def _draw_theory(panel: Panel, levels: Sequence[float], theory: Callable[[float], float]) -> None:
+    """Draw a function from the lowest to the highest level, and widen the y axis to show it."""
+    x = (np.geomspace if panel.x.log else np.linspace)(min(levels), max(levels), THEORY_POINTS)
+    panel.line(x, [theory(value) for value in x.tolist()], TEXT, "theory", 1.2, "5 3")
+    panel.y = fit_axis(panel.y.label, [y for shape in panel.shapes for y in shape.y.flat])
 
 
 def fit_axis(

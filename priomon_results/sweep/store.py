@@ -23,6 +23,7 @@ from priomon_results.measure.catalog import (
     custom_entries,
     measures_in,
     metric_error_measure,
+    metrics_of,
     priority_entries,
 )
 from priomon_results.store import Store
@@ -170,7 +171,7 @@ def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
 def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
     _declare_custom_measures(store, point, summary)
     measures = measures_in(common_entries([summary]))
-    measures += [metric_error_measure(metric, "") for metric in summary["error"]]
+    measures += [metric_error_measure(metric, "") for metric in metrics_of(summary)]
     rows = (
         {"point": point, "measure": measure.name, "value": measure.read(summary)}
         for measure in measures

@@ -145,7 +145,7 @@ class MainGroup(SimulatorGroup):
 @click.version_option(__version__, prog_name="priomon")
 @click.option("--debug", is_flag=True, help="Show a traceback for errors.")
 def main(debug: bool) -> None:
-    """Simulate clusters with up to thousands of machines.
+    """Simulate gossip protocols on clusters of any size from two nodes to millions.
 
     To run a scenario, give its file as the first argument:
 
@@ -257,20 +257,27 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
 
     Also estimates how much memory the run needs.
     """
-    from priomon_sim.runner.build import available_memory, plan_cluster
+    from priomon_sim.runner.build import PROCESS_BYTES, available_memory, plan_cluster
+    from priomon_sim.runner.lean_build import estimate_memory, plan_lean_cluster
     from priomon_sim.scenario.document import load
 
     loaded = load(scenario, parse_overrides(overrides))
-    plan = plan_cluster(loaded)
-    size = f"{loaded.nodes:,} nodes, {plan.graph.edge_count:,} edges, {loaded.duration / 1e9:g} s"
-    megabytes = ceil(plan.peak_memory / 1e6)
-    click.echo(f"{scenario}: ok: {size}, {megabytes:,} MB of memory, hash {loaded.hash}")
+    notes: Sequence[str]
+    if loaded.level == "replica":
+        plan = plan_cluster(loaded)
+        edges, memory, notes = plan.graph.edge_count, plan.peak_memory, plan.notes
+    else:
+        lean_plan = plan_lean_cluster(loaded)
+        edges, notes = lean_plan.peers.edge_count, lean_plan.notes
+        memory = PROCESS_BYTES + estimate_memory(loaded)
+    size = f"{loaded.nodes:,} nodes, {edges:,} edges, {loaded.duration / 1e9:g} s"
+    click.echo(f"{scenario}: ok: {size}, {ceil(memory / 1e6):,} MB of memory, hash {loaded.hash}")
     available = available_memory()
-    if plan.peak_memory > available:
+    if memory > available:
         click.echo(
             f"note: too large for this machine, which has {available / 1e6:,.0f} MB of free memory"
         )
-    for note in plan.notes:
+    for note in notes:
         click.echo(f"note: {note}")
 
 

@@ -10,13 +10,31 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from random import Random
+from typing import Any
 
 from priomon_core.errors import SettingError
 from priomon_sim.suggestions import did_you_mean
 
 AMOUNT_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(%?)(?:\s+of\s+(.+))?")
 LEADING_ZEROS = re.compile(r"(?<!\d)0+(?=\d+$)")
+NUMBERED_NAME = re.compile(r"node(\d+)")
 EXAMPLES = "expected nodes such as node3, node1*, 3, 20%, 3 of node1*, not node3, all or down"
+
+
+class NumberedNames(Sequence[str]):
+    """The names node0, node1 and so on, padded with zeros to one length and created on demand."""
+
+    def __init__(self, count: int) -> None:
+        self._numbers = range(count)
+        self._digits = len(str(count - 1))
+
+    def __len__(self) -> int:
+        return len(self._numbers)
+
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, slice):
+            return [self[number] for number in self._numbers[index]]
+        return f"node{self._numbers[index]:0{self._digits}}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,21 +52,27 @@ class Targets:
 
         Raises `SettingError` if a pattern matches no node, or there are too few nodes to pick from.
         """
-        named = {index for pattern in self.patterns for index in match_nodes(pattern, names)}
-        matching = [index for index in range(len(names)) if (index in named) != self.excluded]
+        matching = self.match(names)
         candidates = [index for index in matching if running[index] != self.down]
         if self.count is not None:
             wanted = self.count
         elif self.share is not None:
             wanted = round(self.share * len(candidates))
         else:
-            return candidates if self.down else matching
+            return candidates if self.down else list(matching)
         if wanted > len(candidates):
             state = "down" if self.down else "running"
             raise SettingError(
                 f"cannot pick {wanted} nodes: only {len(candidates)} are {state} at that time"
             )
         return sorted(random.sample(candidates, wanted))
+
+    def match(self, names: Sequence[str]) -> Sequence[int]:
+        """Return the indexes of the nodes that the patterns select, whether they run or not."""
+        if self.patterns == ("*",) and not self.excluded:
+            return range(len(names))
+        named = {index for pattern in self.patterns for index in match_nodes(pattern, names)}
+        return [index for index in range(len(names)) if (index in named) != self.excluded]
 
     def check(self, names: Sequence[str]) -> None:
         """Raise `SettingError` if a pattern matches no node."""
@@ -61,17 +85,20 @@ def match_nodes(pattern: str, names: Sequence[str]) -> list[int]:
 
     `node3` also matches `node03`, and it works even if the graph has node names of its own.
     """
+    number = NUMBERED_NAME.fullmatch(pattern)
+    if isinstance(names, NumberedNames) and number and int(number[1]) < len(names):
+        return [int(number[1])]
     found = _match_names(pattern, names) or _match_names(pattern, numbered_names(len(names)))
     if found:
         return found
-    hint = did_you_mean(pattern, names) or f"names go from {min(names)} to {max(names)}"
+    hint = "" if isinstance(names, NumberedNames) else did_you_mean(pattern, names)
+    hint = hint or f"names go from {min(names)} to {max(names)}"
     raise SettingError(f"no node is called {pattern!r}; {hint}")
 
 
 def numbered_names(count: int) -> list[str]:
     """Return node0, node1 and so on, padded with zeros to one length."""
-    digits = len(str(count - 1))
-    return [f"node{number:0{digits}}" for number in range(count)]
+    return list(NumberedNames(count))
 
 
 def _match_names(pattern: str, names: Sequence[str]) -> list[int]:

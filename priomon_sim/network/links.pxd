@@ -7,6 +7,9 @@ from priomon_sim.network.rng cimport child_state, path_delay, datagram_delay, un
 
 cdef long long _HASH_MULTIPLIER
 
+@cython.locals(low=cython.longlong)
+cpdef long long link_id(long long source, long long target) noexcept
+
 cdef class MessageCounter:
     cdef LongRow _table
     cdef readonly long long total
@@ -20,8 +23,8 @@ cdef class MessageCounter:
 
 cdef class Links:
     cdef readonly dict lost
-    cdef readonly bint limited
-    cdef bint _simple, _per_cable
+    cdef readonly bint is_simple, limited
+    cdef bint _per_cable
     cdef unsigned long long _seed
     cdef object _default, _hops, _nat_groups, _neighbours
     cdef tuple _latency
@@ -29,7 +32,9 @@ cdef class Links:
     cdef dict _overrides, _lines, _cuts, _changes, _last_outbound, _burst_schedules, _busy_until, _dropped_bytes
     cdef MessageCounter _sent
     cpdef long long next_number(self, long long source, long long target) except -1
-    @cython.locals(link=cython.longlong, number=cython.longlong, delay=cython.longlong)
+    @cython.locals(link=cython.longlong, delay=cython.longlong)
+    cpdef long long simple_delay(self, long long source, long long target, long long number) except -2
+    @cython.locals(number=cython.longlong, delay=cython.longlong)
     cpdef tuple arrivals(self, long long source, long long target, long long size, long long now)
     @cython.locals(departure=cython.longlong, delay=cython.longlong, hops=int, first_hop=int, state=cython.ulonglong, link=cython.longlong, at_source=cython.bint, is_lost=cython.bint)
     cpdef tuple cross(self, long long source, long long target, long long number, long long position, long long size, long long now)

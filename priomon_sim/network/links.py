@@ -38,7 +38,8 @@ from priomon_sim.network.rng import (
     uniform,
 )
 
-MAX_NODES = 1 << 16
+MAX_NODES = 1 << 16  # with replicas
+MAX_LEAN_NODES = 1 << 24  # without replicas
 UNREACHABLE = 65535  # the hop count of two nodes without a path between them
 # How long a NAT router lets replies in. Linux uses this timeout for a new UDP flow, and a longer
 # one for an established flow.
@@ -46,14 +47,23 @@ NAT_TIMEOUT_NS = 30_000_000_000
 MTU = 1500  # bytes of a TCP message that a cable forwards at a time
 NS_PER_DATAGRAM = 1_000_000_000  # burst clock advance per datagram; see `Loss.counted`
 MIN_TABLE_ENTRIES = 1 << 10  # a power of 2
-_HASH_MULTIPLIER = 0x2545F491  # odd, and small enough that its product with a link ID fits 63 bits
+_HASH_MULTIPLIER = 0x2545F491  # odd; only the low 63 bits of its product with a link ID are used
 STREAM = -1  # the sequence number of a TCP message in `Links.cross`
-# The ID of a link is `source << 16 | target`. These flag bits keep the IDs of cables, links and
-# groups from colliding with each other or with node indexes.
+# These flag bits keep the IDs of cables, links (see `link_id`) and groups from colliding with each
+# other or with node indexes.
 CABLE, LINK, GROUP, ALL = (1 << bit for bit in range(32, 36))
 
 Step = tuple[int, int]
 """A time (ns) and a datagram's position at that time: a node, or `~node` for its downlink queue."""
+
+
+def link_id(source: int, target: int) -> int:
+    """Return the ID of a link, which also selects its random numbers.
+
+    The low 16 bits of both nodes are below the flag bits, and their high 8 bits are above them.
+    """
+    low = (source & 0xFFFF) << 16 | target & 0xFFFF
+    return (source >> 16) << 50 | (target >> 16) << 42 | low
 
 
 def _check_fraction(name: str, value: float) -> None:
@@ -101,7 +111,7 @@ class Loss:
         elif self.of == "node":
             crossed = [source, target]
         else:
-            crossed = [LINK | source << 16 | target]
+            crossed = [LINK | link_id(source, target)]
         return [ALL] * len(crossed) if self.together else crossed
 
     def mean_loss(self, source: int, target: int) -> float:
@@ -233,6 +243,7 @@ class Links:
     Attributes:
 
     - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
+    - `is_simple`: whether all links have only the default's latency and independent loss.
     - `limited`: whether datagrams must be moved step by step with `cross`, because a bandwidth is
       limited or the edges of an underlay have different conditions.
     """
@@ -249,8 +260,8 @@ class Links:
         neighbours: Sequence[Sequence[int]] | None = None,
         per_cable: bool = False,
     ) -> None:
-        if not 0 < nodes <= MAX_NODES:
-            raise SettingError(f"a network must have 1 to {MAX_NODES} nodes, got {nodes}")
+        if not 0 < nodes <= MAX_LEAN_NODES:
+            raise SettingError(f"a network must have 1 to {MAX_LEAN_NODES} nodes, got {nodes}")
         overrides = overrides or {}
         for source, target in overrides:
             if not (0 <= source < nodes and 0 <= target < nodes):
@@ -264,7 +275,7 @@ class Links:
         self._latency = tuple(map(float, default.latency))  # floats are faster in compiled code
         self._loss = default.loss.usual
         self._overrides = {
-            source << 16 | target: (model, model.latency)
+            link_id(source, target): (model, model.latency)
             for (source, target), model in overrides.items()
         }
         self._lines = dict(lines or {})
@@ -313,7 +324,9 @@ class Links:
         self.limited = self._per_cable or any(model.bandwidth is not None for model in models)
         has_exceptions = bool(self._overrides or self._cuts or self._changes)
         is_flat = self._hops is None and self._nat_groups is None
-        self._simple = is_flat and not has_exceptions and not self.limited and self._default.simple
+        self.is_simple = (
+            is_flat and not has_exceptions and not self.limited and self._default.simple
+        )
 
     def _is_cut(self, source: int, target: int) -> bool:
         return any(
@@ -330,20 +343,19 @@ class Links:
         if groups is None or groups[source] == groups[target]:
             return False
         if groups[target]:
-            opened = self._last_outbound.get(target << 16 | source, -NAT_TIMEOUT_NS)
+            opened = self._last_outbound.get(link_id(target, source), -NAT_TIMEOUT_NS)
             if now - opened >= NAT_TIMEOUT_NS:
                 return True
         if groups[source]:
-            self._last_outbound[source << 16 | target] = now
+            self._last_outbound[link_id(source, target)] = now
         return False
 
-    def _link_model(self, link: int) -> tuple[LinkModel, Sequence[float]]:
+    def _link_model(self, source: int, target: int) -> tuple[LinkModel, Sequence[float]]:
         """Return the current model of a link, and its latency distribution."""
-        source, target = link >> 16, link & 0xFFFF
         for nodes, model, latency in reversed(self._changes.values()):
             if source in nodes or target in nodes:
                 return model, latency
-        return self._overrides.get(link, (self._default, self._latency))
+        return self._overrides.get(link_id(source, target), (self._default, self._latency))
 
     @property
     def sent(self) -> int:
@@ -352,7 +364,7 @@ class Links:
 
     def next_number(self, source: int, target: int) -> int:
         """Count a message on a link and return its sequence number."""
-        return self._sent.next_number(source << 16 | target)
+        return self._sent.next_number(link_id(source, target))
 
     def arrivals(self, source: int, target: int, size: int, now: int) -> tuple[int, ...]:
         """Send a datagram of `size` bytes on the wire, and return its arrival times (ns).
@@ -361,15 +373,19 @@ class Links:
         links are `limited`, this is only the first step of `cross`, and `now` must not decrease
         between calls.
         """
-        link = source << 16 | target
         number = self.next_number(source, target)
-        if not self._simple:
+        if not self.is_simple:
             return tuple([at for at, _ in self.cross(source, target, number, source, size, now)])
+        delay = self.simple_delay(source, target, number)
+        return (now + delay,) if delay >= 0 else ()
+
+    def simple_delay(self, source: int, target: int, number: int) -> int:
+        """Return the delay (ns) of a datagram while `is_simple` is true, or -1 if it is lost."""
+        link = link_id(source, target)
         delay = datagram_delay(self._seed, link, number, 1, self._loss, self._latency)
         if delay < 0:
             self.lost["loss"] += 1
-            return ()
-        return (now + delay,)
+        return delay
 
     def stream_arrival(self, source: int, target: int, size: int, now: int) -> tuple[int, int]:
         """Send a TCP message, and return its arrival time (ns) and the bytes retransmitted.
@@ -379,9 +395,9 @@ class Links:
         unreachable or TCP gives up. If `limited` is true, the caller must still move the message
         through the transmit queues with `cross`, starting at the returned time.
         """
-        link = source << 16 | target
+        link = link_id(source, target)
         number = self.next_number(source, target)
-        model, latency = self._link_model(link)
+        model, latency = self._link_model(source, target)
         hops = self._distance(source, target)
         groups = self._nat_groups
         is_behind_nat = groups is not None and groups[target] not in (0, groups[source])
@@ -436,10 +452,11 @@ class Links:
             return ((departure, next_position),)
 
         # Latency and loss. Burst loss applies once per datagram, at its source.
-        link = source << 16 | target
-        model, latency = self._link_model(
-            position << 16 | next_position if self._per_cable else link
-        )
+        link = link_id(source, target)
+        if self._per_cable:
+            model, latency = self._link_model(position, next_position)
+        else:
+            model, latency = self._link_model(source, target)
         state = child_state(child_state(self._seed, link), number)
         delay = path_delay(state, hops, model.loss.usual, latency, first_hop)
         is_lost = delay < 0
@@ -490,7 +507,7 @@ class Links:
 
     def _next_line(self, source: int, target: int, position: int) -> tuple[int, LinkModel, int]:
         """Return the ID and model of a datagram's next transmit queue, and its next position."""
-        link = source << 16 | target
+        link = link_id(source, target)
         if self._neighbours is not None:
             remaining = self._distance(position, target)
             nearer = [
@@ -500,12 +517,12 @@ class Links:
             ]
             # If there are several shortest paths, a link always takes the same one.
             next_node = nearer[child_state(child_state(self._seed, ROUTES), link) % len(nearer)]
-            cable = position << 16 | next_node
-            return CABLE | cable, self._link_model(cable)[0], next_node
+            cable = link_id(position, next_node)
+            return CABLE | cable, self._link_model(position, next_node)[0], next_node
 
         override = self._overrides.get(link, (self._default, self._latency))[0]
         if (override.bandwidth, override.queue) != (self._default.bandwidth, self._default.queue):
-            return CABLE | link, self._link_model(link)[0], target  # the link has its own queue
+            return CABLE | link, self._link_model(source, target)[0], target  # its own queue
 
         has_limited_downlink = self._line_model(~target).bandwidth is not None
         return source, self._line_model(source), ~target if has_limited_downlink else target

@@ -37,6 +37,7 @@ from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.host import free_swap_bytes
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import join_words
+from priomon_sim.scenario.levels import LEVEL_NAMES
 from priomon_sim.scenario.timeline import Timeline
 from priomon_sim.scenario.workload import Synthetic
 
@@ -112,6 +113,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     one array, with a row per sample and a column per metric. Raises `PriomonError` if the graph,
     links, recording or fan-out are invalid.
     """
+    _require_replicas(scenario)
     _check_size(scenario, has_workload=series is None and scenario.workload is not None)
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
     topology.check_connected(graph, scenario.topology.allow_disconnected)
@@ -137,8 +139,8 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     seal = SEAL_OVERHEAD if scenario.gossip.sealed else 0
     nat_groups = scenario.network.nat_groups(names, scenario.seed)
     link = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
-    overrides, lines = _link_overrides(scenario, names, link)
-    overrides = _edge_models(scenario, graph, link) | overrides
+    overrides, lines = link_overrides(scenario, names, link)
+    overrides = edge_models(scenario, graph, link) | overrides
     budgets = [0] * scenario.nodes
     if scenario.data is not None:
         budgets = scenario.data.budgets_by_node(names, scenario.seed)
@@ -179,10 +181,15 @@ def build_simulation(
     `restarts` reserves that many extra generations of each node, for SimPy processes to start.
     Raises `SettingError` if the simulation would not fit in memory.
     """
+    _require_replicas(scenario)
     _check_size(scenario, has_workload=True)
     plan = plan_cluster(scenario, series)
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
-    series = plan.series if plan.series is not None else _default_series(scenario, plan)
+    series = (
+        plan.series
+        if plan.series is not None
+        else default_series(scenario, plan.metrics, plan.sample_every)
+    )
     _check_memory(scenario, plan)
 
     network = links.Links(
@@ -226,6 +233,14 @@ def build_simulation(
         queries = QueryLoad(driver, scenario.queries, scenario.seed, scenario.duration)
     # The driver has copied the series. Refer to its copy, so that the originals can be freed.
     return Simulation(scenario, replace(plan, series=driver.series), driver, dispatcher, queries)
+
+
+def _require_replicas(scenario: Scenario) -> None:
+    if scenario.level != "replica":
+        raise SettingError(
+            f"{scenario.name}: {scenario.gossip.strategy} is {LEVEL_NAMES[scenario.level]}, and "
+            "this command needs nodes that have replicas; use the subcommand run or sweep"
+        )
 
 
 def create_dispatcher(
@@ -280,16 +295,16 @@ def _check_series(series: Series, nodes: int, metrics: int) -> None:
         )
 
 
-def _default_series(scenario: Scenario, plan: ClusterPlan) -> Series:
+def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) -> Series:
     """Generate values from the built-in models, for a scenario without a workload."""
     workload = Synthetic.model_validate({"kind": "synthetic"})
-    unknown = [metric.name for metric in plan.metrics if metric.name not in workload.metrics]
+    unknown = [metric.name for metric in metrics if metric.name not in workload.metrics]
     if unknown:
         raise SettingError(
             f"{scenario.name}: there is no built-in model of {join_words(unknown)}; "
             "add a workload section to simulate it"
         )
-    series, _ = true_values(scenario, workload, plan.metrics, plan.sample_every)
+    series, _ = true_values(scenario, workload, metrics, every)
     return series
 
 
@@ -306,17 +321,22 @@ def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequenc
         return [topology.OtherNodes(scenario.nodes, node) for node in range(scenario.nodes)]
     peers = graph.successors or graph.neighbours
     least_connected = min(range(len(peers)), key=lambda node: len(peers[node]))
-    degree = len(peers[least_connected])
-    if degree < scenario.gossip.fanout and not scenario.topology.allow_disconnected:
-        raise SettingError(
-            f"gossip.fanout: found {scenario.gossip.fanout}, "
-            f"but node {least_connected} of the topology has {degree} neighbours; "
-            "lower the fan-out or add links"
-        )
+    if not scenario.topology.allow_disconnected:
+        check_fanout(scenario, least_connected, len(peers[least_connected]))
     return peers
 
 
-def _link_overrides(
+def check_fanout(scenario: Scenario, node: int, degree: int) -> None:
+    """Raise `SettingError` if a node has fewer neighbours than the fan-out."""
+    if degree < scenario.gossip.fanout:
+        raise SettingError(
+            f"gossip.fanout: found {scenario.gossip.fanout}, "
+            f"but node {node} of the topology has {degree} neighbours; "
+            "lower the fan-out or add links"
+        )
+
+
+def link_overrides(
     scenario: Scenario, names: Sequence[str], default: links.LinkModel
 ) -> tuple[LinkOverrides, dict[int, links.LinkModel]]:
     """Convert the setting `network.links` to two mappings of link models.
@@ -341,7 +361,7 @@ def _link_overrides(
     return overrides, lines
 
 
-def _edge_models(
+def edge_models(
     scenario: Scenario, graph: topology.Graph, default: links.LinkModel
 ) -> LinkOverrides:
     """Return the link models that the graph's edge attributes and directions define."""

@@ -77,6 +77,10 @@ class EventDispatcher:
         """Return the `fault` table's rows for the faults that have started so far."""
         return fault_rows(self._actions[: self._next_action], self._generations.names)
 
+    def count_faults(self) -> int:
+        """Return the number of faults that have started so far."""
+        return count_faults(self._actions[: self._next_action])
+
     def _dispatch_actions(self, now: int, observers_of: ObserversOf) -> None:
         while self._next_action < len(self._actions):
             when, action = self._actions[self._next_action]
@@ -130,6 +134,16 @@ def fault_rows(actions: Sequence[TimedAction], names: Sequence[str]) -> list[Fau
         (number, fault.start, fault.end, fault.kind, _describe_targets(fault.action, names))
         for number, fault in enumerate(fault_intervals(actions))
     ]
+
+
+def count_faults(actions: Sequence[TimedAction]) -> int:
+    """Return the number of faults. The two directions of a partition count as one."""
+    intervals = fault_intervals(actions)
+    cuts = [
+        (fault.start, fault.action) for fault in intervals if isinstance(fault.action, CutLinks)
+    ]
+    partitions = {(start, frozenset([cut.sources, cut.targets])) for start, cut in cuts}
+    return len(intervals) - len(cuts) + len(partitions)
 
 
 def _describe_targets(action: StartingAction, names: Sequence[str]) -> str:

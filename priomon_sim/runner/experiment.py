@@ -29,14 +29,15 @@ import yaml
 from priomon_core import IS_COMPILED, __version__
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.files import replace_file
-from priomon_results.measure.observer import Observer
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
 from priomon_sim.network.topology import layout
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import Series, Simulation, build_simulation
-from priomon_sim.runner.processes import Processes
+from priomon_sim.runner.lean_build import LeanSimulation, build_lean_simulation
+from priomon_sim.runner.lean_probes import LeanProber
+from priomon_sim.runner.processes import Cluster, LeanCluster, Processes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario, find_source_file
 
@@ -146,7 +147,7 @@ def execute(
     - `baseline`: the summary of a run to compute the bandwidth saving against.
     - `series`: values that replace the workload; see `plan_cluster`.
     - `begun`: called once the simulation is built and the store has accepted the run.
-    - `witness`: records the run, so that it can be replayed.
+    - `witness`: records the run, so that it can be replayed. This needs replicas.
     - `known_as`: the scenario under whose name and hash the run is stored.
     - `processes`: the user's SimPy processes.
 
@@ -157,30 +158,60 @@ def execute(
     # Free the previous run. Its objects are still in the garbage collector's young generations,
     # and a full collection would take longer than a short run.
     gc.collect(1)
-    restarts = 0 if processes is None else processes.restarts
-    simulation = build_simulation(scenario, series, restarts)
-    if witness is not None:
-        witness.attach(simulation)
+    simulation: Simulation | LeanSimulation
+    if scenario.level == "replica":
+        simulation = build_simulation(scenario, series, processes.restarts if processes else 0)
+        if witness is not None:
+            witness.attach(simulation)
+    else:
+        simulation = build_lean_simulation(scenario)
     header = run_header(known_as or scenario, "sim", simulation.plan.notes)
     if processes is not None:
         header = _mark_processes(header, processes)
 
     with store.begin(header) as writer:
         begun()
-        prober = probes.Prober(simulation, writer, lambda: progress(simulation.driver.now))
-        if processes is not None:
-            processes.start(simulation, prober)
-        finish = partial(_finish, simulation, prober.observer, writer, started, baseline, witness)
+        conclude = _start_measuring(simulation, writer, progress, witness, processes)
         try:
             run_to(simulation, scenario.duration)
         except KeyboardInterrupt:
-            finish("interrupted")
+            _finish(conclude(), writer, started, baseline, "interrupted")
             raise InterruptedRunError(
-                f"{scenario.name}: interrupted at {simulation.driver.now / 1e9:g} s of "
+                f"{scenario.name}: interrupted at {simulation.driver.clock.now / 1e9:g} s of "
                 f"{scenario.duration / 1e9:g} s; the partial results are in {store.path} "
                 f"as run {writer.run}, marked as interrupted"
             ) from None
-        return writer.run, finish("complete")
+        return writer.run, _finish(conclude(), writer, started, baseline, "complete")
+
+
+def _start_measuring(
+    simulation: Simulation | LeanSimulation,
+    writer: RunWriter,
+    progress: Progress,
+    recorder: ReplayRecorder | None,
+    processes: Processes | None,
+) -> Callable[[], Summary]:
+    """Start the probes and the user's processes.
+
+    Return a function that stores the final tables and the replay, and returns the summary.
+    """
+    if isinstance(simulation, LeanSimulation):
+        lean_prober = LeanProber(simulation, writer, progress)
+        if processes is not None:
+            processes.start(LeanCluster(simulation, lean_prober))
+        return lean_prober.finish
+
+    prober = probes.Prober(simulation, writer, lambda: progress(simulation.driver.now))
+    if processes is not None:
+        processes.start(Cluster(simulation, prober, processes.restarts))
+
+    def conclude() -> Summary:
+        positions = probes.write_ending(simulation, prober.observer)
+        if recorder is not None:
+            writer.keep(recorder.finish(positions, code_version()))
+        return probes.summarise_run(simulation, prober.observer)
+
+    return conclude
 
 
 @gc_disabled()
@@ -228,26 +259,16 @@ def _mark_processes(header: RunHeader, processes: Processes) -> RunHeader:
     )
 
 
-def run_to(simulation: Simulation, horizon: int) -> None:
+def run_to(simulation: Simulation | LeanSimulation, horizon: int) -> None:
     """Advance the simulation to the time `horizon` (ns)."""
     with gc_disabled():
         simulation.driver.clock.run_to(horizon)
 
 
 def _finish(
-    simulation: Simulation,
-    observer: Observer,
-    writer: RunWriter,
-    started: float,
-    baseline: Summary | None,
-    recorder: ReplayRecorder | None,
-    status: Status,
+    summary: Summary, writer: RunWriter, started: float, baseline: Summary | None, status: Status
 ) -> Summary:
-    """Store the final tables, the replay and the summary of a run, and return the summary."""
-    positions = probes.write_ending(simulation, observer)
-    if recorder is not None:
-        writer.keep(recorder.finish(positions, code_version()))
-    summary = probes.summarise_run(simulation, observer)
+    """Complete and store the summary of a run, and return it."""
     saving = None if baseline is None else compare_with_baseline(summary, baseline)
     summary["saving_vs_baseline"] = saving
     summary["wall_seconds"] = time.perf_counter() - started

@@ -28,6 +28,7 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import DeliveryLog
 from priomon_sim.faults.actions import Action, PauseNode, ResumeNode, StartNode, StopNode
 from priomon_sim.network import topology
+from priomon_sim.protocol import Protocol
 from priomon_sim.runner.build import ClusterPlan, Simulation
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.scenario.document import Scenario
@@ -214,12 +215,26 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
         traffic=_total_traffic(simulation),
         trace_hash=traffic.trace_hash(),
         lost=driver.links.lost,
-        faults=len(simulation.dispatcher.fault_rows()),
+        faults=simulation.dispatcher.count_faults(),
         events=driver.clock.events,
         budget_used=budget_percentages,
         bandwidths=line_bandwidths(simulation.scenario, simulation.plan),
     )
-    return summarise(observer, facts) | {"custom_measures": driver.measures.summary()}
+    return summarise(observer, facts) | {
+        "spreads_metrics": _spreads_metrics(simulation),
+        "custom_measures": driver.measures.summary(),
+    }
+
+
+def _spreads_metrics(simulation: Simulation) -> bool:
+    """Return false for a custom `Protocol` that sent only messages of its own."""
+    driver = simulation.driver
+    if driver.updates_delivered() or simulation.scenario.detection.detector != "none":
+        return True
+    return simulation.queries is not None or any(
+        not isinstance(node.strategy, Protocol) or node.strategy.has_used_replica()
+        for node in driver.nodes
+    )
 
 
 def take_snapshot(simulation: Simulation) -> ClusterSnapshot:

@@ -10,6 +10,7 @@ A process is a generator function that takes an environment and a `Cluster`:
 from __future__ import annotations
 
 import math
+from abc import ABC, abstractmethod
 from bisect import insort
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
@@ -35,14 +36,16 @@ from priomon_sim.faults.actions import (
     StartNode,
     StopNode,
 )
-from priomon_sim.faults.targets import match_nodes
+from priomon_sim.faults.targets import NumberedNames, match_nodes
 from priomon_sim.runner.build import Simulation, apply_action
+from priomon_sim.runner.lean_build import LeanSimulation
+from priomon_sim.runner.lean_probes import LeanProber
 from priomon_sim.runner.probes import Prober
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.graph_import import vertex_name
 from priomon_sim.scenario.network import Conditions
 
-Process = Callable[[simpy.Environment, "Cluster"], Generator[simpy.Event, Any, Any]]
+Process = Callable[[simpy.Environment, Any], Generator[simpy.Event, Any, Any]]
 FIRST_CHANGE_ID = 1 << 40  # link changes by processes get IDs above those of the scenario's faults
 
 
@@ -81,10 +84,9 @@ class Processes:
     functions: Sequence[Process]
     restarts: int = 1
 
-    def start(self, simulation: Simulation, prober: Prober) -> None:
+    def start(self, cluster: BaseCluster) -> None:
         """Start the processes. Raises `SettingError` if one is not a generator function."""
-        env = SecondsEnvironment(simulation.driver.clock)
-        cluster = Cluster(simulation, prober, self.restarts)
+        env = SecondsEnvironment(cluster.clock)
         for function in self.functions:
             generator: Any = function(env, cluster) if callable(function) else None
             if not isinstance(generator, Generator):
@@ -95,26 +97,30 @@ class Processes:
             env.process(generator)
 
 
-class Cluster:
+class BaseCluster(ABC):
     """A handle with which a process inspects the cluster and injects faults.
 
     Specify a node by its name, or as a vertex of the graph. Invalid arguments raise `SettingError`.
     """
 
-    def __init__(self, simulation: Simulation, prober: Prober, restarts: int) -> None:
-        self._simulation = simulation
-        self._driver = simulation.driver
-        self._prober = prober
-        self._restarts = restarts
-        self._names = simulation.driver.generations.names
-        self._indexes = {name: index for index, name in enumerate(self._names)}
+    def __init__(self, simulation: Simulation | LeanSimulation, names: Sequence[str]) -> None:
+        self.clock: Clock = simulation.driver.clock
+        self._scenario = simulation.scenario
+        self._running = simulation.driver.running
+        self._measures = simulation.driver.measures
+        self._names = names
+        self._indexes = {}
+        if not isinstance(names, NumberedNames):
+            self._indexes = {name: index for index, name in enumerate(names)}
         self._change_ids = count(FIRST_CHANGE_ID)
-        # Copies of the series that `set_value` has changed, by node.
-        self._original_series: dict[int, Any] = {}
         actions = simulation.plan.timeline.actions
         self._scenario_targets = {
             action.node for _, action in actions if isinstance(action, StopNode | PauseNode)
         }
+
+    @abstractmethod
+    def _apply(self, action: Action) -> None:
+        """Apply a fault action now, and log it."""
 
     @property
     def nodes(self) -> list[str]:
@@ -123,7 +129,105 @@ class Cluster:
 
     def is_running(self, node: object) -> bool:
         """Return whether a node is running."""
-        return bool(self._driver.running[self._index(node)])
+        return bool(self._running[self._index(node)])
+
+    def crash(self, node: object) -> None:
+        """Stop a node without notice. This does nothing if it is already down."""
+        index = self._controllable_index(node)
+        if self._running[index]:
+            self._apply(StopNode(index))
+
+    def partition(
+        self, nodes: Sequence[object], peers: Sequence[object] | None = None
+    ) -> Callable[[], None]:
+        """Drop all datagrams between `nodes` and `peers` (by default, all other nodes).
+
+        Return a function that heals the partition.
+        """
+        inside = self._indexes_of(nodes)
+        others = frozenset(range(len(self._names))) if peers is None else self._indexes_of(peers)
+        outside = others - inside
+        if not inside or not outside:
+            raise SettingError("partition: expected nodes on both sides")
+        outward, inward = next(self._change_ids), next(self._change_ids)
+        self._apply(CutLinks(outward, inside, outside))
+        self._apply(CutLinks(inward, outside, inside))
+        return self._make_undo(HealLinks(outward), HealLinks(inward))
+
+    def degrade(self, nodes: Sequence[object], **conditions: Any) -> Callable[[], None]:
+        """Change the conditions on all links of `nodes`, as a `degrade` fault does.
+
+        Return a function that restores them.
+        """
+        try:
+            model = Conditions.model_validate(conditions).model(
+                self._scenario.locate, names=self._names
+            )
+        except ValidationError as error:
+            problem = error.errors()[0]
+            raise SettingError(
+                f"degrade: {problem['loc'][0]}: {problem['msg'].removeprefix('Value error, ')}"
+            ) from None
+        number = next(self._change_ids)
+        self._apply(DegradeLinks(number, self._indexes_of(nodes), model))
+        return self._make_undo(RestoreLinks(number))
+
+    def count_event(self, name: str, amount: float = 1, unit: str = "") -> None:
+        """Add to a custom counter, as `Protocol.count_event` does."""
+        self._measures.add("counter", name, amount, unit)
+
+    def record_value(self, name: str, value: float, unit: str = "") -> None:
+        """Record a custom value, as `Protocol.record_value` does."""
+        self._measures.add("value", name, value, unit)
+
+    def _index(self, node: object) -> int:
+        name = vertex_name(node)
+        if name in self._indexes:
+            return self._indexes[name]
+        return match_nodes(name, self._names)[0]
+
+    def _indexes_of(self, nodes: Sequence[object]) -> frozenset[int]:
+        if isinstance(nodes, str | int | np.integer):
+            return frozenset([self._index(nodes)])
+        return frozenset(map(self._index, nodes))
+
+    def _metric_column(self, metric: str) -> int:
+        metrics = [known.name for known in self._scenario.enabled_metrics()]
+        if metric not in metrics:
+            raise SettingError(unknown_name_message("metric", metric, metrics))
+        return metrics.index(metric)
+
+    def _controllable_index(self, node: object) -> int:
+        index = self._index(node)
+        if index in self._scenario_targets:
+            raise SettingError(
+                f"the scenario's faults stop or pause {self._names[index]}, "
+                "so a process cannot crash or restart it"
+            )
+        return index
+
+    def _make_undo(self, *actions: Action) -> Callable[[], None]:
+        """Return a function that applies the actions on its first call, and then does nothing."""
+        pending = list(actions)
+
+        def undo() -> None:
+            while pending:
+                self._apply(pending.pop(0))
+
+        return undo
+
+
+class Cluster(BaseCluster):
+    """The handle of a cluster whose nodes have replicas."""
+
+    def __init__(self, simulation: Simulation, prober: Prober, restarts: int) -> None:
+        super().__init__(simulation, simulation.driver.generations.names)
+        self._simulation = simulation
+        self._driver = simulation.driver
+        self._prober = prober
+        self._restarts = restarts
+        # Copies of the series that `set_value` has changed, by node.
+        self._original_series: dict[int, Any] = {}
 
     def measured(self, node: object) -> Mapping[str, float]:
         """Return a node's latest sample, by metric."""
@@ -145,12 +249,6 @@ class Cluster:
             if level < ABSENT
         }
 
-    def crash(self, node: object) -> None:
-        """Stop a node without notice. This does nothing if it is already down."""
-        index = self._controllable_index(node)
-        if self._driver.running[index]:
-            self._apply(StopNode(index))
-
     def restart(self, node: object) -> None:
         """Start a node again with an empty state, after crashing it if it is running."""
         index = self._controllable_index(node)
@@ -165,79 +263,15 @@ class Cluster:
         self.crash(node)
         self._apply(StartNode(index, generation))
 
-    def partition(
-        self, nodes: Sequence[object], peers: Sequence[object] | None = None
-    ) -> Callable[[], None]:
-        """Drop all datagrams between `nodes` and `peers` (by default, all other nodes).
-
-        Return a function that heals the partition.
-        """
-        inside = self._indexes_of(nodes)
-        outside = self._indexes_of(self._names if peers is None else peers) - inside
-        if not inside or not outside:
-            raise SettingError("partition: expected nodes on both sides")
-        outward, inward = next(self._change_ids), next(self._change_ids)
-        self._apply(CutLinks(outward, inside, outside))
-        self._apply(CutLinks(inward, outside, inside))
-        return self._make_undo(HealLinks(outward), HealLinks(inward))
-
-    def degrade(self, nodes: Sequence[object], **conditions: Any) -> Callable[[], None]:
-        """Change the conditions on all links of `nodes`, as a `degrade` fault does.
-
-        Return a function that restores them.
-        """
-        try:
-            model = Conditions.model_validate(conditions).model(
-                self._simulation.scenario.locate, names=self._names
-            )
-        except ValidationError as error:
-            problem = error.errors()[0]
-            raise SettingError(
-                f"degrade: {problem['loc'][0]}: {problem['msg'].removeprefix('Value error, ')}"
-            ) from None
-        number = next(self._change_ids)
-        self._apply(DegradeLinks(number, self._indexes_of(nodes), model))
-        return self._make_undo(RestoreLinks(number))
-
     def set_value(self, node: object, metric: str, value: float | None) -> None:
         """Make a node measure `value` from its next sample on. None restores the workload."""
         index = self._index(node)
-        metrics = [known.name for known in self._simulation.plan.metrics]
-        if metric not in metrics:
-            raise SettingError(unknown_name_message("metric", metric, metrics))
+        column = self._metric_column(metric)
         series = self._driver.series[index]
         if index not in self._original_series:
             self._original_series[index] = series.copy()
-        future = (slice(self._driver.samples[index], None), metrics.index(metric))
+        future = (slice(self._driver.samples[index], None), column)
         series[future] = self._original_series[index][future] if value is None else value
-
-    def count_event(self, name: str, amount: float = 1, unit: str = "") -> None:
-        """Add to a custom counter, as `Protocol.count_event` does."""
-        self._driver.measures.add("counter", name, amount, unit)
-
-    def record_value(self, name: str, value: float, unit: str = "") -> None:
-        """Record a custom value, as `Protocol.record_value` does."""
-        self._driver.measures.add("value", name, value, unit)
-
-    def _index(self, node: object) -> int:
-        name = vertex_name(node)
-        if name in self._indexes:
-            return self._indexes[name]
-        return match_nodes(name, self._names)[0]
-
-    def _indexes_of(self, nodes: Sequence[object]) -> frozenset[int]:
-        if isinstance(nodes, str | int | np.integer):
-            return frozenset([self._index(nodes)])
-        return frozenset(map(self._index, nodes))
-
-    def _controllable_index(self, node: object) -> int:
-        index = self._index(node)
-        if index in self._scenario_targets:
-            raise SettingError(
-                f"the scenario's faults stop or pause {self._names[index]}, "
-                "so a process cannot crash or restart it"
-            )
-        return index
 
     def _apply(self, action: Action) -> None:
         """Apply a fault action now, and log the action for the fault table and the replay."""
@@ -248,12 +282,37 @@ class Cluster:
         apply_action(self._driver, action)
         self._prober.note_fault(action)
 
-    def _make_undo(self, *actions: Action) -> Callable[[], None]:
-        """Return a function that applies the actions on its first call, and then does nothing."""
-        pending = list(actions)
 
-        def undo() -> None:
-            while pending:
-                self._apply(pending.pop(0))
+class LeanCluster(BaseCluster):
+    """The handle of a cluster without replicas. It allows any number of restarts."""
 
-        return undo
+    def __init__(self, simulation: LeanSimulation, prober: LeanProber) -> None:
+        super().__init__(simulation, simulation.plan.names)
+        self._simulation = simulation
+        self._prober = prober
+
+    def measured(self, node: object) -> Mapping[str, float]:
+        """Return a node's latest sample, by metric."""
+        return self._simulation.samples.latest(self._index(node))
+
+    def view(self, observer: object, origin: object) -> dict[str, float]:
+        """Raise `SettingError`, because the nodes keep no copies of each other's values."""
+        raise SettingError("view() needs replicas, and this protocol has none")
+
+    def restart(self, node: object) -> None:
+        """Start a node again with an empty state, after crashing it if it is running."""
+        self.crash(node)
+        self._apply(StartNode(self._index(node), 0))  # these nodes do not count their generations
+
+    def set_value(self, node: object, metric: str, value: float | None) -> None:
+        """Make a node measure `value` from now on. None restores the workload."""
+        self._metric_column(metric)
+        overrides = self._simulation.samples.overrides.setdefault(self._index(node), {})
+        if value is None:
+            overrides.pop(metric, None)
+        else:
+            overrides[metric] = value
+
+    def _apply(self, action: Action) -> None:
+        self._simulation.driver.apply(action)
+        self._prober.note_fault(action)

@@ -10,9 +10,11 @@ from priomon_core.metrics import MAX_METRICS
 from priomon_core.reads import parse_level
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.latency import CONSTANT
-from priomon_sim.network.links import LinkModel
+from priomon_sim.network.links import MAX_NODES, LinkModel
 from priomon_sim.network.topology import TopologyError
 from priomon_sim.scenario.errors import unknown_name_message
+from priomon_sim.scenario.gossip import ALL_STRATEGIES
+from priomon_sim.scenario.levels import LEVEL_NAMES, find_unsupported
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import QUEUE_NEEDS_BANDWIDTH
 from priomon_sim.scenario.timeline import Timeline, TimelineError
@@ -46,6 +48,10 @@ def find_conflicts(scenario: Scenario, invalid_keys: set[str]) -> Iterator[Confl
     `invalid_keys` are top-level settings that failed validation. Their values were replaced by
     placeholders, so a conflict with them would be spurious.
     """
+    if scenario.nodes > MAX_NODES and scenario.level == "replica":
+        if "gossip" not in invalid_keys:
+            yield ("nodes",), _describe_size_limit(scenario)
+        invalid_keys = invalid_keys | {"nodes"}  # the other checks would take very long
     for keys, rule in CHECKS:
         if keys & invalid_keys:
             continue
@@ -54,6 +60,31 @@ def find_conflicts(scenario: Scenario, invalid_keys: set[str]) -> Iterator[Confl
             for path, message in rule(scenario):
                 if path[0] not in invalid_keys:
                     yield path, message
+
+
+def _describe_size_limit(scenario: Scenario) -> str:
+    try:
+        ALL_STRATEGIES.load(scenario.gossip.strategy)
+    except SettingError as error:
+        return f"more than {MAX_NODES} nodes need a protocol without replicas, and {error}"
+    return (
+        f"found {scenario.nodes}, expected at most {MAX_NODES}; more nodes need "
+        f"{LEVEL_NAMES['lean']} or {LEVEL_NAMES['array']}"
+    )
+
+
+@check("gossip")
+def _check_level(scenario: Scenario) -> Iterator[Conflict]:
+    level, gossip = scenario.level, scenario.gossip
+    if level != "replica":
+        for path in find_unsupported(scenario):
+            yield path, f"{LEVEL_NAMES[level]} does not support this setting; remove it"
+    if level != "array":
+        if gossip.step is not None:
+            yield ("gossip", "step"), f"only applies to {LEVEL_NAMES['array']}; remove it"
+    elif gossip.period % max(1, gossip.step_length) or not gossip.step_length:
+        period = DURATION.format(gossip.period)
+        yield ("gossip", "step"), f"expected a step that divides gossip.period ({period})"
 
 
 @check("topology", "nodes")

@@ -9,7 +9,14 @@ from collections.abc import Callable
 from dataclasses import fields, replace
 from typing import Annotated, Any, Literal
 
-from pydantic import ConfigDict, Field, ValidationInfo, field_validator
+from pydantic import (
+    ConfigDict,
+    Field,
+    SerializerFunctionWrapHandler,
+    ValidationInfo,
+    field_validator,
+    model_serializer,
+)
 
 from priomon_core.config import (
     DETECTORS,
@@ -34,6 +41,7 @@ from priomon_sim.scenario.fields import (
 from priomon_sim.scenario.units import DURATION, SIZE, Duration, PositiveDuration, Size
 
 MAX_UDP_PAYLOAD_BYTES = 65_507  # over IPv4
+STEPS_PER_PERIOD = 100  # by default
 SIMULATOR_STRATEGIES = {"demon": "priomon_sim.strategies.demon:Demon"}  # not available to agents
 ALL_STRATEGIES = replace(STRATEGIES, built_in={**STRATEGIES.built_in, **SIMULATOR_STRATEGIES})
 Filter = Annotated[str, ClassName(FILTERS)]
@@ -164,6 +172,24 @@ class Gossip(Settings):
     repair: int = _gossip("repair", ge=1)
     hot: int = _gossip("hot", ge=1)
     degree: int = _gossip("degree", ge=2)
+    step: OrAuto[PositiveDuration] = yaml_default("auto")
+    """The time step of an ArrayProtocol, to which phases and latencies are rounded.
+
+    It must divide the period. auto: a hundredth of the period. Default: auto.
+    """
+
+    @property
+    def step_length(self) -> int:
+        """The time step of an `ArrayProtocol`, in ns."""
+        return self.step or self.period // STEPS_PER_PERIOD
+
+    @model_serializer(mode="wrap")
+    def _omit_automatic_step(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        # Most protocols have no step, so it is left out of their dumps and hashes.
+        values: dict[str, Any] = handler(self)
+        if self.step is None:
+            values.pop("step", None)
+        return values
 
     @field_validator("datagram_limit")
     @classmethod

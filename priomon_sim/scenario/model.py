@@ -17,8 +17,8 @@ from pydantic import Field, PrivateAttr, ValidationInfo, field_validator
 
 from priomon_core.config import DETECTORS, FILTERS
 from priomon_core.metrics import Metric
-from priomon_sim.faults.targets import parse_targets
-from priomon_sim.network.links import MAX_NODES
+from priomon_sim.faults.targets import NumberedNames, parse_targets
+from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.budget import DataOrBudget
 from priomon_sim.scenario.faults import Faults, Queries
 from priomon_sim.scenario.fields import OrNone, OrPeriod, Settings, Targets, hash_file, yaml_default
@@ -31,6 +31,7 @@ from priomon_sim.scenario.gossip import (
     Measure,
     MetricSettings,
 )
+from priomon_sim.scenario.levels import Level, find_level
 from priomon_sim.scenario.network import Network
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.topology import Complete, Topology
@@ -66,8 +67,11 @@ class Scenario(Settings):
 
     Default: 1.
     """
-    nodes: int = Field(ge=2, le=MAX_NODES)
-    """The number of nodes, from 2 to 65,536. No default."""
+    nodes: int = Field(ge=2, le=MAX_LEAN_NODES)
+    """The number of nodes, from 2 to 65,536, or to 16,777,216 for a protocol without replicas.
+
+    No default.
+    """
     duration: PositiveDuration
     """The virtual time to simulate. No default."""
     filter: Filter = "bounded"
@@ -170,6 +174,11 @@ class Scenario(Settings):
         self._folder = folder
         self._origin = _Origin(source, dict(vars(self)))
 
+    @property
+    def level(self) -> Level:
+        """The level of simulation, which depends on the protocol's class; see levels.py."""
+        return find_level(self.gossip.strategy)
+
     def enabled_metrics(self) -> tuple[Metric, ...]:
         """Return the enabled metrics in column order: built-in ones first, then custom ones."""
         return tuple(
@@ -189,6 +198,8 @@ class Scenario(Settings):
 
     def node_names(self) -> Sequence[str]:
         """Return the node names, by index. Raises `TopologyError` for an invalid graph."""
+        if self.level != "replica" and self.topology.kind not in ("file", "graph"):
+            return NumberedNames(self.nodes)
         return self.topology.names(self.nodes, self.locate)
 
     def locate(self, path: str) -> Path:

@@ -47,6 +47,10 @@ from priomon_sim.scenario.units import DURATION
 
 NOT_PAUSED = -1
 MAX_STEPS = 1_000_000  # the most actions that the faults of one run may have pending
+# Listing the running nodes for each departure would be slow in a larger cluster. There, churn draws
+# among all nodes until it finds a running one, and makes the list only after `MAX_DRAWS` attempts.
+MAX_LISTED_NODES = 10_000
+MAX_DRAWS = 100
 
 
 class TimelineError(SettingError):
@@ -204,13 +208,21 @@ class Timeline:
 
     def _expand_churn(self, fault: Churn, random: Random, now: int, end: int) -> None:
         """Stop random nodes as a Poisson process, and restart each after a random downtime."""
-        parse_targets(str(fault.nodes)).check(self._names)
+        targets = parse_targets(str(fault.nodes))
+        matching = targets.match(self._names)
         mean_interval = 60e9 / fault.per_minute
 
-        def stop_random_node(when: int) -> None:
+        def choose_running_node() -> int | None:
+            if len(self._names) > MAX_LISTED_NODES and matching and not targets.down:
+                for _ in range(MAX_DRAWS):
+                    if self._running[node := random.choice(matching)]:
+                        return node
             running = [node for node in self._choose(fault.nodes, random) if self._running[node]]
-            if running:
-                node = random.choice(running)
+            return random.choice(running) if running else None
+
+        def stop_random_node(when: int) -> None:
+            node = choose_running_node()
+            if node is not None:
                 self._stop(node, random.random() < fault.leave, when)
                 downtime = _exponential(fault.down, random)
                 self._schedule(when + downtime, partial(self._start, node))

@@ -13,6 +13,7 @@ from pydantic import Field, field_validator
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
+from priomon_sim.network import sparse
 from priomon_sim.network.identities import node_identities
 from priomon_sim.network.topology import (
     MAX_CIRCLE_NODES,
@@ -56,6 +57,10 @@ class BaseTopology(Settings):
         """Return an upper limit for the number of neighbours of a node."""
         return nodes - 1
 
+    def estimate_edges(self, nodes: int) -> int:
+        """Return the approximate number of edges that are stored, without building the graph."""
+        return 2 * nodes
+
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
         """Return (parameter name, message) if a parameter does not fit `nodes`, or else None."""
         return None
@@ -87,6 +92,14 @@ class NumberedTopology(BaseTopology):
         return numbered_names(nodes)
 
 
+class GeneratedTopology(BaseTopology):
+    """A random graph that can also be generated with millions of nodes."""
+
+    @abstractmethod
+    def generate_edges(self, nodes: int, random: np.random.Generator) -> sparse.Edges:
+        """Return the edges as arrays. A few of them may occur twice."""
+
+
 class Complete(BaseTopology):
     """Every node is a neighbour of every other node, as within one data centre."""
 
@@ -103,7 +116,7 @@ def _check_fewer_than_nodes(name: str, value: int, nodes: int) -> tuple[str, str
     return None
 
 
-class RandomRegular(BaseTopology):
+class RandomRegular(GeneratedTopology):
     """A random graph in which all nodes have the same degree, as with ideal peer sampling."""
 
     kind: Literal["random-regular"]
@@ -127,6 +140,12 @@ class RandomRegular(BaseTopology):
             )
         return None
 
+    def estimate_edges(self, nodes: int) -> int:
+        return nodes * self.degree // 2
+
+    def generate_edges(self, nodes: int, random: np.random.Generator) -> sparse.Edges:
+        return sparse.random_regular_edges(nodes, self.degree, random)
+
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         edges = _networkx().random_regular_graph(self.degree, nodes, seed=seed).edges()
         graph = Graph.from_edges(nodes, edges)
@@ -135,7 +154,7 @@ class RandomRegular(BaseTopology):
         return graph
 
 
-class WattsStrogatz(BaseTopology):
+class WattsStrogatz(GeneratedTopology):
     """A small-world graph: a ring of close neighbours, with some edges rewired to random nodes."""
 
     kind: Literal["watts-strogatz"]
@@ -163,12 +182,18 @@ class WattsStrogatz(BaseTopology):
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
         return _check_fewer_than_nodes("degree", self.degree, nodes)
 
+    def estimate_edges(self, nodes: int) -> int:
+        return nodes * self.degree // 2
+
+    def generate_edges(self, nodes: int, random: np.random.Generator) -> sparse.Edges:
+        return sparse.small_world_edges(nodes, self.degree, self.rewire, random)
+
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         graph = _networkx().watts_strogatz_graph(nodes, self.degree, self.rewire, seed=seed)
         return Graph.from_edges(nodes, graph.edges())
 
 
-class BarabasiAlbert(BaseTopology):
+class BarabasiAlbert(GeneratedTopology):
     """A graph grown by preferential attachment, with a few hubs and many leaves."""
 
     kind: Literal["barabasi-albert"]
@@ -177,6 +202,12 @@ class BarabasiAlbert(BaseTopology):
 
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
         return _check_fewer_than_nodes("attach", self.attach, nodes)
+
+    def estimate_edges(self, nodes: int) -> int:
+        return nodes * self.attach
+
+    def generate_edges(self, nodes: int, random: np.random.Generator) -> sparse.Edges:
+        return sparse.preferential_edges(nodes, self.attach, random)
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         graph = _networkx().barabasi_albert_graph(nodes, self.attach, seed=seed)
@@ -244,9 +275,15 @@ class RandomGeometric(BaseTopology):
     Default: auto.
     """
 
-    def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
+    def _radius_for(self, nodes: int) -> float:
         # The default is above the connectivity threshold of Gupta and Kumar (1998).
-        radius = self.radius or math.sqrt(2 * math.log(nodes) / (math.pi * nodes))
+        return self.radius or math.sqrt(2 * math.log(nodes) / (math.pi * nodes))
+
+    def estimate_edges(self, nodes: int) -> int:
+        return round(nodes**2 / 2 * min(1.0, math.pi * self._radius_for(nodes) ** 2))
+
+    def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
+        radius = self._radius_for(nodes)
         positions = np.random.default_rng(seed).random((nodes, 2))
         graph = _networkx().random_geometric_graph(
             nodes, radius, pos=dict(enumerate(positions.tolist()))

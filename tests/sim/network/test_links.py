@@ -450,7 +450,7 @@ def test_compiled_and_plain_links_give_the_same_arrivals(
         (lambda: LinkModel(constant(1), queue=-1), "at least 0 bytes"),
         (lambda: LinkModel(constant(1), reorder=0.1), "reordering needs a delay"),
         (lambda: LinkModel(constant(1), duplicate=2.0), "duplicate must be between"),
-        (lambda: Links(70_000, 1, LinkModel(constant(1))), "1 to 65536 nodes, got 70000"),
+        (lambda: Links(2**24 + 1, 1, LinkModel(constant(1))), "1 to 16777216 nodes"),
         (
             lambda: Links(2, 1, LinkModel(constant(1)), {(0, 2): LinkModel(constant(1))}),
             "0 -> 2; expected nodes from 0 to 1",

@@ -1,0 +1,323 @@
+"""Runs a `Protocol` that has `has_replica = False` in virtual time.
+
+A node is only the user's object and a timer for its rounds. It has no replica, filter or failure
+detector, so time and memory grow linearly with the number of nodes. The network model, the faults
+and the event queue are the same as in driver.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from random import Random
+from typing import Any
+
+from priomon_core.config import GossipSettings
+from priomon_core.errors import SettingError
+from priomon_core.table import LongRow
+from priomon_results.measure.custom import CustomMeasures
+from priomon_sim.engine.clock import Clock, Scheduled
+from priomon_sim.engine.generations import Backlog
+from priomon_sim.faults.actions import (
+    Action,
+    PauseNode,
+    ResumeNode,
+    SkewClock,
+    StartNode,
+    StopNode,
+    change_links,
+)
+from priomon_sim.faults.skew import NodeClocks
+from priomon_sim.network.links import Links
+from priomon_sim.network.rng import child_state, uniform
+from priomon_sim.network.topology import OtherNodes
+from priomon_sim.protocol import Host, Protocol, ProtocolMessage
+
+NO_SLOTS = ((), ())  # the lookup tables for replica slots
+
+
+class Packet(Scheduled):
+    """A datagram in flight. It has arrived when `position` is `target`; see `Links.cross`."""
+
+    def __init__(
+        self,
+        driver: LeanDriver,
+        source: int,
+        target: int,
+        content: Any,
+        size: int,
+        sequence: int,
+        position: int,
+    ) -> None:
+        self.driver = driver
+        self.source = source
+        self.target = target
+        self.content = content
+        self.size = size
+        self.sequence = sequence
+        self.position = position
+
+    def fire(self, now: int) -> None:
+        """Deliver the datagram if it has reached its target, or else schedule its next step."""
+        if self.position == self.target:
+            self.driver.deliver(self, now)
+        else:
+            self.driver.cross(self, now)
+
+
+class LeanNode(Scheduled):
+    """A node from its start until it stops. As an event, it fires at each of the node's rounds."""
+
+    def __init__(
+        self, driver: LeanDriver, index: int, protocol: Protocol, neighbours: Sequence[int]
+    ) -> None:
+        self.driver = driver
+        self.index = index
+        self.protocol = protocol
+        self.neighbours = neighbours
+        self.degree = len(neighbours)
+        self.knows_all = isinstance(neighbours, OtherNodes)
+        self.is_awake = True
+        self.backlog: Backlog | None = None  # set while the node is paused
+        self.round_due = 0  # on the node's clock (ns)
+        self.interval = 0  # from that round to the next (ns)
+
+    def fire(self, now: int) -> None:
+        """Start a round, and schedule the next one."""
+        if not self.is_awake:
+            self.postpone(self)
+            return
+        local = self.local_time(now)
+        self.protocol.now = local
+        self.protocol.begin(self.choose_peers())
+        while self.round_due <= local:  # skip the rounds that a pause has covered
+            self.round_due += self.interval
+            self.interval = self.driver.period
+        self.driver.queue.put(self, self.global_time(self.round_due))
+
+    def choose_peers(self) -> list[int]:
+        """Return `gossip.fanout` different neighbours, chosen at random."""
+        peers: list[int] = []
+        while len(peers) < min(self.driver.fanout, self.degree):
+            choice = self.driver.draw(self.degree)
+            # Indexing `OtherNodes` gives the same peer, but takes much longer.
+            peer = choice + (choice >= self.index) if self.knows_all else self.neighbours[choice]
+            if peer not in peers:
+                peers.append(peer)
+        return peers
+
+    def receive(self, source: int, content: Any, now: int) -> None:
+        """Pass a message to the protocol."""
+        self.protocol.now = self.local_time(now)
+        self.protocol.received(source, content)
+
+    def send(self, peer: int, content: Any, size: int) -> None:
+        """Send a datagram with a payload of `size` bytes."""
+        self.driver.send(self.index, peer, content, size)
+
+    def call_later(self, delay: int, callback: Callable[[int], None]) -> None:
+        """Call `callback` after `delay` ns on the node's clock, unless the node stops first."""
+        due = self.global_time(self.local_time(self.driver.queue.now) + delay)
+        self.driver.clock.call_at(due, partial(self._fire_timer, callback))
+
+    def _fire_timer(self, callback: Callable[[int], None], timer: Scheduled) -> None:
+        if self.is_awake:
+            callback(self.local_time(self.driver.queue.now))
+        else:
+            self.postpone(timer)
+
+    def postpone(self, timer: Scheduled) -> None:
+        """Keep a timer until the node resumes, or drop it if the node has stopped."""
+        if self.backlog is not None:
+            self.backlog.timers.append(timer)
+
+    def measured(self) -> Mapping[str, float]:
+        """Return the node's latest sample, by metric."""
+        return self.driver.sample_of(self.index)
+
+    def local_time(self, now: int) -> int:
+        """Convert simulation time to the node's time."""
+        return self.driver.clocks.to_local(self.index, now) if self.driver.has_skew else now
+
+    def global_time(self, local: int) -> int:
+        """Convert the node's time to simulation time, which is never in the past."""
+        if self.driver.has_skew:
+            return max(self.driver.clocks.to_global(self.index, local), self.driver.queue.now)
+        return local
+
+
+class LeanDriver:
+    """A cluster of nodes without replicas.
+
+    - `peers[i]`: the nodes that node i gossips with.
+    - `sample_of(i)`: returns the latest sample of node i.
+    - `together`, `overhead`: as for `Driver`.
+    """
+
+    def __init__(
+        self,
+        clock: Clock,
+        protocol_class: type[Protocol],
+        settings: GossipSettings,
+        peers: Sequence[Sequence[int]],
+        links: Links,
+        sample_of: Callable[[int], Mapping[str, float]],
+        seed: int,
+        together: bool,
+        overhead: int,
+    ) -> None:
+        self.clock = clock
+        self.queue = clock.event_queue
+        self.measures = CustomMeasures()
+        self.clocks = NodeClocks(len(peers))
+        self.has_skew = False
+        self.period = settings.period
+        self.fanout = settings.fanout
+        self.sample_of = sample_of
+        self.running = [True] * len(peers)
+        self.datagrams_sent = 0
+        self._protocol_class = protocol_class
+        self._settings = settings
+        self._peers = peers
+        self._links = links
+        self._overhead = overhead
+        self._sent = LongRow(len(peers))
+        self._asleep = 0  # the number of nodes that are paused or down
+        self._trace = 0
+        # All nodes share one generator, because each would take more memory than its node.
+        self._random = Random(f"{seed} protocol")
+        self._state = Random(f"{seed} rounds").getrandbits(63)
+        self._draws = 0
+        self._nodes: list[LeanNode] = []
+        for index in range(len(peers)):
+            self._nodes.append(self._start_node(index, together))
+
+    def _start_node(self, index: int, together: bool) -> LeanNode:
+        """Create a node with an empty state, and schedule its first round."""
+        protocol = self._protocol_class(None, self._settings)
+        node = LeanNode(self, index, protocol, self._peers[index])
+        host = Host(node.call_later, self.measures, node.send)
+        protocol.attach_to_simulator(
+            host, index, node.neighbours, self._random, NO_SLOTS, node.measured
+        )
+        # As in `GossipNode`, the first interval gives the node its own phase.
+        node.round_due = self.queue.now + (self.period if together else 0)
+        node.interval = self.period if together else self.period // 2 + self.draw(self.period)
+        self.queue.put(node, node.global_time(node.round_due))
+        return node
+
+    def draw(self, limit: int) -> int:
+        """Return a random integer from 0 to `limit` - 1."""
+        self._draws += 1
+        return int(uniform(self._state, self._draws) * limit)
+
+    def send(self, source: int, target: int, content: Any, size: int) -> None:
+        """Send a datagram. Raises `SettingError` if there is no node `target`."""
+        if not 0 <= target < self._sent.length:
+            raise SettingError(
+                f"send: found the peer {target}, expected 0 to {self._sent.length - 1}"
+            )
+        size += self._overhead
+        self._sent.cells[source] += size
+        self.datagrams_sent += 1
+        now = self.queue.now
+        if self._links.is_simple:
+            # Any unique number will do here, and a counter for each link takes much memory.
+            delay = self._links.simple_delay(source, target, self.datagrams_sent)
+            if delay >= 0:
+                self.queue.put(Packet(self, source, target, content, size, 0, target), now + delay)
+        else:
+            sequence = self._links.next_number(source, target)
+            self.cross(Packet(self, source, target, content, size, sequence, source), now)
+
+    def cross(self, packet: Packet, now: int) -> None:
+        """Schedule the next step of a datagram: none if it is lost, and two if it is duplicated."""
+        source, target, size, sequence = packet.source, packet.target, packet.size, packet.sequence
+        for at, position in self._links.cross(source, target, sequence, packet.position, size, now):
+            moved = Packet(self, source, target, packet.content, size, sequence, position)
+            self.queue.put(moved, at)
+
+    def deliver(self, packet: Packet, now: int) -> None:
+        """Pass a datagram to its target. A paused node buffers it, and a stopped node drops it."""
+        self._trace = child_state(child_state(self._trace, now), packet.target)
+        node = self._nodes[packet.target]
+        if node.is_awake:
+            node.receive(packet.source, packet.content, now)
+        elif node.backlog is not None:
+            message = ProtocolMessage(0, packet.size - self._overhead, packet.content)
+            node.backlog.receive(message, packet.source, now)
+
+    def apply(self, action: Action) -> None:
+        """Apply a fault action now."""
+        if isinstance(action, StopNode):
+            self._stop(action.node)
+        elif isinstance(action, StartNode):
+            self._restart(action.node)
+        elif isinstance(action, PauseNode):
+            self._pause(action.node)
+        elif isinstance(action, ResumeNode):
+            self._resume(action.node)
+        elif isinstance(action, SkewClock):
+            self.clocks.set_rate(action.node, action.rate, self.queue.now)
+            self.has_skew = True
+        else:
+            change_links(self._links, action)
+
+    def _stop(self, index: int) -> None:
+        node = self._nodes[index]
+        self._asleep += node.is_awake
+        node.is_awake = False
+        node.backlog = None
+        self.running[index] = False
+
+    def _restart(self, index: int) -> None:
+        self.clocks.resync(index, self.queue.now)
+        self._nodes[index] = self._start_node(index, False)
+        self._asleep -= 1
+        self.running[index] = True
+
+    def _pause(self, index: int) -> None:
+        node = self._nodes[index]
+        self._asleep += 1
+        node.is_awake = False
+        node.backlog = Backlog()
+
+    def _resume(self, index: int) -> None:
+        node = self._nodes[index]
+        backlog: Any = node.backlog
+        self._asleep -= 1
+        node.is_awake = True
+        node.backlog = None
+        for message, source in backlog.messages:
+            node.receive(source, message.content, self.queue.now)
+        for timer in backlog.timers:
+            self.queue.put(timer, self.queue.now)
+
+    @property
+    def lost(self) -> Mapping[str, int]:
+        """The number of lost datagrams, by cause."""
+        return self._links.lost
+
+    @property
+    def events(self) -> int:
+        """The number of events so far."""
+        return self.queue.events
+
+    def count_awake(self) -> int:
+        """Return the number of nodes that are running and not paused."""
+        return len(self._nodes) - self._asleep
+
+    def count_bytes(self) -> tuple[int, int]:
+        """Return the bytes that have left the uplinks of all nodes, and of the busiest node."""
+        total = most = 0
+        for index in range(self._sent.length):
+            sent = self._sent.cells[index]
+            if not self._links.is_simple:
+                sent -= self._links.unsent_bytes(index, self.queue.now)
+            total += sent
+            most = max(most, sent)
+        return total, most
+
+    def trace_hash(self) -> str:
+        """Return a hash of the time and the target of every delivery so far."""
+        return f"{self._trace:016x}"

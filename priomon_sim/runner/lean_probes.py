@@ -1,0 +1,107 @@
+"""Measures a simulation without replicas. It stores totals over all nodes, and no row per node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from itertools import chain
+from typing import Any
+
+import simpy
+
+from priomon_results.measure.summary import Summary, summarise_traffic
+from priomon_results.store import RunWriter
+from priomon_sim.engine.array_driver import ArrayDriver
+from priomon_sim.faults.actions import Action, StartNode, StopNode, TimedAction
+from priomon_sim.runner.events import FaultRow, count_faults, fault_rows
+from priomon_sim.runner.lean_build import LeanSimulation
+from priomon_sim.scenario.faults import Fault
+
+
+class LeanProber:
+    """Schedules the periodic measurements (probes) of a run, and calls `progress` after each."""
+
+    def __init__(
+        self, simulation: LeanSimulation, writer: RunWriter, progress: Callable[[int], None]
+    ) -> None:
+        self._simulation = simulation
+        self._writer = writer
+        self._progress = progress
+        self._injected: list[TimedAction] = []
+        simulation.driver.clock.process(self._probe_regularly())
+
+    def note_fault(self, action: Action) -> None:
+        """Log an action that a SimPy process has just applied."""
+        self._injected.append((int(self._simulation.driver.clock.now), action))
+
+    def _probe_regularly(self) -> Generator[simpy.Event, Any, None]:
+        scenario, clock = self._simulation.scenario, self._simulation.driver.clock
+        while clock.now < scenario.duration:
+            yield clock.timeout(min(scenario.measure.every, scenario.duration - clock.now))
+            yield clock.timeout(0)  # let the other events of this instant go first
+            self._probe(int(clock.now))
+
+    def _probe(self, now: int) -> None:
+        driver = self._simulation.driver
+        if isinstance(driver, ArrayDriver):
+            driver.measure()
+        sent, _ = driver.count_bytes()
+        traffic = sent, driver.datagrams_sent, driver.datagrams_sent
+        # There is no coverage, lag or age, and no updates are published or delivered.
+        row = now / 1e9, None, driver.count_awake(), *traffic, 0, 0, *[None] * 5
+        self._writer.add("sample", [row])
+        self._writer.add("custom_sample", driver.measures.take_rows(now))
+        self._progress(now)
+
+    def finish(self) -> Summary:
+        """Store the faults, and return the summary of the run up to its current time."""
+        scenario, driver = self._simulation.scenario, self._simulation.driver
+        now = int(driver.clock.now)
+        self._writer.add("fault", self._fault_rows(now))
+        planned = sum(fault.at <= now for fault in scenario.faults)
+        sent, busiest = driver.count_bytes()
+        summary = summarise_traffic(
+            seconds=now / 1e9,
+            uptime=(scenario.nodes * now - self._downtime(now)) / 1e9,
+            bytes_sent=sent,
+            busiest_bytes=busiest,
+            datagrams=driver.datagrams_sent,
+            lost=driver.lost,
+        )
+        is_stepped = scenario.level == "array"
+        return {
+            "scenario": scenario.name,
+            "seed": scenario.seed,
+            "nodes": scenario.nodes,
+            "strategy": scenario.gossip.strategy,
+            "trace_hash": driver.trace_hash(),
+            "events": driver.events,
+            **summary,
+            "step_seconds": scenario.gossip.step_length / 1e9 if is_stepped else None,
+            "faults": planned + count_faults(self._injected),
+            "custom_measures": driver.measures.summary(),
+        }
+
+    def _downtime(self, now: int) -> int:
+        """Return the total time (ns) for which nodes have been stopped."""
+        downtime = 0
+        for when, action in chain(self._simulation.plan.timeline.actions, self._injected):
+            if when <= now and isinstance(action, StopNode | StartNode):
+                downtime += now - when if isinstance(action, StopNode) else when - now
+        return downtime
+
+    def _fault_rows(self, now: int) -> list[FaultRow]:
+        """Return a row for each fault of the scenario, and for each that a process has injected."""
+        rows = [
+            (fault.at / 1e9, _end_of(fault, now), fault.kind, str(fault.nodes))
+            for fault in self._simulation.scenario.faults
+            if fault.at <= now
+        ]
+        injected = [row[1:] for row in fault_rows(self._injected, self._simulation.plan.names)]
+        in_order = sorted([*rows, *injected], key=lambda row: row[0])
+        return [(number, *row) for number, row in enumerate(in_order)]
+
+
+def _end_of(fault: Fault, now: int) -> float | None:
+    """Return when a fault ended, in seconds, or None if it has not ended by `now` (ns)."""
+    length = getattr(fault, "lasts", None) or getattr(fault, "back_after", None)
+    return (fault.at + length) / 1e9 if length and fault.at + length < now else None

@@ -1,0 +1,85 @@
+"""The three levels of simulation, and the settings that each of them cannot honour.
+
+The protocol's class selects the level. A setting that has no effect on that level is refused,
+because a result would otherwise seem to depend on it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Literal
+
+from pydantic import BaseModel
+
+from priomon_core.errors import SettingError
+from priomon_sim.scenario.gossip import ALL_STRATEGIES, Detection, Gossip, Measure
+from priomon_sim.scenario.network import Network
+from priomon_sim.scenario.workload import Synthetic
+from priomon_sim.scenario.yaml_source import YamlPath
+
+if TYPE_CHECKING:
+    from priomon_sim.scenario.model import Scenario
+
+Level = Literal["replica", "lean", "array"]
+
+LEVEL_NAMES = {"lean": "a protocol with has_replica = False", "array": "an ArrayProtocol"}
+ARRAY_FAULTS = ("crash", "leave", "restart", "churn", "partition")
+
+
+def find_level(strategy: str) -> Level:
+    """Return the level on which a strategy runs. This imports a custom class."""
+    if strategy in ALL_STRATEGIES.built_in:
+        return "replica"
+    try:
+        protocol = ALL_STRATEGIES.load(strategy)
+    except SettingError:
+        return "replica"  # building the run reports the error
+    if getattr(protocol, "has_replica", True):
+        return "replica"
+    return "array" if getattr(protocol, "uses_arrays", False) else "lean"
+
+
+def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
+    """Yield the paths of the settings that a protocol without replicas cannot honour."""
+    is_set = {
+        "filter": scenario.filter != "bounded",
+        "data": scenario.data is not None,
+        "start": scenario.start != "cold",
+        "older": scenario.older is not None,
+        "queries": scenario.queries is not None,
+    }
+    yield from ((name,) for name in is_set if is_set[name])
+    yield from _changed("detection", scenario.detection, Detection())
+    yield from _changed("measure", scenario.measure, Measure(), "every")
+    yield from _changed(
+        "gossip", scenario.gossip, Gossip(), "strategy", "period", "fanout", "sealed", "step"
+    )
+    if scenario.level == "array":
+        yield from _unsupported_with_arrays(scenario)
+
+
+def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
+    plain = type(scenario).model_validate({"nodes": 2, "duration": "1 s"})
+    default_models = Synthetic.model_validate({"kind": "synthetic"})
+    is_set = {
+        ("metrics",): scenario.filter == plain.filter and scenario.metrics != plain.metrics,
+        # `sim.run` fills in the default models.
+        ("workload",): scenario.workload not in (None, default_models),
+        ("sample_every",): scenario.sample_every is not None,
+        ("topology", "role"): scenario.topology.role != "overlay",
+        ("network", "loss"): scenario.network.loss.kind != "bernoulli",
+    }
+    yield from (path for path in is_set if is_set[path])
+    yield from _changed("network", scenario.network, Network(), "latency", "loss")
+    for number, fault in enumerate(scenario.faults):
+        if fault.kind not in ARRAY_FAULTS:
+            yield "faults", number, "kind"
+
+
+def _changed(
+    section: str, settings: BaseModel, defaults: BaseModel, *supported: str
+) -> Iterator[YamlPath]:
+    """Yield the paths of a section's settings that differ from their defaults."""
+    for name in type(settings).model_fields:
+        if name not in supported and getattr(settings, name) != getattr(defaults, name):
+            yield section, name

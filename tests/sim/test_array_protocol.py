@@ -1,0 +1,233 @@
+"""`sim.ArrayProtocol`: messages, the network, faults, refusals and results."""
+
+import json
+from pathlib import Path
+
+import networkx as nx
+import numpy as np
+import pytest
+from click.testing import CliRunner
+
+import priomon_sim as sim
+from examples.epidemics import Pull, Push, PushPull, PushSum
+from priomon import PriomonError
+from priomon_sim.cli.main import main
+from priomon_sim.runner import build
+
+MILLION = Path(__file__).parents[2] / "scenarios/million.yaml"
+SECOND = 10**9
+SLOW = {"latency": {"kind": "uniform", "low": "100 ms", "high": "500 ms"}}
+
+
+class Logger(sim.ArrayProtocol):
+    """Sends the time to each peer in every round, and logs all rounds, arrivals and restarts."""
+
+    latest = None
+
+    def setup(self):
+        Logger.latest = self
+        self.rounds, self.arrivals, self.restarts = [], [], []
+
+    def begin(self, nodes, peers):
+        self.rounds += [(self.now, node) for node in nodes.tolist()]
+        self.send(nodes, peers, np.full(len(nodes), self.now), nodes, size=72)
+
+    def received(self, nodes, peers, sent, senders):
+        assert (peers == senders).all()
+        self.arrivals += zip([self.now] * len(nodes), nodes, peers, sent, strict=True)
+
+    def restarted(self, nodes):
+        self.restarts += [(self.now, node) for node in nodes.tolist()]
+
+
+def run(protocol=Logger, gossip=(), **settings):
+    gossip = {"strategy": protocol, "step": "50 ms", **dict(gossip)}
+    return sim.run(**{"nodes": 200, "duration": "5 s", "quiet": True} | settings, gossip=gossip)
+
+
+def arrivals():
+    """Return the arrival times, targets, sources and send times of the latest run."""
+    return np.array(Logger.latest.arrivals).T
+
+
+def test_each_node_has_its_own_phase_and_one_round_per_period():
+    run()
+    times, nodes = np.array(Logger.latest.rounds).T
+    by_node = np.array([times[nodes == node][:5] for node in range(200)])
+    first, second = by_node.T[:2]
+    assert not first.any() and (np.diff(by_node[:, 1:]) == SECOND).all()
+    assert set(second) == set(range(SECOND // 2, 3 * SECOND // 2, SECOND // 20))
+    assert abs(np.corrcoef(second, np.arange(200))[0, 1]) < 0.25
+    run(together=True)
+    assert {time / SECOND for time, _ in Logger.latest.rounds} == {1, 2, 3, 4, 5}
+
+
+def test_latency_loss_and_traffic_follow_the_scenario():
+    result = run(nodes=1000, network=SLOW | {"loss": "20%"})
+    at, _, _, sent = arrivals()
+    delays = (at - sent)[sent <= 4 * SECOND] / SECOND
+    assert (delays.min(), delays.max()) == (0.1, 0.5)
+    assert delays.mean() == pytest.approx(0.3, abs=0.01)
+    assert len(delays) / sum(
+        time <= 4 * SECOND for time, _ in Logger.latest.rounds
+    ) == pytest.approx(0.8, abs=0.02)
+    assert result.loss == pytest.approx(0.2, abs=0.02)
+    assert result.bytes_per_node_per_second == pytest.approx(
+        len(Logger.latest.rounds) * (72 + 28) / 5000
+    )
+
+
+@pytest.mark.parametrize("graph", [nx.complete_graph(4), nx.petersen_graph(), nx.wheel_graph(9)])
+def test_peers_are_different_neighbours(graph):
+    run(nodes=len(graph), topology=graph, gossip={"fanout": 3}, duration="30 s")
+    _, targets, sources, sent = arrivals()
+    assert {*zip(sources, targets, strict=True)} == {*graph.to_directed().edges}
+    assert len({*zip(sources, targets, sent, strict=True)}) == len(sent)
+
+
+def test_crashed_nodes_are_silent_until_they_restart():
+    run(faults=[{"kind": "crash", "at": "1 s", "nodes": "node00*", "back_after": "2 s"}])
+    at, targets, _, _ = arrivals()
+    times, nodes = np.array(Logger.latest.rounds).T
+    for when, who in ((at, targets), (times, nodes)):
+        assert not ((who < 10) & (when >= SECOND) & (when < 3 * SECOND)).any()
+        assert ((who < 10) & (when >= 3 * SECOND)).any()
+    assert Logger.latest.restarts == [(3 * SECOND, node) for node in range(10)]
+
+
+def test_churn_in_a_large_cluster_keeps_the_expected_share_down():
+    churn = {"kind": "churn", "at": "0 s", "per_minute": 60_000, "down": "500 ms"}
+    result = run(Push, nodes=20_000, faults=[churn])
+    assert 20_000 - [*result.db["sample"].rows][-1]["live"] == pytest.approx(500, abs=80)
+    assert result.faults == 1
+
+
+def test_partition_drops_messages_in_its_direction_until_it_heals():
+    fault = {"kind": "partition", "at": "0 s", "lasts": "3 s", "nodes": "node0*"}
+    result = run(faults=[fault | {"direction": "out"}])
+    _, targets, sources, sent = arrivals()
+    assert sent[(sources < 100) & (targets >= 100)].min() >= 3 * SECOND
+    assert sent[(sources >= 100) & (targets < 100)].min() < SECOND
+    assert result.lost["unreachable"] > 100 and not result.lost["loss"]
+
+
+def test_process_can_crash_and_restart_a_node():
+    def outage(env, cluster):
+        yield env.timeout(1)
+        cluster.crash(7)
+        assert not cluster.is_running("node007")
+        yield env.timeout(1)
+        cluster.restart(7)
+
+    assert run(processes=[outage]).faults == 1
+    assert [node for _, node in Logger.latest.restarts] == [7]
+
+
+def test_seed_determines_the_run():
+    first, again, other = (run(PushSum, seed=seed, network=SLOW) for seed in (1, 1, 2))
+    assert first.trace_hash == again.trace_hash != other.trace_hash
+    assert first.custom_measures == again.custom_measures != other.custom_measures
+
+
+@pytest.mark.parametrize(
+    ("settings", "name"),
+    [
+        ({"network": {"bandwidth": "1 Mbit/s"}}, "network.bandwidth"),
+        ({"network": {"duplicate": "1%"}}, "network.duplicate"),
+        ({"network": {"loss": {"kind": "bursts", "lasts": 1, "apart": 1}}}, "network.loss"),
+        ({"detection": {"detector": "swim"}}, "detection.detector"),
+        ({"faults": [{"kind": "pause", "at": "1 s", "nodes": 1}]}, r"faults\[0\].kind"),
+        ({"topology": {"kind": "ring", "role": "underlay"}}, "topology.role"),
+        ({"nodes": 2, "topology": nx.Graph([(0, 1, {"loss": 0.5})])}, "topology.edge_attributes"),
+        ({"metrics": {"cpu": {"bound": 1}}}, "metrics"),
+        ({"measure": {"after": "1 s"}}, "measure.after"),
+        ({"gossip": {"step": "300 ms"}}, "gossip.step"),
+        ({"protocol": "tree"}, "gossip.step"),
+        ({"protocol": "tree", "nodes": 10**6}, "nodes: .* an ArrayProtocol"),
+        (
+            {"protocol": PushSum, "faults": [{"kind": "churn", "at": 0, "per_minute": 6000}]},
+            "define restarted",
+        ),
+    ],
+)
+def test_setting_that_cannot_be_honoured_is_refused_by_name(settings, name):
+    with pytest.raises(PriomonError, match=name):
+        run(**settings)
+
+
+class BadSender(sim.ArrayProtocol):
+    arguments = ()
+
+    def begin(self, nodes, peers):
+        self.send(*self.arguments, size=1)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (([0], [-1]), "peers from -1"),
+        (([200], [0]), "integers from 0 to 199"),
+        (([True], [0]), "expected integers"),
+        (([0, 1], [2, 3], [1.0]), "one item or row per node"),
+    ],
+)
+def test_invalid_send_is_explained(monkeypatch, arguments, message):
+    monkeypatch.setattr(BadSender, "arguments", arguments)
+    with pytest.raises(PriomonError, match=message):
+        run(BadSender)
+
+
+def test_run_that_would_not_fit_in_memory_is_refused(monkeypatch):
+    monkeypatch.setattr(build, "available_memory", lambda: 100_000_000)
+    with pytest.raises(PriomonError, match="10,000,000 nodes take"):
+        run(nodes=10_000_000)
+
+
+def test_command_reports_only_what_applies_and_stores_no_row_per_node(tmp_path):
+    def invoke(*arguments):
+        result = CliRunner().invoke(main, [str(word) for word in arguments])
+        assert result.exit_code == 0, (result.output, result.exception)
+        return " ".join(result.stdout.split())
+
+    small = MILLION, "--set", "nodes=300", "--set", "duration=3 s"
+    assert "300 nodes" in invoke("validate", *small)
+    assert "lag" not in invoke(*small, "-o", tmp_path, "--details")
+    printed = invoke(*small, "-o", tmp_path, "--seeds", "1..2")
+    for text in (
+        printed,
+        (tmp_path / "report.html")
+        .read_text("utf-8")
+        .partition("<h2>How")[0]
+        .partition("<body>")[2],
+    ):
+        assert "steps of 10 ms" in text and "estimate error" in text
+        assert not any(word in text for word in ("the baseline", "onverge", "arrived within"))
+    assert {plot.stem for plot in (tmp_path / "plots").iterdir()} == {"traffic", "custom"}
+    stored = sim.reopen(tmp_path / "million.db")
+    assert (stored.db["sample"].count, stored.db["node_sample"].count) == (4, 0)
+    again = json.loads(invoke(tmp_path / "scenario.yaml", "-o", tmp_path, "--seed", 2, "--json"))
+    assert again["trace_hash"] == stored.trace_hash
+    with pytest.raises(PriomonError, match="spreads none"):
+        stored.play()
+
+
+def test_sweep_plots_a_custom_measure_beside_a_theoretical_curve():
+    gossip = {"strategy": Push, "step": "500 ms"}
+    sweep = sim.sweep(
+        nodes=10, duration="20 s", gossip=gossip, grid={"nodes": [10, 100]}, seeds=1, quiet=True
+    )
+    figure = sweep.plot("nodes", "time to inform all mean", theory=np.log)
+    assert ">theory<" in figure._repr_svg_()
+
+
+@pytest.mark.verify
+def test_examples_reproduce_the_literature():
+    def rounds(protocol, seed):
+        result = run(protocol, nodes=30_000, duration="40 s", together=True, seed=seed)
+        return int(result.custom_measures["time to inform all"]["mean"])
+
+    push, pull, both = (np.mean([rounds(p, s) for s in range(6)]) for p in (Push, Pull, PushPull))
+    n, tail = 30_000, np.log2(np.log(30_000))
+    assert push == pytest.approx(np.log2(n) + np.log(n) + 1.18, abs=1.5)
+    assert pull == pytest.approx(np.log2(n) + tail, abs=2)
+    assert both == pytest.approx(np.log(n) / np.log(3) + tail, abs=1.5)

@@ -1,0 +1,237 @@
+"""`sim.Protocol` with `has_replica = False`, and its agreement with the other two levels."""
+
+from typing import ClassVar
+
+import numpy as np
+import pytest
+
+import priomon_sim as sim
+from priomon import PriomonError
+from priomon_sim.network.links import CABLE, link_id
+
+SECOND = 10**9
+
+
+class Logger(sim.Protocol):
+    """Sends the time to its peers in every round, and logs rounds, arrivals and timers."""
+
+    has_replica = False
+    log: ClassVar[list] = []
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.rounds = 0
+
+    def begin(self, peers):
+        self.rounds += 1
+        self.log.append(("round", self.me, self.now, self.rounds))
+        self.set_timer("900 ms", self.ring)
+        for peer in peers:
+            self.send(peer, self.now, size=72)
+
+    def ring(self):
+        self.log.append(("timer", self.me, self.now))
+
+    def received(self, peer, message):
+        self.log.append(("arrival", self.me, self.now, peer, message))
+
+
+def run(protocol=Logger, gossip=(), **settings):
+    Logger.log.clear()
+    gossip = {"strategy": protocol, **dict(gossip)}
+    return sim.run(**{"nodes": 10, "duration": "10 s", "quiet": True} | settings, gossip=gossip)
+
+
+def logged(kind, node=None):
+    """Return the columns of the log entries of one kind, starting with the node and the time."""
+    rows = [row[1:] for row in Logger.log if row[0] == kind and node in (None, row[1])]
+    return np.array(rows).T
+
+
+def fault(kind, **settings):
+    return [{"kind": kind, "at": "2 s", "nodes": "node3", **settings}]
+
+
+def test_messages_follow_the_topology_and_the_network():
+    result = run(topology={"kind": "ring"}, gossip={"fanout": 2}, network={"latency": "20 ms"})
+    targets, at, sources, sent = logged("arrival")
+    assert set((targets - sources) % 10) == {1, 9}
+    assert set(at - sent) == {20_000_000}
+    assert result.bytes_per_node_per_second == pytest.approx(
+        len(logged("round")[0]) * 2 * (72 + 28) / 100
+    )
+    assert result.db["node_sample"].count == 0
+
+
+def test_bandwidth_delays_messages_on_the_uplink_and_the_downlink():
+    run(nodes=2, network={"latency": "0 s", "bandwidth": "1000 B/s"})
+    _, at, _, sent = logged("arrival")
+    assert set(at - sent) == {200_000_000}
+
+
+def test_restarted_node_has_lost_its_state_and_its_timers():
+    run(faults=fault("crash", back_after="3 s"))
+    _, at, counts = logged("round", 3)
+    assert at[counts == 1].tolist() == [0, 5 * SECOND] and counts.max() <= 6
+    for kind in ("round", "timer", "arrival"):
+        at = logged(kind, 3)[1]
+        assert not ((at > 2 * SECOND) & (at < 5 * SECOND)).any()
+
+
+def test_paused_node_handles_its_backlog_when_it_resumes():
+    run(nodes=4, gossip={"fanout": 3}, faults=fault("pause", lasts="3 s"))
+    _, at, _, sent = logged("arrival", 3)
+    assert at[(sent > 2 * SECOND) & (sent < 5 * SECOND)].tolist() == [5 * SECOND] * 9
+    _, at, counts = logged("round", 3)
+    assert at[(at > 2 * SECOND) & (at <= 5 * SECOND)].tolist() == [5 * SECOND]
+    assert (np.diff(counts) == 1).all()
+
+
+def test_skewed_node_has_more_rounds():
+    run(duration="22 s", faults=fault("skew", rate=1.5))
+    assert len(logged("round", 3)[0]) in (32, 33)
+    assert len(logged("round", 4)[0]) in (22, 23)
+
+
+@pytest.mark.parametrize(
+    "faults", [fault("partition"), fault("degrade", conditions={"loss": "100%"})]
+)
+def test_link_faults_cut_a_node_off(faults):
+    run(gossip={"fanout": 9}, faults=faults)
+    assert SECOND < logged("arrival", 3)[3].max() < 2 * SECOND
+
+
+def test_links_of_high_node_numbers_have_their_own_ids():
+    nodes = [0, 1, 65_535, 65_536, 65_537, 2**24 - 1]
+    ids = {flag | link_id(a, b) for a in nodes for b in nodes for flag in (0, CABLE)}
+    assert len(ids) == 2 * len(nodes) ** 2
+
+
+class Reader(sim.Protocol):
+    has_replica = False
+
+    def begin(self, peers):
+        self.record_value("cpu read", self.measured["cpu"])
+
+
+def test_process_controls_samples_and_nodes():
+    def control(env, cluster):
+        yield env.timeout(2)
+        cluster.set_value(1, "cpu", 99)
+        cluster.crash(0)
+        heal = cluster.partition([2])
+        yield env.timeout(2)
+        heal()
+        cluster.restart(0)
+
+    workload = {"kind": "synthetic", "cpu": {"model": "constant", "value": 5}}
+    result = run(Reader, workload=workload, processes=[control])
+    read = result.custom_measures["cpu read"]
+    assert (read["min"], read["max"], result.faults) == (5, 99, 2)
+    assert {row["live"] for row in result.db["sample"].rows_where("t > 2 and t < 4")} == {9}
+
+
+class Misuser(sim.Protocol):
+    has_replica = False
+    call = ()
+
+    def begin(self, peers):
+        getattr(self, self.call[0])(*self.call[1:])
+
+
+@pytest.mark.parametrize(
+    ("call", "message"),
+    [
+        (("push", 1, [0]), r"push\(\) needs a replica"),
+        (("ask", 1), r"ask\(\) needs a replica"),
+        (("version_of", 1), r"version_of\(\) needs a replica"),
+        (("send", 10, None, 1), "expected 0 to 9"),
+    ],
+)
+def test_misuse_is_explained(monkeypatch, call, message):
+    monkeypatch.setattr(Misuser, "call", call)
+    with pytest.raises(PriomonError, match=message):
+        run(Misuser)
+
+
+def test_failure_detection_is_refused():
+    with pytest.raises(PriomonError, match=r"detection\.detector: .*has_replica = False"):
+        run(detection={"detector": "swim"})
+
+
+class ReplicaPushSum(sim.Protocol):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.total, self.weight = 0.0, 1.0
+
+    def begin(self, peers):
+        if self.now == 0:
+            self.total += self.me % 2
+        if self.now >= 7 * SECOND:
+            self.record_value("deviation", abs(self.total / self.weight - 0.5))
+        self.total /= 2
+        self.weight /= 2
+        self.send(peers[0], (self.total, self.weight), size=24)
+
+    def received(self, peer, message):
+        self.total += message[0]
+        self.weight += message[1]
+
+
+class LeanPushSum(ReplicaPushSum):
+    has_replica = False
+
+
+class ArrayPushSum(sim.ArrayProtocol):
+    def setup(self):
+        self.total, self.weight = np.arange(self.size) % 2.0, np.ones(self.size)
+
+    def begin(self, nodes, peers):
+        if self.now >= 7 * SECOND:
+            self.record_value("deviation", abs(self.total[nodes] / self.weight[nodes] - 0.5))
+        self.total[nodes] /= 2
+        self.weight[nodes] /= 2
+        self.send(nodes, peers, self.total[nodes], self.weight[nodes], size=24)
+
+    def received(self, nodes, peers, total, weight):
+        np.add.at(self.total, nodes, total)
+        np.add.at(self.weight, nodes, weight)
+
+
+def test_summary_of_a_protocol_that_only_sends_has_no_saving_and_suggests_the_flag():
+    text = str(run(ReplicaPushSum))
+    assert "has_replica = False" in text and "A node sent" in text
+    assert not any(word in text for word in ("baseline", "converge", "arrived"))
+    assert "has_replica" not in str(run(LeanPushSum))
+
+
+class Pusher(sim.Protocol):
+    def begin(self, peers):
+        self.push(peers[0], [self.me])
+
+
+def test_protocol_whose_values_are_all_lost_is_still_reported_as_failing():
+    assert "did not converge" in str(run(Pusher, network={"loss": "100%"}))
+
+
+def test_seed_determines_the_run():
+    first, again, other = (run(LeanPushSum, seed=seed).trace_hash for seed in (1, 1, 2))
+    assert first == again != other
+
+
+@pytest.mark.verify
+def test_three_levels_agree():
+    network = {"latency": {"kind": "uniform", "low": "100 ms", "high": "900 ms"}, "loss": "10%"}
+
+    def measure(protocol, seed):
+        result = run(protocol, nodes=400, duration="8 s", network=network, seed=seed)
+        return result.custom_measures["deviation"]["mean"], result.loss
+
+    replica, lean, array = (
+        np.array([measure(protocol, seed) for seed in range(6)])
+        for protocol in (ReplicaPushSum, LeanPushSum, ArrayPushSum)
+    )
+    for other in (lean, array):
+        standard_error = np.sqrt((replica.var(axis=0, ddof=1) + other.var(axis=0, ddof=1)) / 6)
+        assert (abs(replica.mean(axis=0) - other.mean(axis=0)) < 3 * standard_error).all()
+        assert (standard_error < 0.06 * replica.mean(axis=0)).all()
