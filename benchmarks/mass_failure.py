@@ -126,7 +126,7 @@ def measure(count: int) -> tuple[list[int], list[int], float]:
         )  # the agent first waits for the members of a higher rank
         deaths = cluster.take_message_sizes()
         cluster.run(cluster.boot(victims, 2))
-        longest = max(longest, longest_step(cluster, 80))
+        longest = max(longest, longest_step(cluster, 110))
         return deaths, cluster.take_message_sizes(), longest
     finally:
         loop.close()

@@ -290,7 +290,7 @@ class Program:
             agent, self.checks.rows, self._sees_majority, self.checks.uptime, self.history
         )
         self.heartbeats = HeartbeatService(agent, self.data_keys.keyring, self._sees_majority)
-        self.alerts.sources.add(
+        self.alerts.add_source(
             HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
         )
         self.checks.row_sources.append(self.heartbeats.rows)
@@ -421,6 +421,7 @@ class Program:
             "data budget": self.data_usage.update,
             "alerts": self.alerts.poll,
             "shared alerting": self.shared.poll,
+            "alerts of earlier releases": self.alerting.upgrade.poll,
             "shared checks": self.checks.poll,
             "heartbeats": self.heartbeats.poll,
             "job output": self.job_output.poll,

@@ -1,10 +1,16 @@
 """Cluster-wide services that are built on a `GossipNode` and its shared stores.
 
-members.py      the machines that belong to the cluster, present or not
-incidents.py    incidents, and the shared log of notifications about them
-outages.py      decides which nodes are down, and whether this node is cut off
-assignment.py   chooses the machines that probe a shared check
-votes.py        the votes of those machines, a topic of the status store
-verdict.py      decides from the votes whether a check is down
-notifier.py     decides which node sends each notification
+members.py        the machines that belong to the cluster, present or not
+outages.py        decides which nodes are down, and whether this node sees a majority
+freshness.py      decides whether this node's data is current
+
+incidents.py      names the things that alerts are about
+episodes.py       what is true about an incident; recorder.py writes it
+receipts.py       what each channel was told; outbox.py decides who sends the rest
+ledger.py         stores both
+outage_alerts.py  connects these parts for the simulator
+
+assignment.py     chooses the machines that probe a shared check
+votes.py          the votes of those machines, a topic of the status store
+verdict.py        decides from the votes whether a check is down
 """

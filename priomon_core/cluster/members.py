@@ -32,15 +32,8 @@ from ipaddress import ip_address
 from math import inf
 from typing import NamedTuple
 
-from priomon_core.cluster.incidents import (
-    CLUSTER,
-    DOWN,
-    MACHINES,
-    NotificationLog,
-    RecordState,
-    parse_record,
-    record_age,
-)
+from priomon_core.cluster.incidents import DOWN
+from priomon_core.cluster.ledger import firing_age
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.identity import Address, Identity
@@ -322,12 +315,9 @@ class MemberRegistry:
         known = self.members.get(name)
         # A record from well before the member was last seen belongs to an earlier outage.
         max_age = inf if known is None else now - self.last_seen(known) + MAX_DETECTION_LAG_NS
-        for audience in (MACHINES, CLUSTER):
-            record = NotificationLog(self._node, audience).entry(f"{DOWN} {name}", now)
-            if record is None or record_age(record) > max_age:
-                continue
-            if parse_record(record).state == RecordState.FIRING:
-                return True
+        age = firing_age(self._node.stores.incidents, f"{DOWN} {name}", now)
+        if age is not None and age <= max_age:
+            return True
         entry = self._node.stores.members.get(MISSING + name, now)
         if entry is None or entry.age < RETURN_TIMEOUT_SECONDS:
             return False

@@ -1,8 +1,9 @@
 """Decides which nodes are down, and whether this node sees enough of the cluster to report them.
 
 A node that is cut off sees all others as dead. So only a node that sees a majority reports others
-as down; any other node reports that it is cut off. Nodes that left cleanly do not count towards the
-majority. A dead node counts for `SETTLED_PERIODS`, and longer while this node sees no majority. A
+as down; any other node reports that it is cut off. Only *permanent* machines count towards the
+majority, unless the cluster has none: guests and laptops come and go. Nor do nodes that left
+cleanly. A dead node counts for `SETTLED_PERIODS`, and longer while this node sees no majority. A
 cluster can therefore lose more than half of its nodes one after the other.
 
 A node without a majority also stops counting the deaths that have been reported since, because a
@@ -11,8 +12,8 @@ while the nodes around it have a majority.
 
 Suspected nodes count as not seen. But a node that has just been cut off declares some nodes dead
 before it suspects all the others, so the failure detector alone is not enough: in 1 of 40 simulated
-clusters the minority raised an alert. Before a notification is sent, a majority has to answer a
-*roll call* (`Outages.confirm_majority`). The nodes that the notification is about are pinged too
+clusters the minority raised an alert. Before a node records an absence, a majority has to answer a
+*roll call* (`Outages.confirm_majority`). The nodes that the record is about are pinged too
 (`Outages.verify`): a node that answers is not down, and a node that has come back may just have
 died again.
 
@@ -23,34 +24,23 @@ after a power cut.
 When a node sees a majority again, it reports nothing for as long as it had been without one, up to
 `MAX_QUIET_PERIODS`. This gives the remaining nodes time to reconnect.
 
-Of two equal halves, the one with the smallest key is the majority. In a cluster of two, each node
+Of two equal halves, the one with the smallest key is the majority. Of two permanent machines, each
 may report the other as down, because nothing else would report a failed machine. If the network
 between them fails, users get a notification from both.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Set
 from typing import NamedTuple
 
-from priomon_core.cluster.incidents import (
-    CUT_OFF,
-    DOWN,
-    Incident,
-    RecordState,
-    is_missed,
-    live_keys,
-    open_incidents,
-    parse_record,
-    record_age,
-    rule_of,
-)
+from priomon_core.cluster.incidents import CUT_OFF, DOWN, Incident, is_missed, live_keys, rule_of
+from priomon_core.cluster.ledger import firing_age
 from priomon_core.cluster.members import MemberRegistry
 from priomon_core.config import SECOND
 from priomon_core.identity import KEY_BITS, origin_key
 from priomon_core.messages import State
 from priomon_core.node import GossipNode
-from priomon_core.shared.entry import Entry
 
 MAX_QUIET_PERIODS = 10  # the longest pause in reporting after a node regains a majority
 CUT_OFF_PERIODS = 15  # a node reports that it is cut off after this long without a majority
@@ -83,6 +73,8 @@ class Outages:
     def __init__(self, node: GossipNode, registry: MemberRegistry | None = None) -> None:
         self._node = node
         self._registry = registry
+        self.transient: Set[int] = frozenset()
+        """The keys of the machines that are not permanent. The driver keeps this up to date."""
         self.lacks_majority = False
         """Whether this node saw no majority at the last call of `evaluate`."""
         self._minority_since = 0
@@ -91,10 +83,10 @@ class Outages:
         self._answers: dict[int, int] = {}  # the last answer of each node being verified (ns)
         self._pinged_in: dict[int, int] = {}  # the number of the `verify` call that last pinged it
 
-    def evaluate(self, now: int) -> dict[str, bool | None]:
+    def evaluate(self, now: int, firing: Collection[str] = ()) -> dict[str, bool | None]:
         """Return whether each incident "down NAME" and "cut-off" fires, or None if undecided.
 
-        The result covers the nodes that are not alive and those with an open incident.
+        The result covers the nodes that are not alive, and those whose incident is in `firing`.
         """
         if self._node.detection is None:
             return {}
@@ -107,8 +99,7 @@ class Outages:
             is_overdue = state == State.LEFT and now - since >= MAX_AWAY_NS and not may_be_booting
             is_down = state == State.DEAD or is_overdue
             results[f"{DOWN} {name}"] = True if is_down else None
-        records = open_incidents(self._node, now)
-        reported = {key for key in records if rule_of(key) == DOWN}
+        reported = {key for key in firing if rule_of(key) == DOWN}
         alive = live_keys(self._node) if missing or reported else []
         if not results.keys() >= reported:
             back = {f"{DOWN} {membership.name(key)}" for key in alive}
@@ -116,7 +107,7 @@ class Outages:
 
         has_majority = not missing or _is_majority(alive, self._counted(alive, missing, now))
         if not has_majority:
-            self._settled |= _confirmed_deaths(missing, records, now)
+            self._settled |= self._confirmed_deaths(missing, now)
             has_majority = _is_majority(alive, self._counted(alive, missing, now))
         self._track_majority(has_majority, membership.period, now)
         if not has_majority or now < self._quiet_until:
@@ -179,7 +170,7 @@ class Outages:
         answering_share = len(called_alive.intersection(heard)) / max(len(called_alive), 1)
         if answering_share == 1:
             return _is_majority(alive, counted)
-        return 2 * answering_share * len(alive) > len(counted)
+        return 2 * answering_share * len(alive.intersection(counted)) > len(counted)
 
     def verify(self, changes: Mapping[str, tuple[bool, int]]) -> set[str]:
         """Return the incidents that pings confirm, and send more pings for the next call.
@@ -249,14 +240,15 @@ class Outages:
     ) -> list[int]:
         """Return the keys of the nodes that count when computing a majority.
 
-        Nodes that left cleanly or died long ago do not count. Nor does a member that this node has
+        Machines that are not permanent do not count, nor do those that left cleanly or died long
+        ago. Nor does a member that this node has
         not heard from since it started, if the member is recorded as down or long missing.
         """
         assert self._node.detection is not None
         seen = self._node.detection.membership.peer_states
-        counted = list(alive)
+        counted = [key for key in alive if key not in self.transient]
         for key, each in missing.items():
-            if each.state == State.LEFT or key in self._settled:
+            if each.state == State.LEFT or key in self._settled or key in self.transient:
                 continue
             if (
                 key in seen
@@ -266,22 +258,21 @@ class Outages:
                 counted.append(key)
         return counted
 
-
-def _confirmed_deaths(
-    missing: Mapping[int, Missing], records: Mapping[str, Entry], now: int
-) -> set[int]:
-    """Return the keys of the dead nodes that have been reported as down since their death."""
-    return {
-        key
-        for key, each in missing.items()
-        if each.state == State.DEAD
-        and (record := records.get(f"{DOWN} {each.name}")) is not None
-        and parse_record(record).state == RecordState.FIRING
-        and now - record_age(record) >= each.since
-    }
+    def _confirmed_deaths(self, missing: Mapping[int, Missing], now: int) -> set[int]:
+        """Return the keys of the dead nodes that were recorded as down since their death."""
+        store = self._node.stores.incidents
+        return {
+            key
+            for key, each in missing.items()
+            if each.state == State.DEAD
+            and (age := firing_age(store, f"{DOWN} {each.name}", now)) is not None
+            and now - age >= each.since
+        }
 
 
 def _is_majority(seen: Collection[int], counted: Collection[int]) -> bool:
-    if 2 * len(seen) != len(counted):
-        return 2 * len(seen) > len(counted)
-    return len(counted) == 2 or min(counted) in seen
+    """Return whether the nodes in `seen` include a majority of those in `counted`."""
+    present = set(seen).intersection(counted)
+    if 2 * len(present) != len(counted) or not counted:
+        return 2 * len(present) > len(counted)
+    return len(counted) == 2 or min(counted) in present

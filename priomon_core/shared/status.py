@@ -224,6 +224,11 @@ class StatusStore:
         result: Parsed = cache[parse]
         return result
 
+    def version(self, machine: str, topic: str, key: str) -> int:
+        """Return a number that grows whenever a machine changes one of its items, or 0."""
+        entry = self.table.get_raw(f"{machine}\t{topic}\t{key}", now=0)
+        return 0 if entry is None else entry.counter
+
     def machines_with(self, topic: str) -> Collection[str]:
         """Return the machines that have published something under a topic."""
         return self.table.publishers.get(topic, ())

@@ -60,23 +60,42 @@ class LeaseStore(Store):
 
 
 class IncidentStore(Store):
-    """Notifications that were sent.
+    """Episodes and receipts; see cluster/ledger.py.
 
-    An open incident is a permanent entry, and a resolved one has a lifetime.
+    The entries of an open incident have a long lifetime or none. Those of a resolved one last
+    `MAX_INCIDENT_DOWNTIME_SECONDS`.
     """
 
     name = "incidents"
-    quota = 50_000
-    capacity = 60_000
+    quota = 100_000
+    capacity = 120_000
     full_message = (
-        f"the cluster cannot track more than {quota:,} open alerts; fix their causes, "
-        "or narrow the rules that fire"
+        "the cluster cannot track more open alerts; fix their causes, or narrow the rules that fire"
     )
     max_tombstone_seconds = MAX_INCIDENT_DOWNTIME_SECONDS
 
+    def __init__(self, writer: Writer) -> None:
+        super().__init__(writer)
+        self._watchers: list[set[str]] = []
+
     def can_evict(self, entry: Entry) -> bool:
         """Open incidents are never evicted."""
-        return entry.life != FOREVER
+        return entry.life <= MAX_INCIDENT_DOWNTIME_SECONDS
+
+    def watch(self) -> set[str]:
+        """Return a set of all keys, to which the store adds every key that changes from now on."""
+        self._watchers.append(set(self._records))
+        return self._watchers[-1]
+
+    def _insert(self, entry: Entry, now: int) -> None:
+        super()._insert(entry, now)
+        for changed in self._watchers:
+            changed.add(entry.key)
+
+    def _drop(self, key: str) -> None:
+        super()._drop(key)
+        for changed in self._watchers:
+            changed.add(key)
 
 
 class MemberStore(Store):

@@ -1,11 +1,12 @@
 """Alerting without a server: every agent evaluates the same rules, and one sends each notification.
 
-evaluator, conditions, forecasts, lifecycle    find out which alerts fire
-sources                                        the interface for checks, containers and the like
-dispatcher, channel_sender, channel, send      deliver notifications
-message, wording, webhooks                     compose their text and payloads
-shared_config, silences, notices, views        cluster-wide settings, and the HTTP API's data
-service                                        wires these parts together
+evaluation/                                finds out which alerts fire, and records their episodes
+delivery/                                  sends each channel what it is owed
+wording                                    the text of alerts
+shared_config, silences, notices, views    cluster-wide settings, and the HTTP API's data
+service                                    wires these parts together
+
+priomon_core/cluster has the model: episodes, receipts, and who sends what.
 """
 
 from priomon_core.errors import PriomonError

@@ -3,14 +3,25 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Container, Mapping
 
-from priomon_node.alerts.conditions import Finding
-from priomon_node.alerts.lifecycle import Alert, advance_alerts
+from priomon_core.cluster.episodes import Episode
+from priomon_core.cluster.incidents import Incident
+from priomon_core.cluster.outbox import Notification
+from priomon_core.cluster.receipts import Kind, Receipt
+from priomon_core.config import SECOND
+from priomon_core.messages import State
+from priomon_node.alerts import wording
+from priomon_node.alerts.delivery.channel import Part
+from priomon_node.alerts.delivery.message import describe
+from priomon_node.alerts.evaluation.lifecycle import Alert, Finding, advance_alerts
 from priomon_node.alerts.wording import Reason
+from priomon_node.settings.rules import Rule
 
 WILDCARD = re.compile(r"[*?\[]")
 BACK = {"down": "is back", "cut-off": "can reach the other machines again"}
+GONE = {"down": State.DEAD, "away": State.LEFT}
 CALLED = {"storage": "disk", "memory": "memory"}
 UPKEEP = 60.0, 120.0  # entries used to be re-encrypted at an interval in this range of seconds
 WORN = 183 * 24 * 3600  # rules and channels used to be renewed when they had this many seconds left
@@ -34,3 +45,38 @@ def follow(
     }
     over = {incident: Reason.RECOVERED for incident, alert in kept.items() if alert.node in living}
     return advance_alerts(kept, found, over, (), now)
+
+
+def describe_incident(
+    incident: str,
+    firing: bool,
+    alerts: Mapping[str, Alert],
+    now: int,
+    first_sent: tuple[str, int, str] | None = None,
+    removed: Container[str] = (),
+) -> Part:
+    """Return the message part for an incident at `now` (ns). `alerts` need not contain it.
+
+    `first_sent` has the severity and start time of the first notification.
+    """
+    name, subject = Incident.parse(incident)
+    unix_now = int(time.time())
+    episode = Episode(1 if firing else 2, "warning", unix_now)
+    rule = Rule(name)
+    if alert := alerts.get(incident):
+        rule = alert.rule
+        episode = episode._replace(
+            severity=rule.severity,
+            since=unix_now - (now - alert.observed_since) // SECOND,
+            ended=unix_now - (now - alert.ended_at) // SECOND,
+            reason=alert.reason,
+            problem=alert.text.removesuffix("."),
+        )
+    if first_sent is not None:
+        episode = episode._replace(severity=first_sent[0], since=first_sent[1])
+    if not firing:
+        reason = Reason.REMOVED if subject.node in removed else Reason.RECOVERED
+        title = wording.describe_resolution(rule, subject, reason).title(subject.node)
+        episode = episode._replace(reason=reason, title=title)
+    kind = Kind.FIRING if firing else Kind.RESOLVED
+    return describe(Notification(kind, incident, episode, Receipt()), unix_now)

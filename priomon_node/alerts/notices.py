@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from priomon_core.cluster.incidents import MACHINE, Subject
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
-from priomon_node.alerts.lifecycle import Alert
+from priomon_node.alerts.evaluation.lifecycle import Alert
 from priomon_node.health import NO_ANSWER, find_problems
 from priomon_node.machines import Json
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 from priomon_node.agent import Agent
-from priomon_node.alerts.delivery.channel import Part, Transport
-from priomon_node.alerts.dispatcher import Backlogs, Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
-from priomon_node.alerts.forecasts import SeriesReader
-from priomon_node.alerts.lifecycle import SavedAlerts, dump_alerts, parse_alerts
+from priomon_node.alerts.delivery.channel import Transport
+from priomon_node.alerts.delivery.dispatcher import Dispatcher
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.forecasts import SeriesReader
+from priomon_node.alerts.evaluation.lifecycle import SavedAlerts, dump_alerts, parse_alerts
+from priomon_node.alerts.older_agents import Backlogs, Upgrade
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.logs import Log
 from priomon_node.network.keys import Keyring
@@ -28,20 +29,13 @@ class SavedState(NamedTuple):
     """The content of alerts.json."""
 
     alerts: SavedAlerts
-    backlogs: Backlogs
+    backlogs: Backlogs  # only in files of 0.3.0
 
 
 def _parse_state(content: Mapping[str, Any]) -> SavedState:
-    backlogs = {}
-    for channel, parts in content["owed"].items():
-        backlogs[str(channel)] = {str(key): _parse_part(part) for key, part in parts.items()}
+    backlogs = {str(channel): list(map(str, keys)) for channel, keys in content["owed"].items()}
     alerts = SavedAlerts(float(content["unix_seconds"]), parse_alerts(content["alerts"]))
     return SavedState(alerts, backlogs)
-
-
-def _parse_part(part: Mapping[str, Any]) -> Part:
-    texts = {key: str(part[key]) for key in ("rule", "node", "severity", "state", "text")}
-    return cast(Part, {**part, **texts, "since_unix_seconds": float(part["since_unix_seconds"])})
 
 
 ALERTS_FILE = Stored("alerts.json", _parse_state, (unchanged,))
@@ -69,19 +63,20 @@ class Alerting:
         self.evaluator = AlertEvaluator(agent, rules, log.report, read_history, query_disk)
         self.dispatcher = Dispatcher(agent, self.evaluator, channels, log, page_url, transport)
         self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
+        self.upgrade = Upgrade(agent, self.evaluator, self.dispatcher)
         self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)
         # The first evaluation must not mistake a shared rule for a removed one.
         self.shared_config.apply()
 
     def restore(self, saved: SavedState | None) -> None:
-        """Restore the alerts and retries that were saved before a restart."""
+        """Restore the alerts that were saved before a restart."""
         if saved is not None:
             self.evaluator.alerts = saved.alerts.on_agent_clock(self._agent.now_ns(), time.time())
-            self.dispatcher.restore(saved.backlogs)
+            self.upgrade.backlogs = saved.backlogs
 
     def _content(self) -> dict[str, Any]:
         alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())
-        return {"unix_seconds": time.time(), "alerts": alerts, "owed": self.dispatcher.backlogs()}
+        return {"unix_seconds": time.time(), "alerts": alerts, "owed": {}}
 
     def _change_mark(self) -> object:
         """Return a value that changes whenever the state file alerts.json needs to be written."""
@@ -91,4 +86,4 @@ class Alerting:
         }
         has_pending = any(alert.state == "pending" for alert in self.evaluator.alerts.values())
         period = time.time() // PENDING_SAVE_SECONDS if has_pending else None
-        return states, period, self.dispatcher.backlogs()
+        return states, period

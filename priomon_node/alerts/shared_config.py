@@ -23,8 +23,8 @@ from hashlib import blake2b
 from priomon_core.cluster.incidents import CLUSTER
 from priomon_core.errors import SettingError
 from priomon_node.agent import Agent
-from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.delivery.dispatcher import Dispatcher
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.encrypted_table import EncryptedEntries
 from priomon_node.machines import Json, cluster_metrics, collect_machines
 from priomon_node.network.keys import Keyring

@@ -4,20 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence, Set
 
-from priomon_core.cluster.incidents import (
-    CUT_OFF,
-    RecordState,
-    open_incidents,
-    parse_record,
-    record_age,
-)
+from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
 from priomon_core.metrics import CHECK_UNIT
 from priomon_node.agent import Agent
-from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
-from priomon_node.alerts.filesystems import subject_of
+from priomon_node.alerts.delivery.dispatcher import Dispatcher
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.filesystems import subject_of
 from priomon_node.alerts.notices import subject_json
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.alerts.silences import Silence, active_silences
@@ -37,14 +31,13 @@ def list_alerts(agent: Agent, evaluator: AlertEvaluator) -> list[Json]:
     """
     now = agent.now_ns()
     silences = active_silences(agent.node, now)
-    records = open_incidents(agent.node, now)
+    evaluator.ledger.refresh(now)
     names = agent.former_names | {each.key: each.name for each in agent.replica.latest.identities()}
     entries = []
     for incident, alert in evaluator.alerts.items():
         notification = None
-        record = records.get(incident)
-        if record is not None and parse_record(record).state == RecordState.FIRING:
-            notification = {"by": names.get(record.writer), "seconds": record_age(record) / SECOND}
+        if sent := evaluator.ledger.last_notification(incident):
+            notification = {"by": names.get(sent.writer), "seconds": (now - sent.at) / SECOND}
         entry: Json = {
             "rule": alert.rule.name,
             "node": alert.node,
@@ -128,7 +121,7 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
     machines = list(collect_machines(agent).values())
     matching = [machine for machine in machines if matches([silence.nodes], machine.labels)]
     cluster_wide = {
-        subject.name for subject in evaluator.sources.subjects() if subject.is_cluster_wide
+        subject.name for subject in evaluator.observer.subjects() if subject.is_cluster_wide
     }
     cluster_wide |= _local_check_names(machines)
     if not matching and silence.nodes in cluster_wide:
@@ -186,7 +179,7 @@ def _part_names(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[
         for alert in evaluator.alerts.values()
         if alert.part is not None and alert.node in names
     }
-    others = {subject.name for subject in evaluator.sources.subjects() if subject.node in names}
+    others = {subject.name for subject in evaluator.observer.subjects() if subject.node in names}
     return sorted(mounted | with_alerts | others | _local_check_names(machines))
 
 

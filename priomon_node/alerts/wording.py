@@ -112,6 +112,11 @@ def describe_cut_off(
     return Statement("", f"cannot reach {targets}", details)
 
 
+def describe_own_view(own_name: str) -> str:
+    """Return the sentence that labels an alert from a machine without a majority."""
+    return f"This is only the view of {own_name}, which cannot reach most of the cluster."
+
+
 def describe_not_measured(metrics: Sequence[str]) -> Statement:
     """Return the alert text for a machine that cannot measure some metrics."""
     return Statement(

@@ -6,7 +6,7 @@ does the loss of the machine whose votes raised the alert.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from itertools import chain
 
 from priomon_core.cluster.incidents import Incident, Subject
@@ -14,7 +14,7 @@ from priomon_core.cluster.verdict import Ballot, Status, Verdict, decide
 from priomon_core.cluster.votes import Outcome
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
-from priomon_node.alerts.sources import Problem, SourceContext
+from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.checks import wording
 from priomon_node.checks.definitions import CheckDefinition
@@ -71,41 +71,52 @@ class CheckAlerts:
         self._read = read
         self._checks: Mapping[str, CheckDefinition] = {}
         self._verdicts: Mapping[str, Verdict] = {}
-        self._problems: list[Problem] = []
+        self._problems: dict[Incident, Holds] = {}
+        self._waiting: Container[Incident] = ()  # new outages that wait for related ones
         self._batch_started: int | None = None
 
-    def problems(self, context: SourceContext) -> list[Problem]:
+    def candidates(self, view: View) -> Iterable[Incident]:
         """Return the problems of all checks, and of locations that have lost internet access."""
         checks, verdicts = self._read()
         if checks is not self._checks or verdicts is not self._verdicts:
             self._checks, self._verdicts = checks, verdicts
-            self._problems = list(self._find_offline_locations())
+            self._problems = dict(self._find_offline_locations())
             for name, verdict in verdicts.items():
-                self._problems += _find_problems(checks[name], verdict)
-        waiting = self._wait_for_batch(context)
-        return [problem for problem in self._problems if problem not in waiting]
+                self._problems |= _find_problems(checks[name], verdict)
+        self._waiting = self._wait_for_batch(view)
+        return self._problems
 
-    def _wait_for_batch(self, context: SourceContext) -> list[Problem]:
+    def observe(self, incident: Incident, view: View) -> Observation:
+        """Return the state of a check's or a location's incident."""
+        if incident in self._waiting:
+            return Unknown("other checks are about to fail")
+        if incident in self._problems:
+            return self._problems[incident]
+        reason = self._end_reason(incident)
+        if reason is None:
+            return Unknown("the votes do not show a recovery")
+        return Clear(reason, _describe_resolution(incident, reason))
+
+    def _wait_for_batch(self, view: View) -> list[Incident]:
         """Return the new outages to hold back, so that related ones share one notification.
 
         Outages are held back while other checks are about to fail, for at most `MAX_BATCH_WAIT_NS`.
         """
         new = [
-            problem
-            for problem in self._problems
-            if problem.rule == CHECK_DOWN
-            and down_incident(problem.subject.name) not in context.active
+            incident
+            for incident in self._problems
+            if incident.rule == CHECK_DOWN and incident.key not in view.active
         ]
         if not new:
             self._batch_started = None
             return []
         if self._batch_started is None:
-            self._batch_started = context.now
+            self._batch_started = view.now
         more_may_follow = any(
             verdict.status != Status.DOWN and verdict.votes(Outcome.RETRYING)
             for verdict in self._verdicts.values()
         )
-        if more_may_follow and context.now - self._batch_started < MAX_BATCH_WAIT_NS:
+        if more_may_follow and view.now - self._batch_started < MAX_BATCH_WAIT_NS:
             return new
         return []
 
@@ -122,7 +133,7 @@ class CheckAlerts:
                     by_check.setdefault(check, []).append(ballot)
         return locations
 
-    def _find_offline_locations(self) -> Iterator[Problem]:
+    def _find_offline_locations(self) -> Iterator[tuple[Incident, Holds]]:
         """Yield a problem for each location that seems to have lost its internet connection."""
         for location, by_check in self._ballots_by_location().items():
             ballots = list(chain.from_iterable(by_check.values()))
@@ -137,9 +148,9 @@ class CheckAlerts:
                 details += f" If the internet connection works, these checks are down: {names}."
                 severity = None
             statement = Statement(_describe_location(location), "seems to be offline", details)
-            yield Problem(NO_INTERNET, _location_subject(location), statement, severity)
+            yield Incident(NO_INTERNET, _location_subject(location)), Holds(statement, severity)
 
-    def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
+    def _end_reason(self, incident: Incident) -> Reason | None:
         """Return why a check's or location's incident has ended, or None if that is unknown."""
         name = incident.subject.name
         if incident.rule == NO_INTERNET:
@@ -185,19 +196,6 @@ class CheckAlerts:
         ballots = {ballot.machine: ballot for ballot in chain(verdict.ballots, departed)}
         return decide(list(ballots.values())) == Status.DOWN
 
-    def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
-        """Return the text that announces the end of a check's or location's incident."""
-        name = incident.subject.name
-        if incident.rule == NO_INTERNET:
-            is_online = reason == Reason.RECOVERED
-            predicate = "is online again" if is_online else "no longer probes public addresses"
-            return Statement(_describe_location(name), predicate)
-        if reason == Reason.DELETED:
-            return Statement(f"the check {name}", "was removed")
-        if reason == Reason.PAUSED:
-            return Statement(f"the check {name}", "was paused")
-        return Statement(name, _RECOVERIES[incident.rule])
-
     def subjects(self) -> list[Subject]:
         """Return everything that this source can alert on: all checks and all probe locations."""
         checks, verdicts = self._read()
@@ -206,10 +204,10 @@ class CheckAlerts:
         return subjects + [_location_subject(location) for location in sorted(locations)]
 
 
-def _find_problems(check: CheckDefinition, verdict: Verdict) -> Iterator[Problem]:
-    def problem(rule: str, predicate: str, details: str = "") -> Problem:
+def _find_problems(check: CheckDefinition, verdict: Verdict) -> Iterator[tuple[Incident, Holds]]:
+    def problem(rule: str, predicate: str, details: str = "") -> tuple[Incident, Holds]:
         subject = Subject.of_cluster(CHECK, check.name)
-        return Problem(rule, subject, Statement(check.name, predicate, details))
+        return Incident(rule, subject), Holds(Statement(check.name, predicate, details))
 
     if verdict.status == Status.DOWN:
         yield problem(CHECK_DOWN, f"is down: {wording.describe_down(verdict)}")
@@ -222,6 +220,20 @@ def _find_problems(check: CheckDefinition, verdict: Verdict) -> Iterator[Problem
         yield problem(CHECK_SLOW, f"is slow: it {wording.describe_slow(check, verdict.seconds)}")
     if verdict.is_reachable and (expiry := wording.describe_expiry(verdict)):
         yield problem(CERTIFICATE_EXPIRING, f"needs a new certificate: {expiry}")
+
+
+def _describe_resolution(incident: Incident, reason: Reason) -> Statement:
+    """Return the text that announces the end of a check's or location's incident."""
+    name = incident.subject.name
+    if incident.rule == NO_INTERNET:
+        is_online = reason == Reason.RECOVERED
+        predicate = "is online again" if is_online else "no longer probes public addresses"
+        return Statement(_describe_location(name), predicate)
+    if reason == Reason.DELETED:
+        return Statement(f"the check {name}", "was removed")
+    if reason == Reason.PAUSED:
+        return Statement(f"the check {name}", "was paused")
+    return Statement(name, _RECOVERIES[incident.rule])
 
 
 def _has_recovered(rule: str, verdict: Verdict) -> bool:

@@ -80,6 +80,7 @@ def lacks_default_route(result: ProbeResult) -> bool:
 class ConnectivityTester:
     """Tests whether this machine's own network is to blame for a failed probe.
 
+    `has_own_view` returns whether the agent has stopped waiting for a majority.
     `machines` returns the cluster's members by name. `references` returns other checks whose
     targets can be probed to test the internet connection, the most promising first.
     """
@@ -88,12 +89,14 @@ class ConnectivityTester:
         self,
         agent: Agent,
         outages: Outages,
+        has_own_view: Callable[[], bool],
         machines: Callable[[], Mapping[str, Machine]],
         references: Callable[[], Iterable[CheckDefinition]],
         probe: Probe,
     ) -> None:
         self._agent = agent
         self._outages = outages
+        self._has_own_view = has_own_view
         self._machines = machines
         self._references = references
         self._probe = probe
@@ -117,7 +120,9 @@ class ConnectivityTester:
         `since` is the time of that failure (ns). With `roll_call`, a majority of the machines must
         have been heard from since then. Otherwise the failure detector's current view is used.
         """
-        if self._outages.lacks_majority or (roll_call and not await self._hears_majority(since)):
+        if not self._has_own_view() and (
+            self._outages.lacks_majority or (roll_call and not await self._hears_majority(since))
+        ):
             return Connectivity.CUT_OFF
         if failure.cause != Cause.RESOLVER and not has_public_address(failure):
             return Connectivity.CONNECTED

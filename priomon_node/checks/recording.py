@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from priomon_core.cluster.freshness import CATCH_UP_NS
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
-from priomon_node.alerts.sources import WARM_UP_NS
 from priomon_node.checks.uptime import UptimeLog, availability_of
 from priomon_node.checks.views import CheckView
 
@@ -45,7 +45,7 @@ class CheckRecorder:
         self._uptime = uptime
         self._history = history
         self._response_times: dict[str, set[float]] = {}  # of each check's machines, last time
-        self._due_at = agent.started_ns + WARM_UP_NS
+        self._due_at = agent.started_ns + CATCH_UP_NS
 
     def poll(self) -> None:
         """Record the checks' states if a new sample is due. Call this once a second."""

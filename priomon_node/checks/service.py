@@ -7,7 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 
-from priomon_core.cluster.incidents import Incident, open_incidents, record_age
+from priomon_core.cluster.incidents import Incident
 from priomon_core.cluster.verdict import Ballot, Status, Verdict
 from priomon_core.cluster.votes import (
     Outcome,
@@ -18,7 +18,7 @@ from priomon_core.cluster.votes import (
 )
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.checks.alerts import CheckAlerts, down_incident
 from priomon_node.checks.candidates import is_running, location_of
 from priomon_node.checks.catalog import CheckCatalog
@@ -66,7 +66,12 @@ class CheckService:
         self._evaluator = evaluator
         self._table = VerdictTable(agent)
         connectivity = ConnectivityTester(
-            agent, evaluator.outages, lambda: evaluator.machines, self._references, self._probe
+            agent,
+            evaluator.outages,
+            lambda: evaluator.observer.has_own_view(agent.now_ns()),
+            lambda: evaluator.machines,
+            self._references,
+            self._probe,
         )
         self._scheduler = Scheduler(agent, self._probe, connectivity)
         self._policy = policy
@@ -74,7 +79,7 @@ class CheckService:
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
-        evaluator.sources.add(
+        evaluator.add_source(
             CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
         )
 
@@ -92,12 +97,18 @@ class CheckService:
         """Publish this machine's votes, and start the probes that are due. Call once a second."""
         if self._agent.last_round is None:
             return  # a stopped agent receives no messages, so its view of the cluster is stale
-        sees_majority = not self._evaluator.outages.lacks_majority
+        sees_majority = self._may_judge()
         self._publish()
         self._scheduler.update(*self._read())
         if sees_majority != self._saw_majority:
             self._saw_majority = sees_majority
             self._scheduler.expedite_all()
+
+    def _may_judge(self) -> bool:
+        """Return whether this agent sees a majority, or has long enough been without one."""
+        evaluator = self._evaluator
+        has_own_view = evaluator.observer.has_own_view(self._agent.now_ns())
+        return has_own_view or not evaluator.outages.lacks_majority
 
     def _publish(self) -> None:
         agent = self._agent
@@ -121,7 +132,8 @@ class CheckService:
         checks = self.catalog.definitions
         if checks or self._table.verdicts:  # an agent without checks skips this work
             evaluator = self._evaluator
-            self._table.update(checks, evaluator.machines, not evaluator.outages.lacks_majority)
+            is_resuming = evaluator.freshness.is_resuming(self._agent.now_ns())
+            self._table.update(checks, evaluator.machines, self._may_judge(), is_resuming)
         self._state_times.update(checks, self._table.verdicts, self._agent.now_ns())
         return checks, self._table.verdicts
 
@@ -179,15 +191,13 @@ class CheckService:
         alert = self._evaluator.alerts.get(incident.key)
         if alert is None or alert.state != "pending":
             return False
-        return incident.key not in open_incidents(self._agent.node, self._agent.now_ns())
+        return incident.key not in self._evaluator.ledger.firing
 
     def _start_of(self, incident: Incident) -> int:
-        """Return when an incident began (ns), or when it was notified if this agent missed it."""
+        """Return when an incident began (ns), or when it was recorded if this agent missed it."""
         if alert := self._evaluator.alerts.get(incident.key):
             return alert.since
-        now = self._agent.now_ns()
-        record = open_incidents(self._agent.node, now).get(incident.key)
-        return now if record is None else now - record_age(record)
+        return self._evaluator.ledger.episode_stamp(incident.key).at
 
     # Rows
 

@@ -38,8 +38,6 @@ class VerdictTable:
         self._agent = agent
         self._status = agent.node.stores.status
         self._live_since: dict[str, int] = {}  # by machine
-        self._updated_at = 0
-        self._ignore_votes_until = 0
         self._shortlists = Shortlists(agent)
 
         # The inputs of the last update, so that only what has changed is recomputed
@@ -53,6 +51,7 @@ class VerdictTable:
         checks: Mapping[str, CheckDefinition],
         machines: Mapping[str, Machine],
         sees_majority: bool,
+        is_resuming: bool = False,
     ) -> None:
         """Recompute the verdicts if anything that they depend on has changed.
 
@@ -68,11 +67,9 @@ class VerdictTable:
             }
         shortlists = self._shortlists.by_check
         now = self._agent.now_ns()
-        if self.verdicts and now - self._updated_at > SYNC_TIME_NS:
-            # This machine was suspended, perhaps with all others, so every vote may be old.
-            self._ignore_votes_until = now + SYNC_TIME_NS
-        generations = self._generations if now >= self._ignore_votes_until else {}
-        unsynchronized = self._track_arrivals(self._generations, now)
+        # After a suspend, perhaps of all machines, every vote may be old.
+        generations = {} if is_resuming else self._generations
+        unsynchronized = self._track_arrivals(generations, now)
         votes = published_votes(self._status)
         revisions = [check.revision for check in checks.values()]
         inputs = revisions, shortlists, votes, generations, unsynchronized, sees_majority
@@ -95,9 +92,6 @@ class VerdictTable:
         For the first `SYNC_TIME_NS`, this agent's copy of such a peer's votes on checks may be out
         of date.
         """
-        if now - self._updated_at > SYNC_TIME_NS:
-            self._live_since = {}
-        self._updated_at = now
         self._live_since = {name: self._live_since.get(name, now) for name in live}
         recent = {name for name, since in self._live_since.items() if now - since < SYNC_TIME_NS}
         return recent - {self._agent.identity.name}

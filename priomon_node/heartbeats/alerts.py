@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 
 from priomon_core.cluster.incidents import Incident, Subject
-from priomon_node.alerts.sources import Problem, SourceContext
+from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.heartbeats.definitions import KIND, Heartbeat
 from priomon_node.heartbeats.pings import RESUMED, SUCCESS
@@ -14,7 +14,6 @@ from priomon_node.heartbeats.service import HeartbeatService
 
 FAILED = "heartbeat_failed"
 LATE = "heartbeat_late"
-RESOLUTIONS: Mapping[Reason, str] = {Reason.PAUSED: "was paused", Reason.DELETED: "was removed"}
 
 
 class HeartbeatAlerts:
@@ -27,47 +26,63 @@ class HeartbeatAlerts:
         self._catch_up = catch_up
         self._late: set[str] = set()
 
-    def problems(self, context: SourceContext) -> list[Problem]:
-        """Return a problem for each job that has failed or is late."""
-        problems = []
+    def candidates(self, view: View) -> list[Incident]:
+        """Return an incident for each job that has failed or is late."""
+        incidents = []
         late = set()
-        may_lack_pings = self._service.may_lack_pings()
         for name, heartbeat in self._service.heartbeats.items():
             status = self._service.status(heartbeat)
             if status.failure:
-                problems.append(Problem(FAILED, _subject(name), Statement(name, status.failure)))
+                incidents.append(Incident(FAILED, _subject(name)))
             if status.lateness:
-                if may_lack_pings and Incident(LATE, _subject(name)).key not in context.active:
-                    continue  # only new alerts wait for the machines that are booting
+                incidents.append(Incident(LATE, _subject(name)))
                 late.add(name)
-                statement = _describe_late(heartbeat, status.lateness)
-                problems.append(Problem(LATE, _subject(name), statement))
         if late - self._late:
             self._catch_up()  # the rule's wait time allows a missed ping to arrive
         self._late = late
-        return problems
+        return incidents
 
-    def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
-        """Return why a job's incident has ended, or None if its definition or pings are missing."""
+    def observe(self, incident: Incident, view: View) -> Observation:
+        """Return whether a job has failed or is late."""
         name = incident.subject.name
         heartbeat = self._service.heartbeats.get(name)
         if heartbeat is None:
-            return None if self._service.is_stored(name) else Reason.DELETED
+            if self._service.is_stored(name):
+                return Unknown("this agent cannot read the heartbeat")
+            return Clear(Reason.DELETED, Statement(name, "was removed"))
         if heartbeat.paused:
-            return Reason.PAUSED
+            return Clear(Reason.PAUSED, Statement(name, "was paused"))
         if incident.rule == FAILED:
-            pings = self._service.pings(heartbeat)
-            if pings.is_new:
-                return Reason.DELETED  # an earlier heartbeat with this name failed
-            return {SUCCESS: Reason.RECOVERED, RESUMED: Reason.PAUSED}.get(pings.outcome)
-        status = self._service.status(heartbeat)
-        has_recovered = status.due_in_seconds is not None and not status.lateness
-        return Reason.RECOVERED if has_recovered else None
+            return self._observe_failure(heartbeat)
+        return self._observe_lateness(heartbeat, incident, view)
 
-    def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
-        """Describe the end of a job's incident."""
-        recovery = "has run successfully" if incident.rule == FAILED else "is no longer late"
-        return Statement(incident.subject.name, RESOLUTIONS.get(reason, recovery))
+    def _observe_failure(self, heartbeat: Heartbeat) -> Observation:
+        """Observe a job's latest result. The job has reported it, so it needs no majority."""
+        name, pings = heartbeat.name, self._service.pings(heartbeat)
+        if failure := self._service.status(heartbeat).failure:
+            return Holds(Statement(name, failure), is_first_hand=True)
+        if pings.is_new:  # an earlier heartbeat with this name failed
+            return Clear(Reason.DELETED, Statement(name, "was removed"))
+        if pings.outcome == RESUMED:
+            return Clear(Reason.PAUSED, Statement(name, "was paused"))
+        if pings.outcome == SUCCESS:
+            statement = Statement(name, "has run successfully")
+            return Clear(Reason.RECOVERED, statement, is_first_hand=True)
+        return Unknown("the job's pings have not arrived")
+
+    def _observe_lateness(
+        self, heartbeat: Heartbeat, incident: Incident, view: View
+    ) -> Observation:
+        status = self._service.status(heartbeat)
+        if not status.lateness:
+            if status.due_in_seconds is None:
+                return Unknown("the job's pings have not arrived")
+            return Clear(Reason.RECOVERED, Statement(heartbeat.name, "is no longer late"))
+        if self._service.may_lack_pings() and incident.key not in view.active:
+            return Unknown("a machine that is booting may have a newer ping")
+        if not view.has_majority and not self._service.was_pinged_on_this_side(heartbeat):
+            return Unknown("the job reports to a machine that this one cannot reach")
+        return Holds(_describe_late(heartbeat, status.lateness), may_report=view.is_permanent)
 
     def subjects(self) -> Iterator[Subject]:
         """Return all heartbeats."""

@@ -10,10 +10,11 @@ from dataclasses import replace
 from hmac import compare_digest
 from typing import Any
 
+from priomon_core.cluster.freshness import CATCH_UP_NS
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError, SettingError
+from priomon_core.identity import origin_key
 from priomon_node.agent import Agent
-from priomon_node.alerts.sources import WARM_UP_NS
 from priomon_node.checks.views import CheckView, check_view
 from priomon_node.encrypted_table import EncryptedTable
 from priomon_node.heartbeats.definitions import KIND, MAX_HEARTBEATS, Heartbeat, parse_heartbeat
@@ -61,7 +62,7 @@ class HeartbeatService:
         self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
         self._without_pings_since: dict[str, int] = {}  # ns, by id
         self._poll_at = 0
-        self._in_sync_at = agent.started_ns + WARM_UP_NS
+        self._in_sync_at = agent.started_ns + CATCH_UP_NS
 
     # Definitions
 
@@ -73,7 +74,7 @@ class HeartbeatService:
     def is_in_sync(self) -> bool:
         """Return whether this agent has had the chance to receive all heartbeats from its peers.
 
-        That takes `WARM_UP_NS` after a start or a partition, and longer if the agent finds its
+        That takes `CATCH_UP_NS` after a start or a partition, and longer if the agent finds its
         peers late or has a long gossip period.
         """
         if self._agent.now_ns() < self._in_sync_at or not self.sees_majority():
@@ -155,7 +156,7 @@ class HeartbeatService:
         """Maintain the stored heartbeats. Call this about once a second."""
         now = self._agent.now_ns()
         if not self.sees_majority():
-            self._in_sync_at = now + WARM_UP_NS
+            self._in_sync_at = now + CATCH_UP_NS
         if now >= self._poll_at:
             self._poll_at = now + POLL_INTERVAL_NS
             self._replace_lost_pings(now)
@@ -225,6 +226,16 @@ class HeartbeatService:
         if not registry.others_may_be_booting(now):
             return False
         return any(not registry.is_missed(member.name, now) for member in registry.absent())
+
+    def was_pinged_on_this_side(self, heartbeat: Heartbeat) -> bool:
+        """Return False if a job's latest ping reached a machine that this agent has lost."""
+        agent = self._agent
+        writer = self.pings(heartbeat).writer or 0
+        names = {
+            origin_key(name, each.generation): name for name, each in agent.registry.members.items()
+        }
+        name = names.get(writer) or agent.former_names.get(writer)
+        return name is None or agent.registry.is_present(name)
 
     def status(self, heartbeat: Heartbeat) -> JobStatus:
         """Return a job's state according to the pings that this agent has."""

@@ -20,7 +20,7 @@ from priomon_core.shared.health import (
     read_new_items,
 )
 from priomon_core.shared.stores import Stores
-from priomon_node.alerts.sources import Problem, SourceContext
+from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.inventory.tracker import SERVICE_KINDS
 from priomon_node.machine_status import NOUNS
@@ -31,6 +31,7 @@ from priomon_node.settings.rules import (
     HEALTH_UNKNOWN,
     SERVICE_UNSTABLE,
     UNIT_FAILING,
+    Severity,
 )
 
 RULE_BY_KIND = {
@@ -52,56 +53,50 @@ class HealthAlerts:
     def __init__(self, stores: Stores) -> None:
         self._stores = stores
 
-    def problems(self, context: SourceContext) -> Iterator[Problem]:
-        """Yield each unhealthy item, unless it was accepted or was unhealthy from the start."""
-        stores = self._stores
-        for machine in machines_with_new_items(stores.status):
-            if machine not in context.machines:
-                continue
-            generation = context.machines[machine].generation
-            for item in read_new_items(stores.status, machine).values():
-                if item.generation != generation:
-                    continue
-                if item.state is State.OK or item.kind not in RULE_BY_KIND:
-                    continue
-                if not is_accepted(stores.config, machine, item, context.now):
-                    yield _describe_problem(machine, item, context)
+    def candidates(self, view: View) -> Iterator[Incident]:
+        """Yield an incident for each unhealthy item that was not unhealthy from the start."""
+        status = self._stores.status
+        for machine in machines_with_new_items(status):
+            if machine in view.machines:
+                for item in read_new_items(status, machine).values():
+                    if item.state is not State.OK and item.kind in RULE_BY_KIND:
+                        yield _incident_of(machine, item, view)
 
-    def end_reason(self, incident: Incident, context: SourceContext) -> Reason | None:
-        """Return why an incident has ended. An unknown or omitted item has not recovered."""
+    def observe(self, incident: Incident, view: View) -> Observation:
+        """Return the state of an item's incident. An unknown or omitted item has not recovered."""
         machine, kind, name = incident.subject
-        health = read_health(self._stores.status, machine)
-        generation = context.machines[machine].generation
-        if health is None or read_counts_generation(self._stores.status, machine) != generation:
-            return None
-        item = health.items.get((kind, name))
-        if item is None:
-            return Reason.DELETED if health.lists_all(kind) else None
-        if item.generation != generation:
-            return None
-        if item.is_clear:
-            return Reason.DELETED if item.is_gone else Reason.RECOVERED
-        if incident.rule == HEALTH_UNKNOWN and item.state is not State.UNKNOWN:
-            return Reason.RECOVERED  # another rule reports what was found
-        if is_accepted(self._stores.config, machine, item, context.now):
-            return Reason.ACCEPTED
-        return None
-
-    def describe_resolution(self, incident: Incident, reason: Reason) -> Statement:
-        """Describe the end of an incident."""
-        machine, kind, name = incident.subject
+        status, generation = self._stores.status, view.machines[machine].generation
         thing = _name_with_noun(incident.rule, kind, name)
-        if reason == Reason.ACCEPTED:
+        deleted = Clear(Reason.DELETED, Statement(thing, "is no longer present or monitored"))
+        health = read_health(status, machine)
+        new_item = read_new_items(status, machine).get((kind, name))
+        item = new_item or (None if health is None else health.items.get((kind, name)))
+        if item is None:
+            is_complete = health is not None and health.lists_all(kind)
+            is_current = read_counts_generation(status, machine) == generation
+            return deleted if is_complete and is_current else Unknown("the list is incomplete")
+        if item.generation != generation:
+            return Unknown("the item was checked before the agent restarted")
+
+        checked_again = Clear(Reason.RECOVERED, Statement(thing, "can be checked again"))
+        if item.is_clear and item.is_gone:
+            return deleted
+        if incident.rule == HEALTH_UNKNOWN and item.state is not State.UNKNOWN:
+            return checked_again  # another rule reports what was found
+        if item.is_clear:
+            predicate = item.predicate if item.state is State.OK else "has recovered"
+            return Clear(Reason.RECOVERED, Statement(thing, predicate))
+        if is_accepted(self._stores.config, machine, item, view.now):
             details = "It raises an alert again if it gets worse."
-            return Statement(thing, "was accepted as it is", details)
-        if reason == Reason.DELETED:
-            return Statement(thing, "is no longer present or monitored")
-        if incident.rule == HEALTH_UNKNOWN:
-            return Statement(thing, "can be checked again")
-        item = read_new_items(self._stores.status, machine).get((kind, name))
-        if item is None or item.state is not State.OK:
-            return Statement(thing, "has recovered")
-        return Statement(thing, item.predicate)
+            return Clear(Reason.ACCEPTED, Statement(thing, "was accepted as it is", details))
+        if new_item is None or item.state is State.OK or item.kind not in RULE_BY_KIND:
+            return Unknown("the item has not recovered yet")
+        if _incident_of(machine, item, view) != incident:
+            return Unknown("another rule covers the item's state")
+        severity: Severity | None = None if item.state is State.FAILING else "warning"
+        return Holds(
+            Statement(_name_with_noun(incident.rule, kind, item.name), item.predicate), severity
+        )
 
     def subjects(self) -> Iterator[Subject]:
         """Yield the containers, disks and other items that machines list in their health status.
@@ -114,16 +109,16 @@ class HealthAlerts:
                 yield from (Subject(machine, kind, name) for kind, name in health.items)
 
 
-def _describe_problem(machine: str, item: HealthItem, context: SourceContext) -> Problem:
-    subject = Subject.part(machine, item.kind, item.name)
-    rule = RULE_BY_KIND[item.kind]
-    has_failed = item.state is State.FAILING or Incident(rule, subject).key in context.active
+def _incident_of(machine: str, item: HealthItem, view: View) -> Incident:
+    """Return the incident for an unhealthy item."""
+    incident = Incident(RULE_BY_KIND[item.kind], Subject.part(machine, item.kind, item.name))
     if item.state is State.UNKNOWN:
-        rule = HEALTH_UNKNOWN
-    elif item.kind in SERVICE_KINDS and not has_failed:
-        rule = SERVICE_UNSTABLE  # the warning is often a single restart, so this rule waits longer
-    statement = Statement(_name_with_noun(rule, item.kind, item.name), item.predicate)
-    return Problem(rule, subject, statement, None if item.state is State.FAILING else "warning")
+        return incident._replace(rule=HEALTH_UNKNOWN)
+    has_failed = item.state is State.FAILING or incident.key in view.active
+    if item.kind in SERVICE_KINDS and not has_failed:
+        # The warning is often a single restart, so this rule waits longer.
+        return incident._replace(rule=SERVICE_UNSTABLE)
+    return incident
 
 
 def _name_with_noun(rule: str, kind: str, name: str) -> str:

@@ -22,7 +22,7 @@ from priomon_core.shared.busiest import (
 )
 from priomon_core.shared.status import decode_text
 from priomon_node.agent import Agent
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.wording import RESOURCE_BY_METRIC
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.inspection import containers

@@ -11,7 +11,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.shared.status import DECODE_ERRORS
 from priomon_node.agent import Agent
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.bounded_dict import BoundedDict
 from priomon_node.concurrency import Worker
 from priomon_node.machine_status import Json

@@ -8,7 +8,7 @@ from functools import partial
 
 from priomon_core.shared.facts import publish_facts
 from priomon_node.agent import Agent
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.runner import KINDS, SERVICE_KINDS
@@ -56,7 +56,7 @@ class Inventory:
         self.health = HealthPublisher(agent, host, saved, self.containers.update)
         self.busiest = BusiestProcesses(agent, host, self.health, evaluator, queries)
         self.configure(settings)
-        evaluator.sources.add(HealthAlerts(agent.node.stores))
+        evaluator.add_source(HealthAlerts(agent.node.stores))
         evaluator.problem_sources.append(self.health.warnings)
         evaluator.problem_sources.append(self.containers.warnings)
 

@@ -22,6 +22,8 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import Any, Literal, Protocol, get_args
 
+from priomon_core.cluster.episodes import SEVERITY_RANKS as SEVERITY_RANKS
+from priomon_core.cluster.episodes import severity_rank as severity_rank
 from priomon_core.cluster.incidents import DOWN as DOWN
 from priomon_core.errors import SettingError
 from priomon_core.formatting import format_exact_duration, format_quantity
@@ -49,7 +51,6 @@ PERCENT_METRICS = (CPU.name, MEMORY.name, STORAGE.name)  # these never exceed 10
 
 NAME_PATTERN = re.compile(r"[a-z][a-z0-9_]*")
 read_severity = one_of(*get_args(Severity))
-SEVERITY_RANKS = {"critical": 2, "warning": 1}
 
 
 class HasLabels(Protocol):
@@ -58,11 +59,6 @@ class HasLabels(Protocol):
     @property
     def labels(self) -> Sequence[str]:
         """The machine's name, followed by its tags as KEY=VALUE."""
-
-
-def severity_rank(severity: str) -> int:
-    """Return a number that is higher for a worse severity."""
-    return SEVERITY_RANKS.get(severity, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,6 +158,7 @@ AWAY = "away"
 NOT_MEASURED = "not_measured"
 SAME_NAME = "same_name"
 ALARM = "alarm"
+REMINDER = "reminder"  # raises no alert; its wait time is the interval between reminders
 CONTAINER_FAILING = "container_failing"
 UNIT_FAILING = "unit_failing"
 SERVICE_UNSTABLE = "service_unstable"
@@ -200,6 +197,7 @@ CONDITION_TEXTS = {  # for the rules without a metric
     NOT_MEASURED: "a machine cannot measure one of its metrics",
     SAME_NAME: "two machines have the same name",
     ALARM: "a check fails, or a metric reaches its alarm threshold",
+    REMINDER: "alerts are still firing; each channel gets a list of them",
     **{rule.name: text for rule, text in (PART_RULES | CLUSTER_RULES).items()},
 }
 
@@ -214,6 +212,7 @@ BUILT_IN_RULES = (
     Rule(SAME_NAME, "warning", MINUTE),
     *PART_RULES,
     *CLUSTER_RULES,
+    Rule(REMINDER, "warning", 24 * HOUR),
 )
 
 
@@ -226,7 +225,7 @@ def group_rules(rules: Iterable[Rule], metrics: Sequence[Metric]) -> dict[str, l
     names = {metric.name for metric in metrics}
     grouped: dict[str, list[Rule]] = {}
     for rule in rules:
-        if rule.has_source:
+        if rule.has_source or (rule.name == REMINDER and not rule.metric):
             continue
         if rule.name == ALARM:
             for metric in metrics:
@@ -368,6 +367,8 @@ def read_rule(name: str, entry: RawValue) -> Rule:
         )
     if rule.nodes and rule.has_source and any(name == each.name for each in CLUSTER_RULES):
         raise SettingError("nodes: this rule is not about machines; use `subjects` to limit it")
+    if name == REMINDER and not rule.metric and (rule.nodes or rule.wait < MINUTE):
+        raise SettingError("reminders cover all machines, and `for` must be at least 1 min")
     if rule.metric in PERCENT_METRICS and rule.above is not None and rule.above > 100:
         warnings.warn(
             f"{entry.location}: alerts.{name}.above: {rule.metric} is never above 100%, "
@@ -384,7 +385,7 @@ def _build_rule(name: str, entry: RawValue) -> Rule:
     fields["explicit_keys"] = frozenset(keys)
     built_in = next((rule for rule in BUILT_IN_RULES if rule.name == name), None)
     # Earlier releases had no built-in rules with these names, so users may have their own.
-    is_custom = "metric" in keys and (name == AWAY or name in SOURCE_RULE_NAMES)
+    is_custom = "metric" in keys and (name in (AWAY, REMINDER) or name in SOURCE_RULE_NAMES)
     if built_in is not None and not is_custom:
         threshold_keys = [key for key in keys if key in ("metric", "above", "below", "within")]
         if threshold_keys and not built_in.metric:

@@ -63,8 +63,8 @@ from priomon_node.web.streams import EventSource, Stream, event_stream, live_upd
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
-    from priomon_node.alerts.dispatcher import Dispatcher
-    from priomon_node.alerts.evaluator import AlertEvaluator
+    from priomon_node.alerts.delivery.dispatcher import Dispatcher
+    from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
     from priomon_node.alerts.shared_config import SharedConfig
     from priomon_node.checks.service import CheckService
     from priomon_node.checks.views import CheckView

@@ -22,10 +22,12 @@ from typing import NamedTuple
 
 import numpy as np
 
+from priomon_core.cluster.episodes import RESOLVE_DELAY_NS
 from priomon_core.cluster.incidents import DOWN, rule_of
 from priomon_core.cluster.members import Member, MemberRegistry
-from priomon_core.cluster.notifier import RESOLVE_DELAY_NS, Change, Notifier
-from priomon_core.cluster.outages import Outages
+from priomon_core.cluster.outage_alerts import OutageAlerts
+from priomon_core.cluster.outbox import Notification, Outbox
+from priomon_core.cluster.receipts import Kind
 from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.events import Died
@@ -37,6 +39,8 @@ from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
+
+Change = tuple[str, bool]  # an incident's key, and whether it fires
 
 NODES = 20
 LOSS = 0.2
@@ -179,6 +183,11 @@ class Recipients:
                 self._check_change(incident, firing, now)
                 if unrecorded:
                     self._unrecorded.add(incident)
+
+    def receive_summary(self, changes: Sequence[Change]) -> None:
+        """Record a message about outages that ended before they could be reported."""
+        self.result.counts["messages"] += 1
+        self._reported_down -= {incident.partition(" ")[2] for incident, _ in changes}
 
     def send_failed(self, changes: Sequence[Change], unrecorded: bool) -> None:
         """Record a failed attempt to send a notification about `changes`.
@@ -428,20 +437,19 @@ class ChaosRun:
         registry = MemberRegistry(instance, saved.members)
         self._registries[node] = registry
         instance.stores.restore(saved.stores, started, (started - saved.now) // SECOND)
-        outages = Outages(instance, registry)
-        notifier = Notifier(instance, outages)
+        alerts = OutageAlerts(instance, registry, started)
+        outages = alerts.outages
 
         def evaluate() -> None:
             if not self._is_running(node, instance):
                 return
             now = self._driver.now
-            registry.update(now, START_UNIX_TIME + now // SECOND, not outages.lacks_majority)
-            states = outages.evaluate(now)
-            changes = notifier.due_changes(states, now)
-            if changes:
-                self._send(node, notifier, changes)
+            unix_now = START_UNIX_TIME + now // SECOND
+            registry.update(now, unix_now, not outages.lacks_majority)
+            if items := alerts.poll(now, unix_now):
+                self._send(node, alerts.outbox, items)
             self._driver.flush(node)
-            if True not in states.values() and outages.sees_all(now):
+            if True not in alerts.states.values() and outages.sees_all(now):
                 self._check_all_clear(node, started)
             self._count_false_deaths()
             self._call_after(1.0, evaluate)
@@ -476,10 +484,11 @@ class ChaosRun:
     def _is_healthy(self, node: int, at: int) -> bool:
         return self._is_in_majority(node) and at - self._healthy_since[node] > SETTLE_NS
 
-    def _send(self, node: int, notifier: Notifier, changes: list[Change]) -> None:
+    def _send(self, node: int, outbox: Outbox, items: Sequence[Notification]) -> None:
         """Send a notification. The attempt may fail, and the sender may crash during it."""
         random = self._channel_random
         instance = self._driver.nodes[node]
+        changes = [(item.incident, item.episode.is_firing) for item in items]
         self._in_flight[node] = changes
         fails = random.random() < SEND_FAILURE_SHARE
         arrival_delay = random.uniform(0.05, 1.0)
@@ -493,16 +502,20 @@ class ChaosRun:
             if self._is_running(node, instance) and not fails:
                 self._log(f"recipients get {changes}")
                 is_cut_off = node in self._minority
-                self.recipients.receive(changes, self._driver.now, unrecorded=is_cut_off)
+                if items[0].kind == Kind.MISSED:
+                    self.recipients.receive_summary(changes)
+                else:
+                    self.recipients.receive(changes, self._driver.now, unrecorded=is_cut_off)
 
         def handle_response() -> None:
             if not self._is_running(node, instance):
                 return
             self._in_flight.pop(node, None)
             if fails:
-                notifier.mark_failed(changes, self._driver.now)
+                outbox.abandon(self._driver.now)
+                outbox.back_off(self._driver.now)
             else:
-                notifier.mark_sent(changes, self._driver.now)
+                outbox.delivered(items, None, self._driver.now)
             self._driver.flush(node)
 
         def crash() -> None:

@@ -21,7 +21,7 @@ from priomon_core.identity import Address
 from priomon_node import health
 from priomon_node import run as running
 from priomon_node.agent import Agent
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.client import Client, ClientError
 from priomon_node.network.keys import Key
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS

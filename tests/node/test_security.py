@@ -27,9 +27,9 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_lab.cli.main import main as lab
+from priomon_node.alerts.delivery.message import compose_message
+from priomon_node.alerts.delivery.message import make_test_part as trial
 from priomon_node.alerts.delivery.providers.mail import mail
-from priomon_node.alerts.message import compose_message
-from priomon_node.alerts.message import make_test_part as trial
 from priomon_node.cli import inspect_service, main, systemd
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.history import _rows

@@ -5,8 +5,8 @@ import io
 
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.delivery.dispatcher import Dispatcher
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.data_keys import DataKeys
 from priomon_node.logs import Log

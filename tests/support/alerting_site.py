@@ -61,7 +61,9 @@ class Site(VirtualCluster):
                 agent.registry.update(agent.now_ns(), int(time.time()))
 
             work = (
-                call_each_second(update_members, *checks, alerting.evaluator.poll),
+                call_each_second(
+                    update_members, *checks, alerting.evaluator.poll, alerting.upgrade.poll
+                ),
                 alerting.dispatcher.run(),
             )
             self._tasks[name] = [self.loop.create_task(each) for each in work]

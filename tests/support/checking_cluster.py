@@ -8,8 +8,8 @@ from functools import partial
 from typing import NamedTuple
 
 from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.delivery.dispatcher import Dispatcher
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.checks.definitions import parse_definition
 from priomon_node.checks.service import CheckService
 from priomon_node.probes.guard import NetworkPolicy, parse_address

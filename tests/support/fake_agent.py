@@ -22,8 +22,8 @@ from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.replica import AgentReplica
 from priomon_core.shared.busiest import read_busiest
 from priomon_core.shared.stores import Stores
-from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.delivery.dispatcher import Dispatcher
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.checks.service import CheckService
 from priomon_node.logs import Log
@@ -104,6 +104,7 @@ class FakeNode:
     def __init__(self, agent: FakeAgent) -> None:
         self._agent = agent
         self.lines: dict[int, Any] = {}
+        self.outbox: list[Any] = []
         self.congestion = SimpleNamespace(slow_lines=lambda now: self.lines)
 
     def __getattr__(self, name: str) -> Any:

@@ -8,13 +8,14 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
-from priomon_core.cluster.notifier import Notifier
+from priomon_core.cluster.outbox import Outbox
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address, Identity
 from priomon_core.messages import State
 from priomon_node import machines
 from priomon_node.agent import Agent
-from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.delivery.message import describe
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.history.blocks import TIERS, build_chart, downsample
 from priomon_node.history.recorder import Recorder
@@ -38,7 +39,7 @@ class AgentReader:
         self._alerts = AlertEvaluator(agent, RULES, lambda *_, **__: None)
         messenger: Any = SimpleNamespace(set_channels=lambda *_: None)
         self._shared = SharedConfig(agent, self._alerts, messenger, lambda: None)
-        self._notifier = Notifier(agent.node, self._alerts.outages)
+        self._outbox = Outbox(agent.node, self._alerts.ledger, self._alerts.freshness, "phone")
         self._recorder = Recorder(agent, lambda: agent.now_ns())
 
     def look(self) -> None:
@@ -51,8 +52,10 @@ class AgentReader:
         )
         self._shared.apply()
         self._alerts.evaluate()
-        reported = self._notifier.due_changes(self._alerts.incident_states(), agent.now_ns())
-        self._notifier.mark_sent(reported, agent.now_ns())
+        if items := self._outbox.poll(lambda item: True, None, agent.now_ns()):
+            for item in items:
+                describe(item, 0)
+            self._outbox.delivered(items, None, agent.now_ns())
         agent.flush()
         build_overview(agent, self._alerts.notices())
         render_metrics(agent, agent.counters, MACHINE)

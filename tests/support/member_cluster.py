@@ -6,7 +6,6 @@ from priomon_core.cluster.members import (
     Member,
     MemberRegistry,
 )
-from priomon_core.compat.notes import Note
 from priomon_core.config import SECOND
 from tests.support.core_cluster import CoreCluster
 
@@ -16,8 +15,7 @@ NOON = 1_800_000_000  # the Unix time at which each cluster starts
 class MemberCluster:
     """A cluster in which each node has a member registry.
 
-    `stored` (members) and `notes` (shared entries) stand in for the state on disk that survives a
-    restart.
+    `stored` (members) and `entries` (shared stores) stand in for the state on disk.
     """
 
     def __init__(self, names: int, **settings: object) -> None:
@@ -26,7 +24,7 @@ class MemberCluster:
             name: MemberRegistry(self.cluster.members[name].node) for name in self.cluster.members
         }
         self.stored: dict[str, list[Member]] = {}
-        self.notes: dict[str, list[Note]] = {}
+        self.entries: dict[str, dict] = {}
 
     def run(self, seconds: int) -> None:
         for _ in range(seconds):
@@ -34,7 +32,8 @@ class MemberCluster:
             for name in self.cluster.live():
                 self.registries[name].update(self.cluster.now, self.clock)
                 self.stored[name] = self.registries[name].snapshot(self.clock)
-                self.notes[name] = self.cluster.members[name].node.notes.lasting(self.cluster.now)
+                stores, now = self.cluster.members[name].node.stores, self.cluster.now
+                self.entries[name] = stores.snapshot(now)
 
     @property
     def clock(self) -> int:
@@ -45,8 +44,8 @@ class MemberCluster:
         self.registries[name] = MemberRegistry(
             member.node, () if without_state else self.stored.get(name, ())
         )
-        for note in () if without_state else self.notes.get(name, ()):
-            member.node.notes.restore(note, self.cluster.now)
+        if name in self.entries and not without_state:
+            member.node.stores.restore(self.entries[name], self.cluster.now, 0)
 
     def known(self) -> dict[str, list[str]]:
         """Return the members that each running node knows."""

@@ -1,22 +1,19 @@
-"""Runs a `Notifier` on every node of a `CoreCluster`, and collects the notifications."""
+"""Runs `OutageAlerts` on every node of a `CoreCluster`, and collects the notifications."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
 from priomon_core.cluster.members import MemberRegistry
-from priomon_core.cluster.notifier import (
-    Change,
-    Notifier,
-)
-from priomon_core.cluster.outages import Outages
+from priomon_core.cluster.outage_alerts import OutageAlerts
 from tests.support.core_cluster import CoreCluster, CoreMember
 
+Change = tuple[str, bool]
 Evaluations = dict[str, bool | None]
 
 
 class Inbox:
-    """Runs each node's notifier every second, and records (seconds, sender, changes) per message.
+    """Runs each node's alerts every second, and records (seconds, sender, changes) per message.
 
     Tests can replace three callbacks, each of which takes a node's name. `rules` returns the node's
     alert rule results, which are added to the outages that it detects. `channel` returns whether
@@ -29,7 +26,7 @@ class Inbox:
         self.received: list[tuple[float, str, list[Change]]] = []
         self.rules: Callable[[str], Evaluations] = lambda name: {}
         self.channel: Callable[[str], bool | None] = lambda name: True
-        self._notifiers: dict[int, tuple[Outages, Notifier]] = {}
+        self.alerts: dict[int, OutageAlerts] = {}
         self.registry: Callable[[str], MemberRegistry | None] = lambda name: None
 
     def run(self, seconds: int) -> None:
@@ -39,25 +36,32 @@ class Inbox:
             self.ask()
 
     def ask(self) -> None:
-        """Run the notifiers of all live nodes once."""
+        """Run the alerts of all live nodes once."""
         for name in self.cluster.live():
             self._ask(name, self.cluster.members[name])
 
     def _ask(self, name: str, member: CoreMember) -> None:
         now = self.cluster.now
-        if id(member) not in self._notifiers:
-            outages = Outages(member.node, self.registry(name))
-            self._notifiers[id(member)] = outages, Notifier(member.node, outages)
-        outages, notifier = self._notifiers[id(member)]
-        changes = notifier.due_changes(outages.evaluate(now) | self.rules(name), now)
-        if not changes:
+        if id(member) not in self.alerts:
+            self.alerts[id(member)] = OutageAlerts(member.node, self.registry(name), now)
+        alerts = self.alerts[id(member)]
+        items = alerts.poll(now, 1_800_000_000 + now // 10**9, self.rules(name))
+        if not items:
             return
         arrives = self.channel(name)
         if arrives:
+            changes = [(item.incident, item.episode.is_firing) for item in items]
             self.received.append((now / 1e9, name, changes))
-            notifier.mark_sent(changes, now)
+            alerts.outbox.delivered(items, None, now)
         elif arrives is not None:
-            notifier.mark_failed(changes, now)
+            alerts.outbox.abandon(now)
+            alerts.outbox.back_off(now)
+
+    @property
+    def cut_off(self) -> list[str]:
+        """The live nodes that consider themselves cut off."""
+        members = self.cluster.members
+        return [n for n in self.cluster.live() if self.alerts[id(members[n])].states["cut-off"]]
 
     @property
     def changes(self) -> list[Change]:

@@ -47,6 +47,9 @@ class Part(TypedDict):
     url: NotRequired[str]  # the link to the subject's web page
     subject: NotRequired[dict[str, str]]  # {kind, name} of the machine, disk, check and so on
     reason: NotRequired[str]  # why the alert fires or was resolved
+    is_reminder: NotRequired[bool]
+    was_missed: NotRequired[bool]  # it began and ended before the channel could be reached
+    is_own_view: NotRequired[bool]  # it comes from a machine without a majority
 
 
 class Message(TypedDict):

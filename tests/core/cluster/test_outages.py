@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from priomon_core.cluster.incidents import CUT_OFF, NotificationLog, RecordState, live_keys
+from priomon_core.cluster.episodes import Episode
+from priomon_core.cluster.incidents import CUT_OFF, live_keys
+from priomon_core.cluster.ledger import Ledger
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
-from priomon_core.cluster.notifier import REMINDER_INTERVAL_NS
 from priomon_core.cluster.outages import MAX_AWAY_NS, MAX_QUIET_PERIODS, Outages
 from priomon_core.config import SECOND
 from priomon_core.messages import State
@@ -73,9 +74,7 @@ def test_recovery_is_not_notified_if_the_node_has_died_again() -> None:
     inbox.cluster.crash("n5")
     inbox.run(40)
     inbox.cluster.start("n5", 2)
-    notes = inbox.cluster.members[inbox.received[0][1]].node.notes
-    while NotificationLog(notes).announcer_of("down n5", inbox.cluster.now) is None:
-        inbox.run(1)
+    inbox.run(60)  # the resolution is about to be due
     inbox.cluster.crash("n5")
     inbox.run(60)
     assert inbox.changes == [("down n5", True)]
@@ -84,7 +83,7 @@ def test_recovery_is_not_notified_if_the_node_has_died_again() -> None:
 def test_node_that_answers_pings_is_not_reported_down() -> None:
     inbox = settled(5)
     # Simulate a stale report from the far side of a healed partition.
-    inbox.rules = lambda name: {"down n3": True}
+    inbox.rules = lambda name: {"down n3": name != "n3" or None}
     inbox.run(20)
     assert not inbox.changes
 
@@ -103,7 +102,7 @@ def test_survivors_report_being_cut_off_when_most_nodes_die_at_once() -> None:
     inbox = settled(7)
     inbox.cluster.crash("n2", "n3", "n4", "n5")
     inbox.run(60)
-    assert inbox.changes == [("cut-off", True)]
+    assert (inbox.changes, inbox.cut_off) == ([], ["n0", "n1", "n6"])
 
 
 def test_deaths_that_were_reported_do_not_count_towards_the_majority() -> None:
@@ -207,8 +206,8 @@ def test_restarted_node_learns_that_a_member_left_cleanly_while_it_was_off() -> 
 def test_open_incident_of_an_earlier_outage_does_not_shorten_the_time_to_boot() -> None:
     harness = MemberCluster(3)
     harness.run(20)
-    log = NotificationLog(harness.cluster.members["n0"].node)
-    log.record({"down n2": RecordState.FIRING}, harness.cluster.now)  # no channel resolves it
+    ledger = Ledger(harness.cluster.members["n0"].node.stores.incidents)
+    ledger.put_episodes({"down n2": Episode(phase=1)}, harness.cluster.now)  # nothing resolves it
     harness.run(200)
     harness.cluster.crash("n0", "n2")
     harness.run(1)
@@ -219,38 +218,15 @@ def test_open_incident_of_an_earlier_outage_does_not_shorten_the_time_to_boot() 
     assert registry.state(registry.members["n2"], harness.cluster.now) == State.SUSPECT
 
 
-def test_no_reminder_is_sent_for_a_machine_removed_just_before_a_power_cut() -> None:
-    harness = NotifyingMemberCluster(5)
-    harness.run(20)
-    harness.cluster.crash("n4")
-    harness.run(40)
-    assert harness.inbox.changes == [("down n4", True)]
-    harness.cluster.crash("n0", "n1", "n2")
-    harness.registries["n3"].remove("n4", harness.cluster.now)
-    harness.run(1)  # only n3 saves the removal
-    harness.cluster.crash("n3")
-
-    for name in ("n0", "n1", "n2"):
-        harness.start(name, generation=2)
-    incidents = harness.cluster.members["n1"].node.stores.incidents
-    records = {entry.key: entry.text for entry in incidents.find("told ", harness.cluster.now)}
-    incidents.put(records, harness.cluster.now, None, age=REMINDER_INTERVAL_NS // SECOND)
-    harness.run(90)
-    harness.start("n3", generation=2)
-    harness.run(RETURN_TIMEOUT_SECONDS + 60)
-    assert harness.agree("n0", "n1", "n2", "n3")
-    assert harness.inbox.changes.count(("down n4", True)) == 1
-
-
 def test_minority_after_a_power_cut_reports_being_cut_off() -> None:
     harness = NotifyingMemberCluster(5)
     harness.run(20)
     harness.restart(*harness.cluster.members, generation=2)
     harness.cluster.crash("n2", "n3", "n4")
     harness.run(RETURN_TIMEOUT_SECONDS - 10)
-    assert harness.inbox.changes == []
+    assert harness.inbox.cut_off == []
     harness.run(60)
-    assert harness.inbox.changes == [("cut-off", True)]
+    assert (harness.inbox.changes, harness.inbox.cut_off) == ([], ["n0", "n1"])
 
 
 @pytest.mark.verify
@@ -280,3 +256,13 @@ def test_machine_that_left_is_reported_down_if_it_stays_away_too_long() -> None:
     harness.registries["n1"].remove("n3", harness.cluster.now)
     harness.run(100)
     assert harness.inbox.changes == [("down n3", True), ("down n3", False)]
+
+
+def test_machines_that_are_not_permanent_do_not_count_towards_the_majority() -> None:
+    inbox = settled(5)
+    laptops = {inbox.cluster.members[name].node.replica.key for name in ("n2", "n3", "n4")}
+    for alerts in inbox.alerts.values():
+        alerts.outages.transient = laptops
+    inbox.cluster.split(["n0", "n1"], ["n2", "n3", "n4"])
+    inbox.run(60)
+    assert inbox.cut_off == ["n2", "n3", "n4"]

@@ -16,9 +16,9 @@ import pytest
 
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.channel import SubprocessTransport
+from priomon_node.alerts.delivery.message import compose_message, make_test_part
 from priomon_node.alerts.delivery.providers.mail import mail
 from priomon_node.alerts.delivery.providers.web import alertmanager, ntfy, webhook
-from priomon_node.alerts.message import compose_message, make_test_part
 from priomon_node.settings.channels import Channel
 from tests.support.certificates import Authority
 from tests.support.waiting import until

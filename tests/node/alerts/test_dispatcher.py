@@ -108,7 +108,7 @@ def test_recovered_channel_does_not_send_an_alert_that_has_since_resolved(start_
     other.failing_senders = set()
     cluster.wait(800)
     assert titles_without_duration(phone) == ["n3 is down", "Resolved: n3 is back"]
-    assert titles_without_duration(other) == ["Resolved: n3 is back"]
+    assert other.titles == ["Missed: n3 is down"]
 
 
 @pytest.mark.verify
@@ -135,10 +135,10 @@ def test_channel_is_not_retried_before_retry_after_has_passed(start_cluster, pho
     cluster = start_cluster(3, phone, busy)
     cluster.crash("n2")
     cluster.wait(290)
-    assert len(busy.attempt_times) == 1
+    assert len(busy.attempt_times) == 2  # one by each agent
     busy.failing_senders = set()
     cluster.wait(60)
-    assert len(busy.attempt_times) == 2
+    assert len(busy.attempt_times) == 3
     assert busy.titles == ["n2 is down"]
 
 

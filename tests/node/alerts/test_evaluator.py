@@ -8,13 +8,15 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.cluster.incidents import CUT_OFF, Incident
+from priomon_core.cluster.episodes import Firing
+from priomon_core.cluster.incidents import Incident
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS, Member
 from priomon_core.compat.notes import Note, note_error
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
@@ -26,10 +28,15 @@ from priomon_core.messages import Claim, State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_core.shared.filesystems import FileSystem
-from priomon_node.alerts.conditions import Conditions
-from priomon_node.alerts.evaluator import AlertEvaluator
-from priomon_node.alerts.filesystems import subject_of
-from priomon_node.alerts.forecasts import Trend
+from priomon_core.shared.status import StatusStore
+from priomon_core.shared.store import Writer
+from priomon_node.alerts.evaluation.conditions import Conditions
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.filesystems import subject_of
+from priomon_node.alerts.evaluation.forecasts import Trend
+from priomon_node.alerts.evaluation.metric_rules import MAX_UNMEASURED_NS, MetricRules
+from priomon_node.alerts.evaluation.rulebook import Rulebook
+from priomon_node.alerts.evaluation.sources import Holds, View
 from priomon_node.alerts.wording import Reason
 from priomon_node.logs import NO_AGENT
 from priomon_node.machines import Machine, Reading, build_overview
@@ -116,7 +123,8 @@ def observer(still_agent: New) -> Observer:
         ([(96, 4), (90, 1), (96, 4)], "pending"),
         ([(96, 6), (94.5, 30)], "firing"),  # within a bound of the limit
         ([(96, 6), (90, 1)], "resolved"),
-        ([(96, 6), (90, 1), (96, 4)], "pending"),
+        ([(96, 6), (90, 0.5), (96, 1)], "firing"),  # its episode had not ended
+        ([(96, 6), (90, 2), (96, 4)], "pending"),
         ([(96, 6), (90, 61)], "inactive"),
         ([(94.5, 30)], "inactive"),
     ],
@@ -159,7 +167,7 @@ def test_pending_disk_and_threshold_alerts_are_displayed_but_not_sent(still_agen
         build_overview(observer.agent, observer.alerts.notices())["headline"]
         == "1 of 3 machines is fine"
     )
-    assert True not in observer.alerts.incident_states().values()
+    assert not observer.alerts.ledger.firing and not any(observer.alerts.verdicts.values())
 
 
 def test_down_alert_fires_immediately_and_includes_last_known_resource_usage(
@@ -189,23 +197,17 @@ def test_alert_for_a_stopped_machine_fires_after_ten_minutes(observer: Observer)
     observer.publish("web-3", cpu=1.0)
     observer.announce(State.LEFT, "web-3")
     observer.wait(9)
-    assert observer.notice_texts() == [] and observer.alerts.incident_states() == {
-        "down web-3": None,
-        CUT_OFF: False,
-    }
+    assert observer.notice_texts() == [] and observer.state("down web-3") == "pending"
     observer.wait(1.1)
     (notice,) = observer.alerts.notices()
     assert (notice["text"], notice["severity"]) == (
         "web-3 was stopped and has not come back.",
         "warn",
     )
-    assert observer.alerts.incident_states() == {"down web-3": True, CUT_OFF: False}
+    assert isinstance(observer.alerts.verdicts["down web-3"], Firing)
     observer.announce(State.ALIVE, "web-3")
     observer.alerts.evaluate()
-    assert observer.notice_texts() == [] and observer.alerts.incident_states() == {
-        "down web-3": False,
-        CUT_OFF: False,
-    }
+    assert observer.notice_texts() == [] and observer.state("down web-3") == "resolved"
 
 
 def test_dead_agent_on_a_responding_machine_is_only_a_warning(observer: Observer) -> None:
@@ -237,7 +239,7 @@ def test_alert_for_a_member_missing_since_startup_fires_until_the_member_is_remo
         observer.agent.now = seconds * SECOND
         observer.agent.registry.update(observer.agent.now, NOON + seconds)
         observer.alerts.evaluate()
-        assert observer.alerts.incident_states()["down nas"] == (True if seconds else None)
+        assert bool(observer.alerts.verdicts.get("down nas")) == bool(seconds)
     (notice,) = observer.alerts.notices()
     assert (notice["text"], notice["severity"]) == ("nas has not come back.", "bad")
     assert notice["since_seconds"] == 3600 + RETURN_TIMEOUT_SECONDS + 1
@@ -255,8 +257,8 @@ def test_machine_stopped_before_the_agent_started_gets_time_to_boot(observer: Ob
         observer.agent.now = seconds * SECOND
         observer.agent.registry.update(observer.agent.now, NOON + seconds)
         observer.alerts.evaluate()
-        states.append((observer.state("down nas"), observer.alerts.incident_states()["down nas"]))
-    assert states == [("pending", None), ("pending", None), ("firing", True)]
+        states.append((observer.state("down nas"), bool(observer.alerts.verdicts.get("down nas"))))
+    assert states == [("pending", False), ("pending", False), ("firing", True)]
     assert observer.alerts.alerts["down nas"].observed_since == -3600 * SECOND
 
 
@@ -448,8 +450,8 @@ def is_filling_alert_active(percent: float, hours: float | None, before: bool) -
     )
     trends = {} if hours is None else {incident: Trend(hours * 3600, 1.0)}
     holding = {incident} if before else set()
-    conditions = Conditions({rule.name: [rule]}, trends, holding, {"db-1"}, 0)
-    return incident in conditions.findings(machine)
+    conditions = Conditions(trends, (), holding, {"db-1"}, 0)
+    return isinstance(conditions.observe_machine(rule, incident, machine), Holds)
 
 
 def test_forecast_alert_stays_active_until_time_to_full_is_twice_the_threshold() -> None:
@@ -494,9 +496,15 @@ def test_forecast_alert_ends_when_no_metric_covers_its_disk(measured, predicted,
         filesystems=(disk,),
     )
     incident = Incident(rule.name, subject_of(machine, disk))
-    conditions = Conditions({rule.name: [rule]}, {}, set(), {"db-1"}, 0)
-    computed = {incident.key} if predicted else set()
-    assert conditions.resolution_reason(incident, machine, [rule], computed) == expected
+    status = StatusStore(Writer(int, print), str)
+    source = MetricRules(Rulebook(status, [rule]), status, None)
+    source.forecasts = SimpleNamespace(trends={}, computed={incident.key} if predicted else ())
+    machines = {"db-1": machine}
+    for now in (0, MAX_UNMEASURED_NS):
+        view = View(now, machines, {incident.key}, machines)
+        source.candidates(view)
+        observation = source.observe(incident, view)
+    assert getattr(observation, "reason", None) == expected
 
 
 def test_storage_notice_names_the_full_disk_found_by_querying_the_machine(
@@ -572,9 +580,9 @@ def test_full_swap_triggers_an_alert_only_while_memory_is_low(
         "swap": Reading(swap, swap.level(97), 0),
     }
     machine = Machine("db-1", 1, Address("10.0.0.2", 7946), readings=readings)
-    rules = {"alarm": [Rule("alarm", metric="swap")]}
-    conditions = Conditions(rules, {}, {"alarm db-1"} if is_holding else set(), {"db-1"}, 0)
-    assert bool(conditions.findings(machine)) == is_alert
+    conditions = Conditions({}, (), {"alarm db-1"} if is_holding else set(), {"db-1"}, 0)
+    observation = conditions.observe_machine(Rule("alarm", metric="swap"), "alarm db-1", machine)
+    assert isinstance(observation, Holds) == is_alert
 
 
 def test_machine_shows_a_warning_while_its_not_measured_alert_is_pending(

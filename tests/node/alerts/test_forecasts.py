@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from priomon_node.alerts.forecasts import Series, find_trend, forecast
+from priomon_node.alerts.evaluation.forecasts import Series, find_trend, forecast
 
 NOW = 1_800_000_000.0
 HOUR = 3600.0

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import math
 import time
+from hashlib import blake2b
 
 import pytest
 
@@ -13,22 +15,17 @@ from priomon_core.cluster.incidents import (
     MACHINES,
     Incident,
     Subject,
-    open_incidents,
 )
-from priomon_core.config import SECOND
-from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel_sender import BACKOFF_NS
-from priomon_node.alerts.message import make_test_part
 from priomon_node.alerts.silences import start_silence
 from priomon_node.machines import build_overview
 from priomon_node.settings.rules import read_rules
 from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
 from tests.support.alerting import FakeChannel, quiet_log
-from tests.support.alerting_site import NAMES, Site, raw_value
+from tests.support.alerting_site import NAMES, QUICK, Site, raw_value
 
 
 @pytest.fixture
@@ -231,27 +228,6 @@ def test_disk_alert_ends_when_its_machine_no_longer_measures_storage(site):
     assert (alert["state"], alert["reason"]) == ("resolved", "not_measured")
 
 
-@pytest.mark.verify
-def test_first_full_disk_uses_the_per_machine_incident_key_if_an_older_agent_is_present(site):
-    site.start("n3", release=THIS_RELEASE._replace(version="0.2.0"))
-    site.wait(15)
-    site.set_disks(films=96, photos=50)
-    site.wait(30)
-    site.set_disks(films=96, photos=99)
-    site.wait(30)
-    agent = site.agents["n0"]
-    assert [entry.key for entry in agent.node.stores.incidents.find("told ", agent.now_ns())] == [
-        "told disk_full n1"
-    ]
-    site.crash("n3")
-    site.start("n3")
-    site.wait(100)
-    assert site.titles == ["/films on n1 is 96% full", "/photos on n1 is 99% full"]
-    site.set_disks(films=50, photos=99)
-    site.wait(100)
-    assert site.titles[2:] == ["Resolved: /films on n1 is no longer full"]
-
-
 def test_sleeping_laptop_is_neither_reported_nor_counted(site):
     site.use_rules({"down": [{"nodes": "n2", "severity": "off"}], "away": {"for": "5s"}})
     site.run(site.leave("n2"))
@@ -293,20 +269,6 @@ def test_failed_channel_still_retries_after_a_restart(site):
     second.failing_senders = set()
     site.wait(30)
     assert site.titles == second.titles == [FULL]
-
-
-def test_agent_that_cannot_reach_one_channel_leaves_later_alerts_to_another_agent(site):
-    phone, chat = site.channels[0], FakeChannel("chat")
-    site.channels.append(chat)
-    site.restart_all()
-    site.set_memory(99, "n0")
-    site.wait(30)
-    chat.failing_senders = {phone.senders[0]}
-    for name in ("n1", "n2"):
-        site.set_memory(99, name)
-        site.wait(30)
-    assert phone.titles == [f"memory on {name} is 99% full" for name in NAMES]
-    assert chat.titles == [phone.titles[0], phone.titles[2]]
 
 
 def pause_channel(site, name, seconds):
@@ -376,21 +338,7 @@ def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site
     site.wait(10)
     set_channels(site, site.channels, audience)
     site.wait(20)
-    assert site.titles == [FULL, FULL]
-
-
-def test_restarts_do_not_keep_an_incident_without_any_channel_open(site):
-    report_and_clear_through_n0_only(site)
-    site.wait(5)
-    site.channels = []
-    site.restart_all()
-    skip_hours(site, 7 * 24 - 1)
-    site.restart_all()
-    site.wait(80)
-    agent = site.agents["n1"]
-    assert open_incidents(agent.node, agent.now_ns())
-    skip_hours(site, 1)
-    assert not open_incidents(agent.node, agent.now_ns())
+    assert [title.removeprefix("Reminder: ") for title in site.titles] == [FULL, FULL]
 
 
 def test_resolution_waits_for_the_only_agent_that_has_a_channel(site):
@@ -400,7 +348,7 @@ def test_resolution_waits_for_the_only_agent_that_has_a_channel(site):
     skip_hours(site, 7 * 24 - 1)
     site.start("n0")
     site.wait(130)
-    assert site.titles == [FULL, FREED]
+    assert site.titles == [FULL, FREED, "Missed: n0 is down"]
 
 
 def test_resolution_waits_for_a_channel_that_fails_for_days(site):
@@ -413,6 +361,7 @@ def test_resolution_waits_for_a_channel_that_fails_for_days(site):
         skip_hours(site, hours)
     phone.failing_senders = set()
     skip_hours(site, 1)
+    site.wait(60)
     assert site.titles == [FULL, FREED]
 
 
@@ -423,8 +372,8 @@ def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_la
     site.set_memory(85)
     site.wait(90)
     skip_hours(site, 8 * 24)
-    site.wait(20)
-    assert site.titles == ["memory on n1 is 85% full"]
+    site.wait(80)
+    assert {message["state"] for message in site.channels[0].messages} == {"firing"}
 
 
 @pytest.mark.parametrize("restart_after", [5, 30])
@@ -439,33 +388,6 @@ def test_slow_channel_gets_an_alert_once_although_the_sender_restarts(site, rest
     site.restart_all()
     site.wait(40)
     assert site.titles == slow.titles == [FULL]
-
-
-def test_notification_that_was_never_delivered_is_logged_as_lost(site):
-    site.channels[0].failing_senders = set(NAMES)
-    site.set_memory(99)
-    site.wait(30)
-    assert "message lost" not in site.log.getvalue()
-    site.set_memory(40)
-    site.wait(10)
-    assert "message lost" in site.log.getvalue()
-
-
-def test_successful_delivery_resets_the_retry_backoff(site):
-    (phone,) = site.channels
-    dispatcher = site.alerting["n0"].dispatcher
-    sender = dispatcher._senders[phone]
-    for task in site._tasks["n0"]:
-        task.cancel()
-    for works in (False, False, False, True, False):
-        phone.failing_senders = set() if works else {"n0"}
-        try:
-            site.run(sender.send([make_test_part("n0")]))
-        except ChannelError:
-            assert not works
-    assert not sender.start_retry()
-    site.wait(BACKOFF_NS[0] / SECOND + 1)
-    assert sender.start_retry()
 
 
 @pytest.mark.parametrize("mount", ["/srv", "/my disk: 100%20", "/tab\there", "/ é" * 100])
@@ -485,3 +407,87 @@ def test_disk_full_fires_and_resolves_while_the_storage_metric_is_disabled(site)
         agent.flush()
         site.wait(90)
     assert site.titles == ["/ on n3 is 99% full", "Resolved: / on n3 is no longer full"]
+
+
+def test_another_agent_sends_to_the_channel_that_the_first_one_cannot_reach(site):
+    phone, chat = site.channels[0], FakeChannel("chat")
+    site.channels.append(chat)
+    site.restart_all()
+    chat.failing_senders = {"n0", "n1"}
+    site.set_memory(99)
+    site.wait(45)
+    assert (phone.titles, chat.titles, chat.senders) == ([FULL], [FULL], ["n2"])
+
+
+def test_incidents_that_a_channel_has_missed_are_sent_as_one_summary(site):
+    (phone,) = site.channels
+    phone.failing_senders = set(NAMES)
+    for name in ("n0", "n1"):
+        site.set_memory(99, name)
+        site.wait(20)
+        site.set_memory(40, name)
+    site.wait(100)
+    phone.failing_senders = set()
+    site.wait(200)
+    assert site.titles == ["Missed: 2 alerts began and ended while notifications could not be sent"]
+    part = phone.last_alerts[1]
+    assert (part["state"], part["was_missed"]) == ("resolved", True)
+    assert part["text"].startswith(f"Missed: {FULL}. It began at ")
+
+
+def test_new_channel_gets_the_open_incidents_but_no_history(site):
+    site.set_memory(99, "n0")
+    site.set_memory(99)
+    site.wait(20)
+    site.set_memory(40, "n0")
+    site.wait(80)
+    set_channels(site, [chat := FakeChannel("chat")], CLUSTER)
+    site.wait(20)
+    assert chat.titles == [FULL]
+
+
+def test_incident_that_was_silenced_throughout_is_never_sent(site):
+    agent = site.agents["n0"]
+    start_silence(agent.node, "n1", 60, "", agent.now_ns())
+    site.set_memory(99)
+    site.wait(20)
+    site.set_memory(40)
+    site.wait(120)
+    assert site.titles == []
+
+
+@pytest.mark.parametrize(("rule", "count"), [({}, 2), ({"for": "40h"}, 1), ("off", 0)])
+def test_one_reminder_lists_all_incidents_that_are_still_due(site, rule, count):
+    site.use_rules(QUICK | {"reminder": rule})
+    site.set_memory(99)
+    site.wait(20)
+    site.set_disks(films=99)
+    site.set_memory(99)
+    site.wait(20)
+    for hours in (23, 2, 22, 3):
+        skip_hours(site, hours)
+    assert site.titles[2:] == count * ["Reminder: 2 alerts are still firing"]
+
+
+def test_incident_of_a_machines_own_rule_stays_open_while_that_machine_is_down(site):
+    rules = read_rules(raw_value({"memory_full": {"for": "5s", "above": "80"}}))
+    site.alerting["n2"].evaluator.set_local_rules(rules)
+    site.set_memory(85)
+    site.wait(20)
+    site.crash("n2")
+    site.wait(100)
+    assert site.titles == ["memory on n1 is 85% full", "n2 is down"]
+    site.agents["n0"].registry.remove("n2", site.agents["n0"].now_ns())
+    site.wait(100)
+    assert {part["rule"] for part in site.channels[0].last_alerts} == {"down", "memory_full"}
+
+
+def test_backlog_that_release_0_3_saved_is_delivered(site):
+    site.crash("n0")
+    text, *rest = site._saved["n0"]
+    fingerprint = blake2b(b"phone:phone", digest_size=8).hexdigest()
+    owed = {"owed": {fingerprint: {"memory_full n1": {"state": "resolved"}}}}
+    site._saved["n0"] = json.dumps(json.loads(text) | owed), *rest
+    site.start("n0")
+    site.wait(80)
+    assert site.titles == [FREED]

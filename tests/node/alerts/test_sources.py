@@ -5,13 +5,12 @@ import time
 import pytest
 
 from priomon_core.cluster.incidents import Incident, Subject
-from priomon_core.description import THIS_RELEASE
 from priomon_core.errors import SettingError
 from priomon_node.alerts import views
+from priomon_node.alerts.delivery.message import compose_message
 from priomon_node.alerts.delivery.providers.web import _labels
-from priomon_node.alerts.message import compose_message
+from priomon_node.alerts.evaluation.sources import Clear, Holds, Unknown
 from priomon_node.alerts.silences import Silence, start_silence
-from priomon_node.alerts.sources import Problem
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import read_rule
 from tests.support.alerting_site import NAMES, Site, raw_value
@@ -30,18 +29,17 @@ class FakeSource:
     def __init__(self, states):
         self.states = states
 
-    def problems(self, context):
-        for subject, state in self.states.items():
-            if state in ("warning", "critical"):
-                yield Problem(RULE, subject, Statement(subject.name, "is broken"), state)
+    def candidates(self, view):
+        return [Incident(RULE, subject) for subject in self.states]
 
-    def end_reason(self, incident, context):
-        if incident.subject not in self.states:
-            return Reason.DELETED
-        return Reason.RECOVERED if self.states[incident.subject] == "ok" else None
-
-    def describe_resolution(self, incident, reason):
-        return Statement(incident.subject.name, f"is {reason}")
+    def observe(self, incident, view):
+        name, state = incident.subject.name, self.states.get(incident.subject, "deleted")
+        if state in ("warning", "critical"):
+            return Holds(Statement(name, "is broken"), state)
+        if state is None:
+            return Unknown("no data")
+        reason = Reason.RECOVERED if state == "ok" else Reason.DELETED
+        return Clear(reason, Statement(name, f"is {reason}"))
 
     def subjects(self):
         return self.states
@@ -58,7 +56,7 @@ class SourceSite(Site):
 
     def extend(self, name, alerting):
         self.sources[name] = FakeSource(self.own_states.get(name, self.states))
-        alerting.evaluator.sources.add(self.sources[name])
+        alerting.evaluator.add_source(self.sources[name])
         return ()
 
     def isolate(self, name):
@@ -129,7 +127,7 @@ def test_rising_severity_is_sent_again_but_falling_severity_is_not(site):
     assert [message["severity"] for message in site.channels[0].messages] == ["warning", "critical"]
 
 
-def test_isolated_agent_does_not_report_its_own_view(site):
+def test_briefly_isolated_agent_does_not_report_its_own_view(site):
     site.isolate("n2")
     site.sources["n2"].states = {JOB: "critical"}
     site.wait(40)
@@ -154,7 +152,7 @@ def test_new_agent_does_not_resolve_an_alert_whose_subject_it_has_not_received_y
     site.own_states["n3"] = {}
     site.start("n3")
     site.wait(20)
-    assert site.alerting["n3"].evaluator.incident_states()[Incident(RULE, JOB).key] is None
+    assert site.alerting["n3"].evaluator.verdicts[Incident(RULE, JOB).key] is None
     del site.states[JOB]
     site.wait(75)
     assert site.titles == [BROKEN, "Resolved: job is deleted"]
@@ -168,14 +166,6 @@ def test_alert_about_a_component_stays_open_while_its_machine_is_dead(site):
     site.states[ARRAY] = "ok"
     site.wait(5)
     assert site.alerting["n0"].evaluator.alerts[Incident(RULE, ARRAY).key].state == "firing"
-
-
-def test_component_keeps_its_own_incident_in_a_cluster_with_older_agents(site):
-    site.start("n3", release=THIS_RELEASE._replace(version="0.2.0"))
-    site.set_disks(srv=99)
-    site.states[ARRAY] = "critical"
-    site.wait(20)
-    assert set(site.alerting["n0"].evaluator.alerts) == {"disk_full n1", f"{RULE}:array:md0 n1"}
 
 
 def test_rule_can_be_switched_off_for_some_subjects(site):
@@ -209,17 +199,8 @@ def test_failing_source_leaves_other_alerts_working(site):
     site.wait(15)
     assert site.titles == ["memory on n1 is 99% full"]
     assert set(failures) == {"alerts of FakeSource"}
-
-
-def test_resolution_is_sent_even_if_its_source_fails_to_describe_it(site):
-    for name in NAMES:
-        site.agents[name].on_error = lambda part, error: None
-        site.sources[name].describe_resolution = lambda incident, reason: 1 / 0
-    site.states[JOB] = "critical"
-    site.wait(8)
-    site.states[JOB] = "ok"
-    site.wait(75)
-    assert site.titles[1].startswith("Resolved: job ")
+    texts = [notice["text"] for notice in site.alerting["n0"].evaluator.notices()]
+    assert f"Some alerts cannot be evaluated ({RULE}); see the log." in texts
 
 
 def test_rule_for_cluster_subjects_refuses_nodes():

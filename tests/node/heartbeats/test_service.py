@@ -43,7 +43,7 @@ class HeartbeatSite(Site):
         service = self.services[name] = HeartbeatService(
             agent, lambda: self.keyrings[name], lambda: not evaluator.outages.lacks_majority
         )
-        evaluator.sources.add(HeartbeatAlerts(service, agent.node.stores.replicator.catch_up))
+        evaluator.add_source(HeartbeatAlerts(service, agent.node.stores.replicator.catch_up))
         exchange = self.exchanges[name] = OutputExchange(
             service, agent, lambda: self.keyrings[name], self.peer_client
         )
@@ -218,7 +218,7 @@ def test_unreadable_heartbeat_definition_does_not_count_as_removed(site):
     site.wait(8)
     site.keyrings["n1"] = Keyring((NEW_KEY,))
     site.wait(2)
-    states = site.alerting["n1"].evaluator.incident_states()
+    states = site.alerting["n1"].evaluator.verdicts
     assert states["heartbeat_failed:heartbeat:job"] is None
 
 

@@ -1,48 +1,7 @@
-"""Decides which node sends which notification, by comparing what is true now with what was sent.
+"""The notifier of releases before 0.4.0, for programs that use it.
 
-Every node *evaluates* each incident: it fires, it does not, or the node cannot tell. If the result
-differs from the incident's record (incidents.py), one node has to send a notification, and another
-one if that fails. No step depends on a node having seen the change happen.
-
-1. *Rank.* The node that sent the last notification comes first, because its channels work. The
-   others follow by the distance of their keys from a hash of the rule. The first acts at once, the
-   second after one `RANK_STEP_NS`, the next two after two steps, the next four after three steps,
-   and so on. A node waits longer if it may be cut off, or if one of its channels is failing.
-2. *Lease.* The node takes a lease on the rule, which expires within seconds unless it is renewed.
-   All others wait. If two nodes take the lease at once, the newer entry wins, and after
-   `SETTLE_TIME_NS` both know the winner.
-3. *Send.* The node records that it is sending, sends, and records the result. If sending fails, it
-   releases the lease, and if it dies, the lease expires. Either way the next node takes over. While
-   the sender is alive, other nodes do not send these notifications, even if they missed its lease.
-
-So a notification is sent twice only if its sender dies or is cut off after sending and before
-another node has the record, or if a channel delivers it without confirming that. Before a node
-reports that nodes are down or back, or reports on a subject of the whole cluster, a majority must
-confirm that it is not cut off itself (outages.py).
-
-*Resolutions.* A resolution is sent after the condition has been clear for `RESOLVE_DELAY_NS`. The
-delay doubles each time the incident comes back, which limits flapping. Before it checks for a
-majority, the sender announces the resolution to the cluster. If the sender then disappears and the
-incident fires again, the others know that users may have received a resolution, and notify them
-again.
-
-*Owners.* The node that sent a notification owns the incident and sends its resolution. This keeps
-nodes with different rules from contradicting each other. If the owner disappears, as in every
-restart, a node that still sees the condition adopts the incident. If none does within a grace
-period, any node may resolve it. If no node has a channel for the audience any more, the resolution
-is never sent. Once it is long overdue, a node closes the record without a notification.
-
-*Batching.* All changes of one rule go out in one message, so a failed switch causes one list
-instead of twenty messages. A node holds no lease while it collects resolutions for a batch, because
-the lease would keep other nodes from reporting new incidents.
-
-*Reminders.* A node that is down is reported again once a day, and once more if only its agent had
-stopped and now the whole machine is unreachable. A disk, a check or a similar subject is also
-reported again when its severity rises.
-
-There is no elected leader, because consensus needs fixed members and stored votes. Nor does each
-rank simply wait a fixed time, as in Alertmanager: a message that takes longer than that would be
-sent twice.
+PrioMon itself uses cluster/recorder.py and cluster/outbox.py. In this older model, one record per
+incident says what was sent, and the node that sent a notification owns the incident.
 """
 
 from __future__ import annotations
@@ -52,21 +11,18 @@ from collections.abc import Collection, Container, Mapping, Sequence
 from hashlib import blake2b
 from typing import NamedTuple
 
-from priomon_core.cluster.incidents import (
-    CUT_OFF,
-    DOWN,
-    MACHINES,
+from priomon_core.cluster import outages
+from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINES, Incident, live_keys, rule_of
+from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
+from priomon_core.cluster.outages import MAX_PINGED
+from priomon_core.compat.notification_log import (
     AlertDetails,
-    Incident,
     NotificationLog,
     RecordState,
-    live_keys,
+    open_incidents,
     parse_record,
     record_age,
-    rule_of,
 )
-from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
-from priomon_core.cluster.outages import MAX_PINGED, Outages
 from priomon_core.config import SECOND
 from priomon_core.identity import KEY_BYTES
 from priomon_core.node import GossipNode
@@ -120,6 +76,14 @@ MAX_OVERDUE_NS = 3600 * SECOND
 MACHINE_CHANNEL_WAIT_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND
 
 
+class Outages(outages.Outages):
+    """Finds the machines that are down, including those with a record in the notification log."""
+
+    def evaluate(self, now: int, firing: Collection[str] = ()) -> dict[str, bool | None]:
+        """Return whether each incident "down NAME" and "cut-off" fires, or None if undecided."""
+        return super().evaluate(now, [*firing, *open_incidents(self._node, now)])
+
+
 class Difference(NamedTuple):
     """A difference between an incident's state and what was reported, which needs a notification.
 
@@ -152,7 +116,7 @@ class RuleState:
 
 
 class Notifier:
-    """Decides which notifications `node` has to send to an `audience` (see incidents.py).
+    """Decides which notifications `node` has to send to an `audience`.
 
     Call `due_changes` and `adopt` about once a second, also while a message is being sent.
     """

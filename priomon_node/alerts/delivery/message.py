@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from urllib.parse import urlencode
 
-from priomon_core.cluster.incidents import CUT_OFF, DOWN, AlertDetails, Incident, Subject
-from priomon_core.config import SECOND
+from priomon_core.cluster.incidents import CUT_OFF, DOWN, Incident, Subject
+from priomon_core.cluster.outbox import Notification
+from priomon_core.cluster.receipts import Kind
 from priomon_core.formatting import format_duration
 from priomon_node.alerts import wording
 from priomon_node.alerts.delivery.channel import Message, Part
-from priomon_node.alerts.lifecycle import Alert
 from priomon_node.alerts.notices import subject_json
-from priomon_node.alerts.wording import Reason, Statement
+from priomon_node.alerts.wording import Reason
 from priomon_node.settings.rules import Rule, severity_rank
 
 MAX_LINES = 20  # the most alerts that the text of a message lists
@@ -26,6 +26,12 @@ GROUP_TITLES: Mapping[str, str] = {
     Reason.STOPPED: "{count} machines were stopped and have not come back",
     Reason.RECOVERED: "Resolved: {count} machines are back",
     Reason.REMOVED: "Resolved: {count} machines were removed from the cluster",
+}
+PREFIXES = {
+    Kind.FIRING: "",
+    Kind.RESOLVED: "Resolved: ",
+    Kind.MISSED: "Missed: ",
+    Kind.REMINDER: "Reminder: ",
 }
 
 
@@ -73,6 +79,10 @@ def _title(parts: Sequence[Part]) -> str:
     title = worst.get("title") or worst["text"]
     if count == 1:
         return title
+    if worst.get("was_missed"):
+        return f"Missed: {count} alerts began and ended while notifications could not be sent"
+    if worst.get("is_reminder"):
+        return f"Reminder: {count} alerts are still firing"
     if all(part["rule"] == DOWN and part["state"] == worst["state"] for part in parts):
         reason = worst.get("reason", "")
         if reason in GROUP_TITLES and all(part.get("reason") == reason for part in parts):
@@ -97,86 +107,55 @@ def make_test_part(sender: str) -> Part:
     }
 
 
-def describe_incident(
-    incident: str,
-    firing: bool,
-    alerts: Mapping[str, Alert],
-    now: int,
-    first_sent: AlertDetails | None = None,
-    removed: Container[str] = (),
-    resolution: tuple[Reason, Statement] | None = None,
-    is_reminder: bool = False,
-) -> Part:
-    """Return the message part for an incident at `now` (ns). `alerts` need not contain it.
-
-    `first_sent` has the severity and start time of the first notification, which later ones repeat.
-    `resolution` explains why the incident ended. Without it, the incident counts as recovered,
-    unless its machine is in `removed`.
-    """
+def describe(item: Notification, unix_now: float) -> Part:
+    """Return the part of a message for one notification."""
+    kind, incident, episode, receipt = item
     rule, subject = Incident.parse(incident)
-    alert = alerts.get(incident)
-    unix_now = time.time()
-    node = subject.node
-    severity = "warning"
-    began = unix_now
-    if alert is not None:
-        node = alert.node
-        severity = alert.rule.severity
-        began -= (now - alert.observed_since) / SECOND
-    if first_sent is not None:
-        # Receivers identify an alert by its severity too, so only an escalation may change it.
-        may_escalate = firing and alert is not None
-        if not may_escalate or severity_rank(first_sent.severity) > severity_rank(severity):
-            severity = first_sent.severity
-        began = first_sent.since
-        node = subject.node or first_sent.node or node
-
-    if firing:
-        prefix = "Reminder: " if is_reminder else ""
-        if alert is None:
-            reason = Reason.CONDITION
-            title = f"The alert {rule} is firing on {node or subject.name}"
-            text = f"{title}."
-        else:
-            reason = alert.reason
-            title = alert.title
-            text = alert.text
-        text += f" Since {_format_time(began, unix_now)}."
+    # Receivers identify an alert by its severity too, so a resolution repeats what they were told.
+    told = receipt if kind == Kind.RESOLVED else episode
+    since = told.since or episode.since or int(unix_now)
+    if episode.is_firing:
+        title = episode.problem or f"The alert {rule} is firing on {subject.node or subject.name}"
+        sentences = [episode.details, f"Since {_format_time(since, unix_now)}."]
     else:
-        prefix = "Resolved: "
-        if resolution is None:
-            reason = Reason.REMOVED if node in removed else Reason.RECOVERED
-            resolution = reason, wording.describe_resolution(Rule(rule), subject, reason)
-        reason, statement = resolution
-        if alert is not None:
-            ended = unix_now - (now - alert.ended_at) / SECOND
-            is_outage = rule in (DOWN, CUT_OFF) and reason == Reason.RECOVERED
-            statement = _add_duration(statement, format_duration(ended - began), is_outage)
-        elif first_sent is not None:
-            statement = statement.with_detail(
-                f"The alert began at {_format_time(began, unix_now)}."
-            )
-        machine = node if node or subject.is_cluster_wide else "a machine"
-        title = statement.title(machine)
-        text = statement.text(machine)
-    return {
+        title, sentences = _describe_end(item, since, unix_now)
+    title = PREFIXES[kind] + title
+    default_reason = Reason.CONDITION if episode.is_firing else Reason.RECOVERED
+    part: Part = {
         "rule": rule,
-        "node": node,
-        # Derive the subject from the incident key, so that every agent sends the same one.
-        "subject": subject_json(subject._replace(node=node)),
-        "severity": severity,
-        "state": "firing" if firing else "resolved",
-        "reason": reason.value,
-        "title": prefix + title,
-        "text": prefix + text,
-        "since_unix_seconds": began,
+        "node": subject.node,
+        "subject": subject_json(subject),
+        "severity": told.severity or episode.severity or "warning",
+        "state": "firing" if episode.is_firing else "resolved",
+        "reason": episode.reason or default_reason.value,
+        "title": title,
+        "text": " ".join(filter(None, (f"{title}.", *sentences))),
+        "since_unix_seconds": float(since),
     }
+    if kind == Kind.REMINDER:
+        part["is_reminder"] = True
+    if kind == Kind.MISSED:
+        part["was_missed"] = True
+    if episode.is_own_view:
+        part["is_own_view"] = True
+    return part
 
 
-def _add_duration(statement: Statement, duration: str, is_outage: bool) -> Statement:
-    if is_outage:
-        return statement._replace(predicate=f"{statement.predicate} after {duration}")
-    return statement.with_detail(f"The alert lasted {duration}.")
+def _describe_end(item: Notification, since: int, unix_now: float) -> tuple[str, list[str]]:
+    """Return the title and the further sentences for an incident that has ended."""
+    kind, incident, episode, _ = item
+    rule, subject = Incident.parse(incident)
+    generic = wording.describe_resolution(Rule(rule), subject, Reason.RECOVERED)
+    title = episode.title or generic.title(subject.node)
+    if not episode.ended:
+        return title, [episode.details]
+    duration = format_duration(max(0, episode.ended - since))
+    if kind == Kind.MISSED and episode.problem:
+        period = f"It began at {_format_time(since, unix_now)} and lasted {duration}."
+        return episode.problem, [period, f"Resolved: {title}.", episode.details]
+    if rule in (DOWN, CUT_OFF) and episode.reason == Reason.RECOVERED:
+        return f"{title} after {duration}", [episode.details]
+    return title, [episode.details, f"The alert lasted {duration}."]
 
 
 def _format_time(at: float, now: float) -> str:

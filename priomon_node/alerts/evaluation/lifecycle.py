@@ -3,7 +3,7 @@
     inactive -> pending     when the condition holds
     pending  -> firing      when it has held for the rule's wait time
     firing   -> resolved    when it no longer holds
-    resolved -> inactive    after an hour, once its resolution has been sent
+    resolved -> inactive    after an hour, once its episode has ended
 
 An inactive alert takes no memory. While a condition cannot be evaluated, because the machine is
 down or this agent is restarting, a firing alert keeps firing. A pending alert survives a gap of
@@ -18,14 +18,46 @@ from typing import Any, Literal, NamedTuple, get_args
 
 from priomon_core.cluster.incidents import Subject
 from priomon_core.config import SECOND
-from priomon_node.alerts.conditions import Finding
-from priomon_node.alerts.wording import Reason
+from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import SEVERITY_RANKS, Rule
 
 MAX_GAP_NS = 180 * SECOND  # long enough for a reboot
 KEEP_RESOLVED_NS = 3600 * SECOND
 
 AlertState = Literal["pending", "firing", "resolved"]
+
+
+class Finding(NamedTuple):
+    """A rule's condition that currently holds for a machine or another subject."""
+
+    rule: Rule
+    node: str  # empty for a subject of the cluster
+    since: int  # when the condition began, as far as the data shows (ns)
+    text: str
+    summary: str = ""  # see `Statement.summary`
+    reason: Reason = Reason.CONDITION
+    part: Subject | None = None  # the subject, or None for a whole machine
+    is_check: bool = False  # whether the metric is a health check
+    title: str = ""  # see `Statement.title`
+    not_before: int | None = None  # the alert stays pending at least until this time (ns)
+
+    @property
+    def subject(self) -> Subject:
+        """The machine or other subject that the finding is about."""
+        return self.part or Subject(self.node)
+
+    @classmethod
+    def from_statement(
+        cls,
+        rule: Rule,
+        node: str,
+        since: int,
+        statement: Statement,
+        reason: Reason = Reason.CONDITION,
+    ) -> Finding:
+        """Return a finding whose text is the statement followed by the rule's advice."""
+        text = f"{statement.text(node)} {rule.advice}".rstrip()
+        return cls(rule, node, since, text, statement.summary, reason, title=statement.title(node))
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +103,7 @@ class Alert:
     def has_waited(self) -> bool:
         """Whether this agent has itself observed the condition for the rule's full wait time.
 
-        Only then may the agent send a notification. An alert can be firing while this is False, if
+        Only then may the agent open an episode. An alert can be firing while this is False, if
         it fired before a gap in observation or if another agent has reported it.
         """
         if self.not_before is not None and self.last_held < self.not_before:
@@ -89,8 +121,8 @@ def advance_alerts(
     """Return the alerts at `now` (ns), by incident.
 
     `findings` has the conditions that hold. `end_reasons` says why the other incidents have ended;
-    None or a missing key means that their state is unknown. `reported` has the incidents that
-    users were notified of.
+    None or a missing key means that their state is unknown. `reported` has the incidents whose
+    episodes are open.
     """
     alerts = {
         incident: _alert_for(finding, previous.get(incident), incident in reported, now)

@@ -1,0 +1,49 @@
+"""Reads the notification records of releases before 0.4.0 as receipts.
+
+Those releases kept one record per incident for all channels of a scope, under the key
+"SCOPEtold INCIDENT" or "SCOPEtold:INCIDENT". Its text is "STATE TIMES SEVERITY SINCE NODE". An
+open record stands in for the receipts of these channels, so an upgrade repeats no notification and
+loses no resolution. Older agents in the cluster go on writing such records, and read no receipts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container
+
+from priomon_core.cluster.incidents import CLUSTER, CUT_OFF, MACHINES
+from priomon_core.cluster.receipts import Receipt
+from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.store import Change
+from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
+
+_SENT_STATES = ("firing", "handed-on")
+
+
+def read_record(key: str, entry: Entry | None) -> tuple[str, str, Receipt | None]:
+    """Return a record's scope, incident and receipt. The incident is "" for any other entry."""
+    scope = CLUSTER if key.startswith(CLUSTER) else MACHINES
+    name = key.removeprefix(scope)
+    if not name.startswith(("told ", "told:")):
+        return scope, "", None
+    incident = name[len("told ") :]
+    text = "over" if entry is None else entry.text
+    state, _, severity, since = [*text.split(" "), "", "", ""][:4]
+    if state == "over" or incident == CUT_OFF:  # that incident named no machine
+        return scope, incident, None
+    if state not in _SENT_STATES:
+        severity = ""  # it may not have arrived, so the channel is owed it again
+    return scope, incident, Receipt(1, severity, int(since) if since.isdecimal() else 0)
+
+
+def expire_records(store: IncidentStore, firing: Container[str], now: int) -> None:
+    """Let the open records of resolved incidents expire. Call this only if no older agent is left.
+
+    They expire before the episodes and receipts that replace them.
+    """
+    changes = [
+        Change(entry.key, entry.text, MAX_INCIDENT_DOWNTIME_SECONDS // 2)
+        for scope in (CLUSTER, MACHINES)
+        for entry in store.find(f"{scope}told", now)
+        if entry.life == FOREVER and read_record(entry.key, entry)[1] not in firing
+    ]
+    store.write(changes, now)

@@ -1,0 +1,56 @@
+"""Receipts: what each channel was last told about an incident.
+
+A channel is *owed* a message while its receipt differs from the incident's episode. The latest
+receipt wins, because the latest message is the one that the channel's readers believe.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import NamedTuple
+
+from priomon_core.cluster.episodes import Episode, severity_rank
+
+
+class Receipt(NamedTuple):
+    """The phase, severity and start time (Unix seconds) of the episode that a channel was sent."""
+
+    phase: int = 0
+    severity: str = ""
+    since: int = 0
+
+    @property
+    def is_firing(self) -> bool:
+        """Whether the channel believes that the incident is firing."""
+        return self.phase % 2 == 1
+
+    def to_text(self) -> str:
+        """Return the text of the receipt's entry."""
+        return f"{self.phase} {self.severity} {self.since}"
+
+    @classmethod
+    def from_text(cls, text: str) -> Receipt | None:
+        """Parse the result of `to_text`, or return None. Later releases may append fields."""
+        phase, severity, since = [*text.split(" "), "", ""][:3]
+        if not phase.isdecimal() or not since.isdecimal():
+            return None
+        return cls(int(phase), severity, int(since))
+
+
+class Kind(Enum):
+    """The kinds of notification."""
+
+    FIRING = auto()  # the incident has begun, or has become more severe
+    RESOLVED = auto()
+    MISSED = auto()  # it began and ended before the channel could be told
+    REMINDER = auto()  # it is still firing
+
+
+def owed(episode: Episode, receipt: Receipt) -> Kind | None:
+    """Return the kind of notification that a channel with this receipt is owed, if any."""
+    if episode.is_firing:
+        is_worse = severity_rank(episode.severity) > severity_rank(receipt.severity)
+        return Kind.FIRING if receipt.phase != episode.phase or is_worse else None
+    if receipt.is_firing:
+        return Kind.RESOLVED
+    return Kind.MISSED if episode.is_due and receipt.phase < episode.phase else None

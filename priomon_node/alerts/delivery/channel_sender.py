@@ -1,0 +1,112 @@
+"""Sends the messages that one notification channel is owed, and keeps its last result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from priomon_core.cluster.outbox import Outbox
+from priomon_core.config import SECOND
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.delivery.channel import Message, Part, Transport
+from priomon_node.logs import Log
+from priomon_node.settings.channels import Channel
+
+MAX_RETRY_AFTER_NS = 24 * 3600 * SECOND  # the longest pause that a server can ask for
+
+
+class SendResult(NamedTuple):
+    """The outcome of a channel's most recent message."""
+
+    arrived: bool
+    answer: str  # the server's response, or the reason for the failure
+    at: int  # ns
+
+
+class ChannelSender:
+    """One channel on this agent. `outbox` decides what it sends, and when.
+
+    `compose` builds a message from one part per alert. `clock` returns the time in ns.
+    """
+
+    def __init__(
+        self,
+        channel: Channel,
+        outbox: Outbox,
+        transport: Transport,
+        compose: Callable[[Sequence[Part]], Message],
+        log: Log,
+        clock: Callable[[], int],
+    ) -> None:
+        self.channel = channel
+        self.outbox = outbox
+        self.result: SendResult | None = None
+        self._transport = transport
+        self._compose = compose
+        self._log = log
+        self._clock = clock
+        self._paused_until = 0  # from the server's Retry-After header
+        self._is_unreachable = False
+
+    async def send(
+        self,
+        parts: Sequence[Part],
+        is_current: Callable[[], bool] = lambda: True,
+        is_repeat: bool = False,
+    ) -> None:
+        """Send a notification and record the result. Raises `ChannelError`.
+
+        Sending is aborted if `is_current` returns False. `is_repeat` marks a periodic resend, whose
+        success is not logged.
+        """
+        message = self._compose(parts)
+        if self._clock() < self._paused_until:
+            raise ChannelError("the server asked for a pause")
+        try:
+            answer = await self._transport.send(self.channel, message, is_current)
+        except ChannelError as error:
+            if not error.is_outdated:
+                self._record_failure(error)
+            raise
+        self.result = SendResult(True, answer, self._clock())
+        self._is_unreachable = False
+        self.outbox.clear_failures()
+        if not is_repeat:
+            # Users filter logs by this event name, so it cannot change.
+            self._log.info("people were told", channel=self.channel, title=message["title"])
+
+    def _record_failure(self, error: ChannelError) -> None:
+        now = self._clock()
+        is_new_error = self.result is None or self.result.answer != str(error)
+        pause = min(round(error.seconds * SECOND), MAX_RETRY_AFTER_NS)
+        self.result = SendResult(False, str(error), now)
+        self._is_unreachable = error.is_silent
+        self._paused_until = now + pause
+        self.outbox.back_off(now, pause)
+        if is_new_error:
+            advice = "test it with `priomon alerts test`"
+            self._log.warning("channel fails", channel=self.channel, reason=error, advice=advice)
+
+    def start_probe(self) -> bool:
+        """Return whether to call `probe` now, because the server was unreachable a while ago."""
+        if not self._is_unreachable or not self.outbox.is_idle(self._clock()):
+            return False
+        self._is_unreachable = False  # until the probe has failed, so that no two overlap
+        return True
+
+    async def probe(self) -> None:
+        """Test an unreachable server again, and clear the channel's failure if it is back."""
+        failure = self.result
+        is_reachable = await self._transport.is_reachable(self.channel)
+        if self.result is not failure:
+            return  # a message was sent meanwhile
+        if is_reachable:
+            self.result = None
+            self.outbox.clear_failures()
+        else:
+            self._is_unreachable = True
+            self.outbox.back_off(self._clock())
+
+    def log_lost(self, parts: Sequence[Part]) -> None:
+        """Log that a notification will never be sent through this channel."""
+        self._log.error("message lost", channel=self.channel, title=self._compose(parts)["title"])

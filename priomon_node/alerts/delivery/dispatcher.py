@@ -1,0 +1,217 @@
+"""Sends each of this agent's channels the notifications that it is owed.
+
+A channel has one of two scopes: it is shared by the cluster, or comes from this machine's setting
+`notify`. Machines' own channels of the same kind share their receipts, so a cluster in which every
+machine can send e-mail sends each alert once.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from hashlib import blake2b
+
+from priomon_core.cluster.incidents import CLUSTER, MACHINES
+from priomon_core.cluster.outbox import Notification, Outbox, Reminders
+from priomon_core.cluster.receipts import Kind
+from priomon_core.config import SECOND
+from priomon_node.agent import Agent
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.delivery.channel import Message, Part, SubprocessTransport, Transport
+from priomon_node.alerts.delivery.channel_sender import ChannelSender
+from priomon_node.alerts.delivery.message import compose_message, describe, make_test_part
+from priomon_node.alerts.delivery.policy import SendPolicy
+from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_node.concurrency import sleep_until_tick
+from priomon_node.logs import Log
+from priomon_node.machines import Json
+from priomon_node.settings.channels import Channel
+from priomon_node.settings.rules import REMINDER
+
+TICK_SECONDS = 1.0
+# These channels consider an alert resolved unless it is repeated.
+REPEATING_CHANNELS = ("alertmanager",)
+REPEAT_INTERVAL_NS = 60 * SECOND
+
+
+class Dispatcher:
+    """The sender of notifications for the episodes that `evaluator` follows.
+
+    `channels` are this machine's own channels. `page_url` returns the address of its web page.
+    """
+
+    def __init__(
+        self,
+        agent: Agent,
+        evaluator: AlertEvaluator,
+        channels: Sequence[Channel],
+        log: Log,
+        page_url: Callable[[], str],
+        transport: Transport | None = None,
+    ) -> None:
+        self.senders: dict[Channel, ChannelSender] = {}
+        self._agent = agent
+        self._evaluator = evaluator
+        self._log = log
+        self._page_url = page_url
+        self._transport = transport or SubprocessTransport()
+        self._channels: dict[str, Sequence[Channel]] = {MACHINES: (), CLUSTER: ()}  # by scope
+        self.set_channels(channels)
+        evaluator.problem_sources.append(self._describe_failures)
+
+    @property
+    def channels(self) -> list[Channel]:
+        """All channels, starting with this machine's own."""
+        return list(self.senders)
+
+    def set_channels(self, channels: Sequence[Channel], audience: str = MACHINES) -> None:
+        """Replace this machine's or the cluster's channels, as the scope `audience` selects.
+
+        A channel that is configured in both places counts as the cluster's.
+        """
+        self._channels[audience] = channels
+        unused, self.senders = self.senders, {}
+        kinds: Counter[str] = Counter()
+        for channel in dict.fromkeys([*self._channels[MACHINES], *self._channels[CLUSTER]]):
+            scope, name = CLUSTER, _short_hash(f"{channel.name}:{channel.target}")
+            if channel not in self._channels[CLUSTER]:
+                kinds[channel.name] += 1
+                scope, name = MACHINES, _short_hash(f"{channel.name} {kinds[channel.name]}")
+            if channel in unused and unused[channel].outbox.channel == name:
+                self.senders[channel] = unused.pop(channel)
+            else:
+                self.senders[channel] = self._create_sender(channel, name, scope)
+        for channel, sender in unused.items():
+            owed = sender.outbox.owed(self._agent.now_ns())
+            if owed and sender.outbox.failures and channel not in self.senders:
+                sender.log_lost(self._describe(owed))
+            sender.outbox.close()
+
+    def _create_sender(self, channel: Channel, name: str, scope: str) -> ChannelSender:
+        agent, evaluator = self._agent, self._evaluator
+        outbox = Outbox(agent.node, evaluator.ledger, evaluator.freshness, name, scope)
+        return ChannelSender(
+            channel, outbox, self._transport, self._compose, self._log, agent.now_ns
+        )
+
+    async def run(self) -> None:
+        """Check every second for notifications to send."""
+        async with asyncio.TaskGroup() as tasks:
+            while True:
+                await sleep_until_tick(TICK_SECONDS)
+                if not self.senders or self._agent.last_round is None:
+                    continue
+                policy = SendPolicy(self._agent, self._evaluator)
+                for sender in self.senders.values():
+                    self._dispatch(sender, policy, tasks)
+                if self._agent.node.outbox:  # a lease
+                    self._agent.flush()
+
+    def _dispatch(
+        self, sender: ChannelSender, policy: SendPolicy, tasks: asyncio.TaskGroup
+    ) -> None:
+        """Start the message or the probe that is due for one channel, if any."""
+        reminders = self._reminders(sender.channel)
+        may_send = policy.allows_repeat if _is_repeating(sender.channel) else policy.allows
+        if items := sender.outbox.poll(may_send, reminders, self._agent.now_ns()):
+            tasks.create_task(self._send(sender, items, reminders))
+        elif sender.start_probe():
+            tasks.create_task(sender.probe())
+
+    def _reminders(self, channel: Channel) -> Reminders | None:
+        """Return how often a channel is reminded of open incidents, or None for never."""
+        if _is_repeating(channel):
+            return Reminders(REPEAT_INTERVAL_NS, is_keep_alive=True)
+        # After a power cut, the machine that saved a removal or a silence may be the last to come
+        # back. Reminders are not urgent, so they wait for it.
+        if self._agent.registry.others_may_be_booting(self._agent.now_ns()):
+            return None
+        rule = self._evaluator.rulebook.built_in(REMINDER)
+        return None if rule is None else Reminders(round(rule.wait * SECOND))
+
+    async def _send(
+        self, sender: ChannelSender, items: Sequence[Notification], reminders: Reminders | None
+    ) -> None:
+        """Send one message, and record its outcome."""
+        agent, evaluator = self._agent, self._evaluator
+
+        def is_current() -> bool:
+            evaluator.ledger.refresh(agent.now_ns())
+            return not evaluator.freshness.is_resuming(agent.now_ns()) and all(
+                evaluator.ledger.episode(item.incident).phase == item.episode.phase
+                for item in items
+            )
+
+        is_repeat = items[0].kind == Kind.REMINDER and _is_repeating(sender.channel)
+        await evaluator.query_disks()
+        if is_repeat:  # worded like the first notification
+            parts = self._describe([item._replace(kind=Kind.FIRING) for item in items])
+        else:
+            parts = self._describe(items)
+        try:
+            await sender.send(parts, is_current, is_repeat)
+        except ChannelError:
+            sender.outbox.abandon(agent.now_ns())
+        else:
+            sender.outbox.delivered(items, reminders, agent.now_ns())
+        # If this agent died before its peers had the receipts, they would send the message again.
+        agent.flush()
+
+    def _describe(self, items: Sequence[Notification]) -> list[Part]:
+        """Return the parts of a message. An alert that this agent sees has its current values."""
+        evaluator = self._evaluator
+        parts = []
+        for item in items:
+            alert = evaluator.alerts.get(item.incident)
+            if alert is not None and item.episode.is_firing and evaluator.holds(item.incident):
+                details = evaluator.details(alert)
+                episode = item.episode._replace(problem=alert.title, details=details)
+                item = item._replace(episode=episode._replace(reason=alert.reason.value))
+            parts.append(describe(item, time.time()))
+        return parts
+
+    def _describe_failures(self) -> Iterator[str]:
+        for channel, sender in self.senders.items():
+            if sender.result is not None and not sender.result.arrived:
+                yield f"Notifications through {channel} are failing: {sender.result.answer}."
+
+    def status(self, channels: Sequence[Channel]) -> list[Json]:
+        """Return the result of each channel's last message as {channel, arrived, answer, seconds}.
+
+        `arrived`, `answer` and `seconds` are None if the channel has not been used.
+        """
+        now = self._agent.now_ns()
+        statuses = []
+        for channel in channels:
+            status: Json = {
+                "channel": str(channel),
+                "arrived": None,
+                "answer": None,
+                "seconds": None,
+            }
+            if result := self.senders[channel].result:
+                age = (now - result.at) / SECOND
+                status.update(arrived=result.arrived, answer=result.answer, seconds=age)
+            statuses.append(status)
+        return statuses
+
+    async def send_test(self, channels: Sequence[Channel]) -> None:
+        """Send a test message through the given channels. `status` returns the results."""
+        parts = [make_test_part(self._agent.identity.name)]
+        attempts = [self.senders[channel].send(parts) for channel in channels]
+        await asyncio.gather(*attempts, return_exceptions=True)
+
+    def _compose(self, parts: Sequence[Part]) -> Message:
+        agent = self._agent
+        return compose_message(parts, agent.cluster, agent.identity.name, self._page_url())
+
+
+def _is_repeating(channel: Channel) -> bool:
+    return channel.name in REPEATING_CHANNELS
+
+
+def _short_hash(text: str) -> str:
+    """Return a name for a channel's receipts that does not reveal its address."""
+    return blake2b(text.encode(errors="backslashreplace"), digest_size=4).hexdigest()

@@ -1,0 +1,1 @@
+"""Finds out which alerts fire, and records that in the cluster's episodes."""

@@ -1,0 +1,168 @@
+"""The rules that an agent applies, and which versions of them the other machines have.
+
+A machine's settings file can change a rule for that machine alone. Only an agent with the same
+*version* of the rule may end an episode that the rule has opened, unless no machine has that
+version any more. Machines therefore publish the versions of the rules that they have changed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from hashlib import blake2b
+
+from priomon_core.cluster.incidents import DOWN, Incident
+from priomon_core.metrics import CHECK_UNIT, Metric
+from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_node.machines import Machine
+from priomon_node.settings.rules import (
+    ALARM,
+    AWAY,
+    BUILT_IN_RULES,
+    HasLabels,
+    Rule,
+    alarm_name,
+    group_rules,
+    rule_for,
+    rules_for,
+)
+
+TOPIC = "rules"
+IMPORTANCE = 100
+MAX_CACHED_MACHINES = 4096  # in the cache of rules by machine
+
+
+class _NoMachine:
+    """Stands in for the machine of a subject that belongs to the whole cluster."""
+
+    labels: Sequence[str] = ()
+
+
+class Rulebook:
+    """The cluster's rules, followed by the `local` ones of this machine."""
+
+    def __init__(self, status: StatusStore, local: Sequence[Rule]) -> None:
+        self.changes = 0
+        """Grows whenever the rules or the cluster's metrics change."""
+        self.by_name: Mapping[str, Sequence[Rule]] = {}
+        """The rules about machines whose metrics exist; see `group_rules`."""
+        self._status = status
+        self._local = local
+        self._shared: Sequence[Rule] = ()
+        self._metrics: Sequence[Metric] = ()
+        self._versions: dict[str, str] = {}  # of the rules that differ from the built-in ones
+        self._by_labels: dict[tuple[str, ...], dict[str, Rule]] = {}
+        self._regroup()
+
+    @property
+    def rules(self) -> Sequence[Rule]:
+        """All rules, in order of precedence."""
+        return (*self._shared, *self._local)
+
+    def set_local(self, rules: Sequence[Rule]) -> None:
+        """Replace the rules from this machine's settings."""
+        self._local = rules
+        self._regroup()
+
+    def set_shared(self, rules: Sequence[Rule]) -> None:
+        """Replace the cluster-wide rules."""
+        self._shared = rules
+        self._regroup()
+
+    def set_metrics(self, metrics: Sequence[Metric]) -> None:
+        """Replace the metrics that the cluster's machines measure."""
+        if metrics != self._metrics:
+            self._metrics = metrics
+            self._regroup()
+
+    def _regroup(self) -> None:
+        self.changes += 1
+        self.by_name = group_rules(self.rules, self._metrics)
+        self._by_labels = {}
+        built_in = _versions(BUILT_IN_RULES)
+        self._versions = {
+            name: version
+            for name, version in _versions(self._local).items()
+            if version != built_in.get(name)
+        }
+
+    # Finding rules
+
+    def of_machine(self, machine: Machine) -> dict[str, Rule]:
+        """Return the rules that apply to a machine as a whole, by name."""
+        labels = machine.labels
+        if labels not in self._by_labels:
+            if len(self._by_labels) > MAX_CACHED_MACHINES:  # many machines have come and gone
+                self._by_labels.clear()
+            self._by_labels[labels] = rules_for(machine, self.by_name)
+        return self._by_labels[labels]
+
+    def named(self, name: str) -> Sequence[Rule]:
+        """Return the rules about machines called `name`, even if no machine has their metric."""
+        if name in self.by_name:
+            return self.by_name[name]
+        rules = [rule for rule in self.rules if rule.name == name and not rule.has_source]
+        if not rules and name.endswith(alarm_name("")):
+            metric = name.removesuffix(alarm_name(""))
+            alarm_rules = [rule for rule in self.rules if rule.name == ALARM]
+            rules = [replace(rule, name=name, metric=metric) for rule in alarm_rules]
+        return rules
+
+    def built_in(self, name: str, machine: Machine | None = None, part: str = "") -> Rule | None:
+        """Return the built-in rule that applies to a subject, or None if it is switched off."""
+        # A rule with a metric is a custom one, whose name predates the built-in rule.
+        candidates = (rule for rule in self.rules if rule.name == name and not rule.metric)
+        return rule_for(machine or _NoMachine(), candidates, part)
+
+    def is_check(self, rule: Rule) -> bool:
+        """Return whether a rule's metric is a check in some machine's settings file."""
+        return any(each.name == rule.metric and each.unit == CHECK_UNIT for each in self._metrics)
+
+    # Versions
+
+    def publish(self, now: int) -> None:
+        """Publish the versions of the rules that this machine has changed."""
+        items = {name: StatusItem(text, IMPORTANCE) for name, text in self._versions.items()}
+        self._status.publish(TOPIC, items, now)
+
+    def version(self, incident: Incident) -> str:
+        """Return this machine's version of an incident's rule, or "" if that is unchanged."""
+        return _version_of(incident.rule, self._versions)
+
+    def is_used(self, incident: Incident, version: str, members: Mapping[str, Machine]) -> bool:
+        """Return whether any member applies this version of its rule to an incident."""
+        if self._is_shared(incident, members.get(incident.subject.node) or _NoMachine()):
+            return False
+        return any(
+            _version_of(incident.rule, self._status.get(name, TOPIC)) == version for name in members
+        )
+
+    def _is_shared(self, incident: Incident, machine: HasLabels) -> bool:
+        """Return whether a rule of the cluster, which takes precedence, covers an incident."""
+        names = _setting_names(incident.rule)
+        rules = [replace(rule, severity="warning") for rule in self._shared if rule.name in names]
+        return rule_for(machine, rules, incident.subject.name) is not None
+
+
+def _setting_names(rule: str) -> Collection[str]:
+    """Return the names under which users configure the rule of an incident."""
+    if rule == DOWN:
+        return DOWN, AWAY
+    return (rule, ALARM) if rule.endswith(alarm_name("")) else (rule,)
+
+
+def _version_of(rule: str, versions: Mapping[str, str]) -> str:
+    return "".join(versions.get(name, "") for name in _setting_names(rule))
+
+
+def _versions(rules: Iterable[Rule]) -> dict[str, str]:
+    """Return a hash, for each name, of the fields that decide whether its conditions hold."""
+    conditions: dict[str, dict[str, None]] = {}
+    for rule in rules:
+        limits = [each and float(each) for each in (rule.above, rule.below, rule.within)]
+        condition = repr((rule.scope, rule.metric, limits, rule.severity == "off"))
+        conditions.setdefault(rule.name, {})[condition] = None
+    return {
+        name: blake2b("".join(texts).encode(errors="replace"), digest_size=4).hexdigest()
+        for name, texts in conditions.items()
+    }
