@@ -208,10 +208,10 @@ class Outbox:
         node = self._node
         alive = live_keys(node)
         writer = max(self._ledger.episode_stamp(item.incident) for item in items).writer
+        if writer == node.replica.key and not self.failures:
+            return 0  # it has waited for its turn already
         rank = rank_of(node)
-        if writer == node.replica.key:
-            rank = 0
-        elif writer in alive and writer > node.replica.key:
+        if writer in alive and writer > node.replica.key:
             rank += 1
         if self.failures and len(alive) > 1:
             rank += 2 * len(alive)

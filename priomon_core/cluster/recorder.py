@@ -64,9 +64,10 @@ class _Clearing:
 
 @dataclass
 class _Turn:
-    """When a rule's changes became ready, and the progress of confirming them (ns)."""
+    """When a rule's changes fell due, and the progress of confirming them (ns)."""
 
-    ready_at: int
+    due_at: int
+    is_ready: bool = False  # whether they have stopped waiting for more changes
     began_at: int | None = None
     unconfirmed_at: int = 0  # when a majority had last not answered
 
@@ -109,12 +110,19 @@ class Recorder:
         turns, self._turns = self._turns, {}
         confirmed: dict[str, list[_Change]] = {}
         for rule, changes in by_rule.items():
-            if batch := _ready_batch(changes, undecided[rule], rule in turns, now):
+            if due := [change for change in changes if change.at <= now]:
                 turn = self._turns[rule] = turns.get(rule) or _Turn(now)
-                confirmed[rule] = self._confirm(rule, batch, turn, now)
+                batch = _ready_batch(changes, undecided[rule], turn.is_ready, now)
+                turn.is_ready = bool(batch)
+                if not batch and now - turn.due_at > BATCH_WAIT_NS:
+                    self._turns[rule] = _Turn(now - BATCH_WAIT_NS)  # confirm when the wait is over
+                elif batch:
+                    confirmed[rule] = self._confirm(rule, batch, turn, now)
+                else:
+                    self._confirm(rule, due, turn, now)  # a short wait leaves time for the pings
         if any(self._turns[rule].is_confirming(now) and not confirmed[rule] for rule in confirmed):
             return  # so that the changes of all rules share a message
-        self._turns = {rule: turn for rule, turn in self._turns.items() if not confirmed[rule]}
+        self._turns = {rule: turn for rule, turn in self._turns.items() if not confirmed.get(rule)}
         episodes = {each.incident: each.episode for batch in confirmed.values() for each in batch}
         self._ledger.put_episodes(episodes, now)
 
@@ -155,7 +163,7 @@ class Recorder:
     def _confirm(self, rule: str, batch: Sequence[_Change], turn: _Turn, now: int) -> list[_Change]:
         """Return the changes that this node may write now, and send the pings that they need."""
         if turn.began_at is None:
-            if now - turn.ready_at < turn_delay(self._node, rank_of(self._node)):
+            if now - turn.due_at < turn_delay(self._node, rank_of(self._node)):
                 return []
             turn.began_at = turn.unconfirmed_at = now
         if not any(change.needs_majority for change in batch):
