@@ -19,17 +19,18 @@ from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentSt
 _SENT_STATES = ("firing", "handed-on")
 
 
-def read_record(key: str, entry: Entry | None) -> tuple[str, str, Receipt | None]:
+def read_record(entry: Entry) -> tuple[str, str, Receipt | None]:
     """Return a record's scope, incident and receipt. The incident is "" for any other entry."""
-    scope = CLUSTER if key.startswith(CLUSTER) else MACHINES
-    name = key.removeprefix(scope)
+    scope = CLUSTER if entry.key.startswith(CLUSTER) else MACHINES
+    name = entry.key.removeprefix(scope)
     if not name.startswith(("told ", "told:")):
         return scope, "", None
     incident = name[len("told ") :]
-    text = "over" if entry is None else entry.text
-    state, _, severity, since = [*text.split(" "), "", "", ""][:4]
-    if state == "over" or incident == CUT_OFF:  # that incident named no machine
+    state, _, severity, since, node = [*entry.text.split(" ", 4), "", "", "", ""][:5]
+    if state == "over":
         return scope, incident, None
+    if incident == CUT_OFF:  # its key named no machine
+        incident = f"{CUT_OFF} {node}".rstrip()
     if state not in _SENT_STATES:
         severity = ""  # it may not have arrived, so the channel is owed it again
     return scope, incident, Receipt(1, severity, int(since) if since.isdecimal() else 0)
@@ -44,6 +45,6 @@ def expire_records(store: IncidentStore, firing: Container[str], now: int) -> No
         Change(entry.key, entry.text, MAX_INCIDENT_DOWNTIME_SECONDS // 2)
         for scope in (CLUSTER, MACHINES)
         for entry in store.find(f"{scope}told", now)
-        if entry.life == FOREVER and read_record(entry.key, entry)[1] not in firing
+        if entry.life == FOREVER and read_record(entry)[1] not in firing
     ]
     store.write(changes, now)

@@ -50,6 +50,7 @@ class Ledger:
         self._changed_keys = store.watch()
         self._episodes: dict[str, tuple[Episode, Stamp]] = {}
         self._receipts: dict[str, dict[str, tuple[Receipt, Stamp]]] = {}  # then by channel
+        self._receipt_keys: dict[str, tuple[str, str]] = {}  # each one's incident and channel
         self._watchers: list[set[str]] = []
 
     def watch(self) -> set[str]:
@@ -63,7 +64,14 @@ class Ledger:
 
     def refresh(self, now: int) -> None:
         """Read the entries that have changed."""
-        incidents = {self._read(key, now) for key in self._changed_keys} - {""}
+        incidents = set()
+        for key in self._changed_keys:
+            entry = self.store.get(key, now)
+            if key.startswith(EPISODE):
+                incidents.add(self._read_episode(key, entry, now))
+            else:
+                incidents.update((self._forget_receipt(key), self._read_receipt(key, entry, now)))
+        incidents.discard("")
         self._changed_keys.clear()
         for incident in sorted(incidents):
             episode = self.episode(incident)
@@ -74,26 +82,36 @@ class Ledger:
         for watcher in self._watchers:
             watcher |= incidents
 
-    def _read(self, key: str, now: int) -> str:
-        """Parse one entry again, and return its incident, or "" if it has none."""
-        entry = self.store.get(key, now)
-        if key.startswith(EPISODE):
-            incident = key.removeprefix(EPISODE)
-            self._episodes.pop(incident, None)
-            if entry is not None and (episode := Episode.from_text(entry.text)) is not None:
-                self._episodes[incident] = episode, _stamp(entry, now)
-            return incident
+    def _read_episode(self, key: str, entry: Entry | None, now: int) -> str:
+        """Store the episode in an entry, and return its incident."""
+        incident = key.removeprefix(EPISODE)
+        self._episodes.pop(incident, None)
+        if entry is not None and (episode := Episode.from_text(entry.text)) is not None:
+            self._episodes[incident] = episode, _stamp(entry, now)
+        return incident
+
+    def _forget_receipt(self, key: str) -> str:
+        """Drop the receipt that was read from a key, and return its incident, or "" if none was."""
+        incident, channel = self._receipt_keys.pop(key, ("", ""))
+        if incident:
+            self._receipts[incident].pop(channel, None)
+            if not self._receipts[incident]:
+                del self._receipts[incident]
+        return incident
+
+    def _read_receipt(self, key: str, entry: Entry | None, now: int) -> str:
+        """Store the receipt in an entry, and return its incident, or "" if it has no receipt."""
+        if entry is None:
+            return ""
         if key.startswith(RECEIPT):
             _, channel, incident = [*key.split(":", 2), ""][:3]
-            receipt = None if entry is None else Receipt.from_text(entry.text)
+            receipt = Receipt.from_text(entry.text)
         else:
-            channel, incident, receipt = read_record(key, entry)
-        receipts = self._receipts.pop(incident, {})
-        receipts.pop(channel, None)
-        if entry is not None and receipt is not None:
-            receipts[channel] = receipt, _stamp(entry, now)
-        if receipts:
-            self._receipts[incident] = receipts
+            channel, incident, receipt = read_record(entry)
+        if receipt is None or not incident or channel in self._receipts.get(incident, ()):
+            return ""
+        self._receipts.setdefault(incident, {})[channel] = receipt, _stamp(entry, now)
+        self._receipt_keys[key] = incident, channel
         return incident
 
     def episode(self, incident: str) -> Episode:
@@ -151,7 +169,7 @@ def firing_age(store: IncidentStore, incident: str, now: int) -> int | None:
         episode = Episode.from_text(entry.text)
         return entry.age * SECOND if episode is not None and episode.is_firing else None
     for scope in (CLUSTER, MACHINES):
-        entry = store.get(key := f"{scope}told {incident}", now)
-        if entry is not None and read_record(key, entry)[2] is not None:
+        entry = store.get(f"{scope}told {incident}", now)
+        if entry is not None and read_record(entry)[2] is not None:
             return entry.age * SECOND
     return None

@@ -49,7 +49,8 @@ class Upgrade:
         for channel, sender in self._dispatcher.senders.items() if self.backlogs else ():
             # With this receipt, the channel is owed the incident's current state.
             missed = dict.fromkeys(self.backlogs.pop(_fingerprint(channel), ()), Receipt(1))
-            missed.pop(CUT_OFF, None)
+            if missed.pop(CUT_OFF, None):  # its key named no machine
+                missed[f"{CUT_OFF} {self._agent.identity.name}"] = Receipt(1)
             ledger.put_receipts(sender.outbox.channel, missed, now)
 
         inputs = ledger.store.changes, self._agent.replica.roster

@@ -98,7 +98,7 @@ class Absences:
         if not view.has_majority:
             return Unknown("this machine sees no majority")
         machine = view.members.get(name)
-        if machine is None or machine.state == State.ALIVE:  # before 0.4.0, cut-off named none
+        if machine is None or machine.state == State.ALIVE:  # an old cut-off names no machine
             return Clear(Reason.RECOVERED)
         if incident.rule == CUT_OFF or machine.state not in RULE_BY_STATE:
             return Unknown("the machine does not answer")

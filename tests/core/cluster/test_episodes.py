@@ -112,3 +112,10 @@ def test_record_of_an_earlier_release_is_the_receipt_of_its_scope(ledger, state,
     ledger.put_episodes({"disk n1": ENDED}, 0)
     expire_records(ledger.store, ledger.firing, 0)
     assert ledger.store.dump(RESOLVED_TTL_NS) == []
+
+
+def test_cut_off_record_of_an_earlier_release_belongs_to_the_machine_that_sent_it(ledger):
+    for text, firing in ((f"firing 1 critical {NOON} n2", ["cut-off n2"]), ("over 1", [])):
+        ledger.store.put({"told cut-off": text}, 0, None)
+        ledger.refresh(0)
+        assert list(ledger.firing) == firing

@@ -16,6 +16,7 @@ from priomon_core.cluster.incidents import (
     Incident,
     Subject,
 )
+from priomon_core.cluster.receipts import Receipt
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
@@ -491,3 +492,31 @@ def test_backlog_that_release_0_3_saved_is_delivered(site):
     site.start("n0")
     site.wait(80)
     assert site.titles == [FREED]
+
+
+def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
+    """The majority resolves an incident, and the isolated agent then reports it as firing."""
+    (phone,) = site.channels
+    phone.failing_senders = {"n1"}
+    site.set_memory(99)
+    site.wait(20)
+    ledger, now = site.alerting["n0"].evaluator.ledger, site.agents["n0"].now_ns
+    channel = site.alerting["n0"].dispatcher.senders[phone].outbox.channel
+    address = site.address_of("n1")
+    site.cut = lambda source, target: address in (source, target)
+    site.wait(30)
+    own = site.alerting["n1"].evaluator.ledger
+    own.put_receipts(channel, {"memory_full n1": Receipt(1)}, site.agents["n1"].now_ns())
+    phone.failing_senders = set()
+    site.wait(30)
+    assert FULL in [part["title"] for part in phone.last_alerts] and phone.senders[-1] == "n1"
+
+    # With a clock that is ahead, the majority's earlier message has the later version.
+    ended = ledger.firing["memory_full n1"]._replace(phase=2)
+    ledger.put_episodes({"memory_full n1": ended}, now())
+    ledger.put_receipts(channel, {"memory_full n1": Receipt(2, "warning", ended.since)}, now())
+    site.set_memory(40)
+    site.cut = lambda source, target: False
+    site.wait(60)
+    parts = [part for message in phone.messages for part in message["alerts"]]
+    assert [part["state"] for part in parts if part["rule"] == "memory_full"][-1] == "resolved"
