@@ -20,7 +20,7 @@ writer, and notifier.py makes sure that only one node reports the result.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -51,6 +51,11 @@ class Ballot(NamedTuple):
     def outcome(self) -> Outcome | None:
         """The outcome of the vote, if there is one."""
         return None if self.vote is None else self.vote.outcome
+
+    @property
+    def lacks_dns(self) -> bool:
+        """Whether the machine abstains because it seems unable to look up any name."""
+        return self.vote is not None and self.vote.lacks_dns
 
     @property
     def is_voter(self) -> bool:
@@ -92,11 +97,26 @@ class Verdict(NamedTuple):
         return 2 * sum(vote.is_slow for vote in passing) > len(passing)
 
     @property
+    def is_flaky(self) -> bool:
+        """Whether the target is not down, but a voter sees it fail intermittently."""
+        votes = self.votes(Outcome.PASSING, Outcome.RETRYING, Outcome.FAILING).values()
+        return self.status != Status.DOWN and any(vote.failure_rate for vote in votes)
+
+    @property
+    def failure_rate(self) -> float:
+        """The median share of probes that fail if the target is flaky, and otherwise 0."""
+        votes = self.votes(Outcome.PASSING, Outcome.RETRYING, Outcome.FAILING).values()
+        return (self.is_flaky and _lower_median(vote.failure_rate for vote in votes)) or 0.0
+
+    @property
     def seconds(self) -> float | None:
-        """The median response time of the passing votes; the lower median for an even count."""
-        passing = self.votes(Outcome.PASSING).values()
-        times = sorted(vote.seconds for vote in passing if vote.seconds is not None)
-        return times[(len(times) - 1) // 2] if times else None
+        """The median of the passing votes' typical response times."""
+        return _lower_median(vote.seconds for vote in self.votes(Outcome.PASSING).values())
+
+    @property
+    def latest_seconds(self) -> float | None:
+        """The median of the passing votes' latest response times."""
+        return _lower_median(vote.latest_seconds for vote in self.votes(Outcome.PASSING).values())
 
     def votes(self, *outcomes: Outcome) -> dict[str, Vote]:
         """Return the votes that have one of these outcomes, by machine."""
@@ -143,3 +163,8 @@ def decide(ballots: Sequence[Ballot]) -> Status:
     if any(ballot.outcome == Outcome.FAILING for ballot in voters):
         return Status.PARTIAL
     return Status.UP
+
+
+def _lower_median(values: Iterable[float | None]) -> float | None:
+    known = sorted(value for value in values if value is not None)
+    return known[(len(known) - 1) // 2] if known else None

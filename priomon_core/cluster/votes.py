@@ -55,7 +55,7 @@ class Vote(NamedTuple):
     reason: str = ""
     """The failure reason. In a passing vote, the warning that the certificate expires soon."""
     seconds: float | None = None
-    """The response time of a passing check; see `is_within_error_bound`."""
+    """The typical response time of a passing check; see `is_within_error_bound`."""
     certificate_expires: float | None = None  # Unix time
     is_slow: bool = False
     is_public: bool = False
@@ -64,6 +64,17 @@ class Vote(NamedTuple):
     """Whether the machine got no answer, and had no way to test its own internet connection."""
     is_urgent: bool = False
     """Whether the vote is pushed at once, also to machines with a data budget."""
+    lacks_dns: bool = False
+    """Whether the machine abstains because it seems unable to look up any name."""
+    outlier_seconds: float | None = None
+    """The response time of the latest probe, if it is far from `seconds`."""
+    failure_rate: float = 0.0
+    """The share of recent probes that failed, if the target fails intermittently, or else 0."""
+
+    @property
+    def latest_seconds(self) -> float | None:
+        """The approximate response time of the latest probe."""
+        return self.seconds if self.outlier_seconds is None else self.outlier_seconds
 
 
 def is_within_error_bound(published: float, measured: float) -> bool:
@@ -109,14 +120,18 @@ def opted_out_machines(status: StatusStore) -> Collection[str]:
 
 
 def _encode(stamp: str, vote: Vote) -> str:
-    fields = [
+    flags = {"s": vote.is_slow, "p": vote.is_public, "o": vote.may_be_offline, "d": vote.lacks_dns}
+    fields: list[object] = [
         stamp,
         vote.outcome,
         clean_text(vote.reason, MAX_REASON_BYTES),
         None if vote.seconds is None else round(vote.seconds, 4),
         vote.certificate_expires,
-        "s" * vote.is_slow + "p" * vote.is_public + "o" * vote.may_be_offline,
+        "".join(letter for letter, is_set in flags.items() if is_set),
     ]
+    optional = {"outlier": vote.outlier_seconds, "failures": vote.failure_rate}
+    if any(optional.values()):
+        fields.append({key: round(value, 4) for key, value in optional.items() if value})
     text = encode_json(fields)
     return URGENT_MARK + text if vote.is_urgent else text
 
@@ -128,9 +143,10 @@ def _decode_all(texts: Mapping[str, str]) -> dict[str, tuple[str, Vote] | None]:
 def _decode(text: str) -> tuple[str, Vote] | None:
     """Parse a published text, or return None if it is invalid. Later releases may append fields."""
     try:
-        stamp, outcome, reason, seconds, expires, flags, *_ = json.loads(
+        stamp, outcome, reason, seconds, expires, flags, *rest = json.loads(
             text.removeprefix(URGENT_MARK)
         )
+        optional = dict(rest[0]) if rest else {}
         vote = Vote(
             Outcome(outcome),
             decode_text(reason),
@@ -140,6 +156,9 @@ def _decode(text: str) -> tuple[str, Vote] | None:
             is_public="p" in flags,
             may_be_offline="o" in flags,
             is_urgent=text.startswith(URGENT_MARK),
+            lacks_dns="d" in flags,
+            outlier_seconds=decode_amount(optional.get("outlier")),
+            failure_rate=min(decode_amount(optional.get("failures")) or 0.0, 1.0),
         )
     except DECODE_ERRORS:
         return None

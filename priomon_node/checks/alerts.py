@@ -24,6 +24,7 @@ CHECK, LOCATION = "check", "location"  # kinds of subjects
 CHECK_DOWN = "check_down"
 CHECK_PARTIAL = "check_partial"
 CHECK_UNKNOWN = "check_unknown"
+CHECK_FLAKY = "check_flaky"
 CHECK_SLOW = "check_slow"
 CERTIFICATE_EXPIRING = "certificate_expiring"
 NO_INTERNET = "no_internet"
@@ -37,6 +38,7 @@ _RECOVERIES = {
     CHECK_DOWN: "is up again",
     CHECK_PARTIAL: "works from all probing machines again",
     CHECK_UNKNOWN: "can be checked again",
+    CHECK_FLAKY: "no longer fails intermittently",
     CHECK_SLOW: "is no longer slow",
     CERTIFICATE_EXPIRING: "has a new certificate",
 }
@@ -129,7 +131,7 @@ class CheckAlerts:
         for check, verdict in self._verdicts.items():
             for ballot in verdict.ballots:
                 if ballot.vote is None or ballot.vote.is_public:
-                    by_check = locations.setdefault(_location_subject(ballot.location).name, {})
+                    by_check = locations.setdefault(location_subject(ballot.location).name, {})
                     by_check.setdefault(check, []).append(ballot)
         return locations
 
@@ -138,7 +140,7 @@ class CheckAlerts:
         for location, by_check in self._ballots_by_location().items():
             ballots = list(chain.from_iterable(by_check.values()))
             offline = {ballot.machine for ballot in ballots if ballot.outcome == Outcome.OFFLINE}
-            unknown = [check for check in by_check if _is_offline(self._verdicts[check])]
+            unknown = [check for check in by_check if _is_blind(self._verdicts[check])]
             if not offline or (not unknown and any(map(_shows_connection, ballots))):
                 continue
             details = f"{format_names(sorted(offline))} cannot look up or reach any public target."
@@ -147,8 +149,8 @@ class CheckAlerts:
                 names = format_names(unknown)
                 details += f" If the internet connection works, these checks are down: {names}."
                 severity = None
-            statement = Statement(_describe_location(location), "seems to be offline", details)
-            yield Incident(NO_INTERNET, _location_subject(location)), Holds(statement, severity)
+            statement = Statement(describe_location(location), "seems to be offline", details)
+            yield Incident(NO_INTERNET, location_subject(location)), Holds(statement, severity)
 
     def _end_reason(self, incident: Incident) -> Reason | None:
         """Return why a check's or location's incident has ended, or None if that is unknown."""
@@ -168,8 +170,8 @@ class CheckAlerts:
         verdict = self._verdicts[name]
         if incident.rule == CHECK_DOWN and self._is_down_with_departed_votes(incident, verdict):
             return None
-        if incident.rule == CHECK_UNKNOWN and _is_offline(verdict) and self._is_pending(incident):
-            # `no_internet` covers this time, so it must not count towards this rule's wait.
+        if incident.rule == CHECK_UNKNOWN and _is_blind(verdict) and self._is_pending(incident):
+            # The location's alert covers this time, so it must not count towards this rule's wait.
             return Reason.RECOVERED
         return Reason.RECOVERED if _has_recovered(incident.rule, verdict) else None
 
@@ -178,7 +180,7 @@ class CheckAlerts:
         checks = [check for check in self._checks.values() if not check.paused]
         return any(
             ballot.outcome == Outcome.OFFLINE
-            and _location_subject(ballot.location) == incident.subject
+            and location_subject(ballot.location) == incident.subject
             for ballot in self._departed_ballots(incident, checks)
         )
 
@@ -201,7 +203,7 @@ class CheckAlerts:
         checks, verdicts = self._read()
         locations = {ballot.location for each in verdicts.values() for ballot in each.ballots}
         subjects = [Subject.of_cluster(CHECK, name) for name in checks]
-        return subjects + [_location_subject(location) for location in sorted(locations)]
+        return subjects + [location_subject(location) for location in sorted(locations)]
 
 
 def _find_problems(check: CheckDefinition, verdict: Verdict) -> Iterator[tuple[Incident, Holds]]:
@@ -211,11 +213,13 @@ def _find_problems(check: CheckDefinition, verdict: Verdict) -> Iterator[tuple[I
 
     if verdict.status == Status.DOWN:
         yield problem(CHECK_DOWN, f"is down: {wording.describe_down(verdict)}")
-    elif verdict.status == Status.UNKNOWN and not _is_offline(verdict):
+    elif verdict.status == Status.UNKNOWN and not _is_blind(verdict):
         yield problem(CHECK_UNKNOWN, f"has no verdict: {wording.describe_unknown(check, verdict)}")
     elif verdict.status == Status.PARTIAL:
         advice = "If that is expected, limit the check to the machines that can reach it."
         yield problem(CHECK_PARTIAL, wording.describe_partial(verdict), advice)
+    if verdict.is_flaky:
+        yield problem(CHECK_FLAKY, wording.describe_flaky(verdict))
     if verdict.is_reachable and verdict.is_slow:
         yield problem(CHECK_SLOW, f"is slow: it {wording.describe_slow(check, verdict.seconds)}")
     if verdict.is_reachable and (expiry := wording.describe_expiry(verdict)):
@@ -228,7 +232,7 @@ def _describe_resolution(incident: Incident, reason: Reason) -> Statement:
     if incident.rule == NO_INTERNET:
         is_online = reason == Reason.RECOVERED
         predicate = "is online again" if is_online else "no longer probes public addresses"
-        return Statement(_describe_location(name), predicate)
+        return Statement(describe_location(name), predicate)
     if reason == Reason.DELETED:
         return Statement(f"the check {name}", "was removed")
     if reason == Reason.PAUSED:
@@ -247,9 +251,11 @@ def _has_recovered(rule: str, verdict: Verdict) -> bool:
     return verdict.is_reachable
 
 
-def _is_offline(verdict: Verdict) -> bool:
-    """Return whether a check's state is unknown because the machines probing it are offline."""
-    return not verdict.voters and bool(verdict.votes(Outcome.OFFLINE))
+def _is_blind(verdict: Verdict) -> bool:
+    """Return whether a check's state is unknown because its machines are offline or lack DNS."""
+    return not verdict.voters and any(
+        ballot.outcome == Outcome.OFFLINE or ballot.lacks_dns for ballot in verdict.ballots
+    )
 
 
 def _shows_connection(ballot: Ballot) -> bool:
@@ -260,9 +266,11 @@ def _shows_connection(ballot: Ballot) -> bool:
     return vote.outcome in (Outcome.PASSING, Outcome.FAILING) and not vote.may_be_offline
 
 
-def _location_subject(location: str) -> Subject:
+def location_subject(location: str) -> Subject:
+    """Return the subject of the alerts about a location."""
     return Subject.of_cluster(LOCATION, location or UNNAMED_LOCATION)
 
 
-def _describe_location(name: str) -> str:
+def describe_location(name: str) -> str:
+    """Return a text such as "the location office" for the name of a location's subject."""
     return "the local network" if name == UNNAMED_LOCATION else f"the location {name}"

@@ -9,6 +9,10 @@ must also have a working internet connection. Any of these shows that it has one
 
 The machine is offline if there is no such sign, and two servers that were not known to be down have
 stopped answering. Only addresses that the cluster already uses are contacted.
+
+A failed lookup is blamed on the target's name if another check's name has since been resolved and
+its server has answered. That name must be public too, unless the target is known to be private,
+because a resolver without an uplink still answers for its local zone.
 """
 
 from __future__ import annotations
@@ -28,6 +32,7 @@ from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.machines import Machine
 from priomon_node.probes.guard import is_public, parse_address
 from priomon_node.probes.result import Cause, ProbeResult
+from priomon_node.probes.target import is_ip_address
 
 PING_WAIT_SECONDS = 0.5
 ROLL_CALL_ATTEMPTS = 6
@@ -43,6 +48,7 @@ class Connectivity(Enum):
     """The state of this machine's own network, as far as it matters for one target."""
 
     CONNECTED = auto()
+    RESOLVING = auto()  # a lookup has failed, but the resolver works for other names
     UNTESTABLE = auto()  # there is nothing to test the internet connection with
     OFFLINE = auto()
     CUT_OFF = auto()  # from the majority of the cluster
@@ -82,7 +88,8 @@ class ConnectivityTester:
 
     `has_own_view` returns whether the agent has stopped waiting for a majority.
     `machines` returns the cluster's members by name. `references` returns other checks whose
-    targets can be probed to test the internet connection, the most promising first.
+    targets can be probed for a test, the most promising first. Its argument says whether the
+    targets must be public.
     """
 
     def __init__(
@@ -91,7 +98,7 @@ class ConnectivityTester:
         outages: Outages,
         has_own_view: Callable[[], bool],
         machines: Callable[[], Mapping[str, Machine]],
-        references: Callable[[], Iterable[CheckDefinition]],
+        references: Callable[[bool], Iterable[CheckDefinition]],
         probe: Probe,
     ) -> None:
         self._agent = agent
@@ -101,35 +108,75 @@ class ConnectivityTester:
         self._references = references
         self._probe = probe
         self._online_at = -1  # when the last probe began that a public address answered (ns)
+        # The same for probes that needed the resolver, by whether the address was public.
+        self._resolved_at = {True: -1, False: -1}
         # When the connection is lost, all checks ask at once. They share the references' results.
         self._reference_lock = asyncio.Lock()
         self._reference_results: dict[str, tuple[int, ProbeResult]] = {}  # with their start (ns)
 
-    def observe(self, result: ProbeResult, started: int) -> None:
-        """Record that this machine was online at `started` (ns) if a public address answered."""
+    def observe(self, check: CheckDefinition, result: ProbeResult, started: int) -> None:
+        """Record what a probe that began at `started` (ns) shows about this machine's network."""
         cause = result.cause
         is_answer = cause is None or not (cause.is_inconclusive or is_unanswered(result))
-        if is_answer and has_public_address(result):
+        if not is_answer or not result.addresses:
+            return
+        is_remote = has_public_address(result)
+        if is_remote:
             self._online_at = max(self._online_at, started)
+        if self._needs_resolver(check):
+            self._resolved_at[is_remote] = max(self._resolved_at[is_remote], started)
 
     async def test(
-        self, check: CheckDefinition, failure: ProbeResult, since: int, roll_call: bool
+        self,
+        check: CheckDefinition,
+        failure: ProbeResult,
+        since: int,
+        roll_call: bool,
+        is_private: bool,
     ) -> Connectivity:
         """Return the state of this machine's network since a probe ended with `failure`.
 
         `since` is the time of that failure (ns). With `roll_call`, a majority of the machines must
         have been heard from since then. Otherwise the failure detector's current view is used.
+        `is_private` says whether the target is known to have no public address.
         """
         if not self._has_own_view() and (
             self._outages.lacks_majority or (roll_call and not await self._hears_majority(since))
         ):
             return Connectivity.CUT_OFF
-        if failure.cause != Cause.RESOLVER and not has_public_address(failure):
+        if failure.cause == Cause.RESOLVER:
+            async with self._reference_lock:
+                if await self._resolves_other_names(check, since, is_private):
+                    return Connectivity.RESOLVING
+        elif not has_public_address(failure):
             return Connectivity.CONNECTED
         if self._online_at >= since or await self._hears_remote_member(since):
             return Connectivity.CONNECTED
         async with self._reference_lock:
             return await self._try_references(check, failure.addresses, since)
+
+    def _needs_resolver(self, check: CheckDefinition) -> bool:
+        """Return whether a check's target is found through DNS, and not in a local table."""
+        host = check.target.host
+        is_domain = "." in host and not is_ip_address(host) and not host.endswith(".local")
+        return is_domain and check.kind != "dns" and host not in self._machines()
+
+    async def _resolves_other_names(
+        self, check: CheckDefinition, since: int, is_private: bool
+    ) -> bool:
+        def has_resolved() -> bool:
+            return self._resolved_at[True] >= since or (
+                is_private and self._resolved_at[False] >= since
+            )
+
+        by_host: dict[str, CheckDefinition] = {}
+        for reference in self._references(not is_private):
+            if self._needs_resolver(reference) and reference.target.host != check.target.host:
+                by_host.setdefault(reference.target.host, reference)
+        for reference in islice(by_host.values(), MAX_REFERENCES):
+            if not has_resolved():
+                await self._probe_reference(reference, since)
+        return has_resolved()
 
     async def _hears_majority(self, since: int) -> bool:
         for _ in range(ROLL_CALL_ATTEMPTS):
@@ -178,7 +225,7 @@ class ConnectivityTester:
         silent_servers = 0
         silent_addresses = set(addresses)
         by_host: dict[str, CheckDefinition] = {}
-        for reference in self._references():
+        for reference in self._references(True):
             if reference.name == check.name:
                 silent_servers += 1
             elif reference.target.host != check.target.host:
@@ -211,6 +258,6 @@ class ConnectivityTester:
             started = self._agent.now_ns()
             timeout = min(reference.timeout_seconds, REFERENCE_TIMEOUT_SECONDS)
             result = await self._probe(replace(reference, timeout_seconds=timeout))
-            self.observe(result, started)
+            self.observe(reference, result, started)
             results[reference.name] = started, result
         return results[reference.name][1]

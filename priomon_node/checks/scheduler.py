@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from priomon_core.cluster.assignment import next_probe_delay
-from priomon_core.cluster.verdict import Verdict
+from priomon_core.cluster.verdict import Status, Verdict
 from priomon_core.cluster.votes import Outcome, Vote
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
@@ -84,6 +84,8 @@ class Scheduler:
             if job is None or job.check.revision != checks[name].revision:
                 job = _Job(checks[name], verdict, now)
             job.verdict = verdict
+            if verdict.status == Status.DOWN:
+                job.voter.note_outage()
             jobs[name] = job
         self._jobs = jobs
         if verdicts is not self._verdicts:
@@ -155,12 +157,12 @@ class Scheduler:
             is_settled = voter.outcome in (Outcome.FAILING, Outcome.OFFLINE)
             roll_call = is_unanswered(voter.last_result) and not is_settled
             connectivity = await self._connectivity.test(
-                job.check, voter.last_result, job.finished, roll_call
+                job.check, voter.last_result, job.finished, roll_call, voter.is_public is False
             )
         job.started = self._agent.now_ns()
         result = await self._probe(job.check)
         job.finished = self._agent.now_ns()
-        self._connectivity.observe(result, job.started)
+        self._connectivity.observe(job.check, result, job.started)
         voter.record(result, connectivity, job.verdict.required_failures, time.time())
         job.due = self._next_turn(job)
         if voter.is_in_doubt:

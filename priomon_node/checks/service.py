@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 
 from priomon_core.cluster.incidents import Incident
 from priomon_core.cluster.verdict import Ballot, Status, Verdict
@@ -17,6 +18,7 @@ from priomon_core.cluster.votes import (
     vote_stamp,
 )
 from priomon_core.config import SECOND
+from priomon_core.nat_addresses import local_address_of
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.checks.alerts import CheckAlerts, down_incident
@@ -24,6 +26,7 @@ from priomon_node.checks.candidates import is_running, location_of
 from priomon_node.checks.catalog import CheckCatalog
 from priomon_node.checks.connectivity import ConnectivityTester
 from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.checks.dns_alerts import DnsAlerts
 from priomon_node.checks.local import local_check_rows
 from priomon_node.checks.probing import run_probe
 from priomon_node.checks.scheduler import Scheduler
@@ -56,7 +59,7 @@ class CheckService:
         evaluator: AlertEvaluator,
         keyring: Callable[[], Keyring | None],
         policy: NetworkPolicy,
-        probe: Callable[[CheckDefinition, NetworkPolicy], Awaitable[ProbeResult]] = run_probe,
+        probe: Callable[[CheckDefinition, NetworkPolicy], Awaitable[ProbeResult]] | None = None,
     ) -> None:
         self.catalog = CheckCatalog(agent, keyring)
         self.row_sources: list[Callable[[], Iterable[CheckView]]] = []
@@ -75,13 +78,14 @@ class CheckService:
         )
         self._scheduler = Scheduler(agent, self._probe, connectivity)
         self._policy = policy
-        self._run_probe = probe
+        self._run_probe = probe or partial(run_probe, fallback=self.address_of_member)
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
         evaluator.add_source(
             CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
         )
+        evaluator.add_source(DnsAlerts(self._read, self._departed_ballots))
 
     def set_policy(self, policy: NetworkPolicy) -> None:
         """Apply a new value of the setting `check_networks`."""
@@ -140,15 +144,22 @@ class CheckService:
     async def _probe(self, check: CheckDefinition) -> ProbeResult:
         return await self._run_probe(check, self._policy)
 
-    def _references(self) -> list[CheckDefinition]:
-        """Return the checks with which this machine can test its internet connection."""
+    def address_of_member(self, name: str) -> str | None:
+        """Return the IP address at which this agent reaches the member of this name, or None."""
+        for machine in self._evaluator.machines.values():
+            if machine.name.lower() == name.lower():
+                return local_address_of(self._agent.routes.reached_at(machine.address)).host
+        return None
+
+    def _references(self, public_only: bool) -> list[CheckDefinition]:
+        """Return the checks with which this machine can test its network and its resolver."""
         checks, verdicts = self._read()
         own = self._evaluator.machines.get(self._agent.identity.name)
         labels = () if own is None else own.labels
         names = [
             name
             for name, verdict in verdicts.items()
-            if verdict.may_be_public
+            if (verdict.may_be_public or not public_only)
             and verdict.status != Status.DOWN
             and self._down_since(name) is None
             and (not checks[name].nodes or matches(checks[name].nodes, labels))

@@ -57,7 +57,8 @@ def shared_check_row(
     if not sees_majority:
         row["reason"] = "; ".join(filter(None, (row["reason"], wording.CUT_OFF_NOTE)))
     if verdict.is_reachable:
-        row["response_seconds"] = verdict.seconds
+        row["response_seconds"] = verdict.latest_seconds
+    row["failure_rate"] = verdict.failure_rate
     expiries = (vote.certificate_expires for vote in verdict.votes(Outcome.PASSING).values())
     row["certificate_expires"] = min(filter(None, expiries), default=None)
     ballots = sorted(verdict.ballots, key=lambda ballot: ballot.machine)
@@ -68,6 +69,8 @@ def shared_check_row(
 def _state_of(verdict: Verdict | None) -> CheckState:
     if verdict is None:
         return "paused"
+    if verdict.is_flaky:
+        return "warning"
     if not verdict.is_reachable:
         return "down" if verdict.status == Status.DOWN else "unknown"
     if verdict.status == Status.PARTIAL or verdict.is_slow or wording.describe_expiry(verdict):
@@ -84,5 +87,5 @@ def _describe_ballot(check: CheckDefinition, ballot: Ballot) -> ResultView:
         "location": ballot.location,
         "state": "warning" if state == "up" and reason else state,
         "reason": reason,
-        "response_seconds": None if vote is None else vote.seconds,
+        "response_seconds": None if vote is None else vote.latest_seconds,
     }

@@ -17,11 +17,44 @@ from priomon_node.probes.result import Cause, ProbeResult
 
 MEDIAN_PROBES = 9  # the response time is the median of this many probes, which ignores outliers
 REMEMBERED_PROBES = 30
+# A response time that differs from the median by both this factor and this time is an outlier.
+OUTLIER_FACTOR = 2.0
+OUTLIER_SECONDS = 0.1
+# A target fails intermittently if this many of the last `FLAKY_WINDOW_PROBES` probes have failed.
+FLAKY_FAILURES = 3
+FLAKY_WINDOW_PROBES = 10
 
 _ABSTENTIONS = {
     Connectivity.OFFLINE: (Outcome.OFFLINE, "no public address answers this machine"),
     Connectivity.CUT_OFF: (Outcome.ABSTAINING, "this machine is cut off from the cluster"),
 }
+
+
+class FailureWindow:
+    """The results of the last probes, for telling whether a target fails intermittently.
+
+    A long run of failures is one event and not a pattern, so it counts as too few to be flaky.
+    """
+
+    def __init__(self) -> None:
+        self._failed: deque[bool] = deque(maxlen=FLAKY_WINDOW_PROBES)
+
+    @property
+    def failure_rate(self) -> float:
+        """The share of probes that failed if there are at least `FLAKY_FAILURES`, or else 0."""
+        failures = sum(self._failed)
+        return failures / len(self._failed) if failures >= FLAKY_FAILURES else 0.0
+
+    def add(self, has_failed: bool) -> None:
+        """Record the result of a probe."""
+        longest_run = [True] * (FLAKY_FAILURES - 1)
+        if not has_failed or list(self._failed)[-len(longest_run) :] != longest_run:
+            self._failed.append(has_failed)
+
+    def discard_current_failures(self) -> None:
+        """Forget the failures since the last success."""
+        while self._failed and self._failed[-1]:
+            self._failed.pop()
 
 
 class Voter:
@@ -31,9 +64,12 @@ class Voter:
         self.vote: Vote | None = None
         """None until the first probe has finished."""
         self.last_result: ProbeResult | None = None
+        self.is_public: bool | None = None
+        """Whether the target has a public address, or None until its name has been resolved."""
         self._check = check
         self._failures = 0  # consecutive ones
-        self._is_public: bool | None = None  # until the name has been resolved
+        self._is_lookup_untested = False
+        self._recent = FailureWindow()
         self._response_times: deque[float] = deque(maxlen=REMEMBERED_PROBES)
         self._settled_outcome: Outcome | None = None  # the last one other than `RETRYING`
 
@@ -45,8 +81,15 @@ class Voter:
     @property
     def is_in_doubt(self) -> bool:
         """Whether the last probe failed and a quick retry is needed to confirm the failure."""
-        has_failed = self.last_result is not None and self.last_result.cause is not None
-        return has_failed and self.outcome in (Outcome.PASSING, Outcome.RETRYING)
+        if self.last_result is None or self.last_result.cause is None:
+            return False
+        if self.outcome == Outcome.ABSTAINING:
+            return self._is_lookup_untested
+        return self.outcome in (Outcome.PASSING, Outcome.RETRYING)
+
+    def note_outage(self) -> None:
+        """Record that the check is down, so that its current failures are not intermittent ones."""
+        self._recent.discard_current_failures()
 
     def record(
         self,
@@ -61,26 +104,42 @@ class Voter:
         if result.cause in (Cause.RESOLVER, Cause.NO_ROUTE) and is_first_doubt:
             return  # one such failure is no reason to hand the check to another machine
         if result.addresses:
-            self._is_public = has_public_address(result)
-        # A name that this machine cannot look up is probably public.
-        is_public = result.cause == Cause.RESOLVER if self._is_public is None else self._is_public
+            self.is_public = has_public_address(result)
+        self._is_lookup_untested = result.cause == Cause.RESOLVER and connectivity is None
         if result.cause is None:
             self._failures = 0
+            self._recent.add(has_failed=False)
             vote = self._passing_vote(result, unix_seconds)
-        elif result.cause.is_inconclusive:
+        elif abstention := self._abstention(result, result.cause, connectivity):
             self._failures = 0
-            is_offline = is_public and connectivity == Connectivity.OFFLINE
-            if is_offline or lacks_default_route(result):
-                vote = Vote(Outcome.OFFLINE, result.reason)
-            else:
-                vote = Vote(Outcome.ABSTAINING, result.reason)
-        elif is_unanswered(result) and connectivity in _ABSTENTIONS:
-            self._failures = 0
-            vote = Vote(*_ABSTENTIONS[connectivity])
+            self._recent.discard_current_failures()  # they had the same cause
+            vote = abstention
         else:
             self._failures += 1
+            self._recent.add(has_failed=True)
             vote = self._failing_vote(result, connectivity, required_failures)
-        self._cast(vote._replace(is_public=is_public))
+        # A name that this machine cannot look up is probably public.
+        is_public = result.cause == Cause.RESOLVER if self.is_public is None else self.is_public
+        failure_rate = 0.0 if vote.outcome.abstains else self._recent.failure_rate
+        self._cast(vote._replace(is_public=is_public, failure_rate=failure_rate))
+
+    def _abstention(
+        self, result: ProbeResult, cause: Cause, connectivity: Connectivity | None
+    ) -> Vote | None:
+        """Return an abstention if a failure may be this machine's fault, and otherwise None."""
+        if cause == Cause.RESOLVER:
+            if connectivity == Connectivity.RESOLVING:
+                return None
+            if self.outcome == Outcome.OFFLINE and connectivity in (None, Connectivity.OFFLINE):
+                return Vote(Outcome.OFFLINE, result.reason)  # now the cached names have expired
+            lacks_dns = connectivity not in (None, Connectivity.CUT_OFF)
+            return Vote(Outcome.ABSTAINING, result.reason, lacks_dns=lacks_dns)
+        if cause.is_inconclusive:
+            outcome = Outcome.OFFLINE if lacks_default_route(result) else Outcome.ABSTAINING
+            return Vote(outcome, result.reason)
+        if is_unanswered(result) and connectivity in _ABSTENTIONS:
+            return Vote(*_ABSTENTIONS[connectivity])
+        return None
 
     def _failing_vote(
         self, result: ProbeResult, connectivity: Connectivity | None, required_failures: int
@@ -111,6 +170,8 @@ class Voter:
             and is_slow(each) == is_slow(measured)
         )
         vote = Vote(Outcome.PASSING, seconds=seconds, is_slow=is_slow(measured))
+        if _is_outlier(result.seconds, measured):
+            vote = vote._replace(outlier_seconds=result.seconds)
         certificate = result.certificate
         if certificate is None:
             return vote
@@ -128,6 +189,11 @@ class Voter:
             is_urgent |= vote.outcome != self._settled_outcome
             self._settled_outcome = vote.outcome
         self.vote = vote._replace(is_urgent=is_urgent)
+
+
+def _is_outlier(seconds: float, median: float) -> bool:
+    shorter, longer = sorted((seconds, median))
+    return longer > max(shorter * OUTLIER_FACTOR, shorter + OUTLIER_SECONDS)
 
 
 def _median(values: Sequence[float]) -> float:

@@ -17,9 +17,9 @@ def describe_verdict(check: CheckDefinition, verdict: Verdict) -> str:
     """Return why a check is down, unknown or has a warning, or "" if all is well."""
     if verdict.status == Status.DOWN:
         return describe_down(verdict)
-    if verdict.status == Status.UNKNOWN:
+    if verdict.status == Status.UNKNOWN and not verdict.is_flaky:
         return describe_unknown(check, verdict)
-    warnings = []
+    warnings = [describe_flaky(verdict)] if verdict.is_flaky else []
     if verdict.status == Status.PARTIAL:
         warnings.append(describe_partial(verdict))
     if verdict.is_slow:
@@ -52,6 +52,17 @@ def describe_partial(verdict: Verdict) -> str:
         f"fails from {_list_machines(failing)}: {_most_common_reason(failing)} "
         f"(works from {len(passing)} of {len(verdict.voters)} machines)"
     )
+
+
+def describe_flaky(verdict: Verdict) -> str:
+    """Return a text such as "fails intermittently: 40% of the recent probes from web-1 failed"."""
+    rates = {
+        machine: vote.failure_rate
+        for machine, vote in verdict.votes(*Outcome).items()
+        if vote.failure_rate
+    }
+    share = f"{sum(rates.values()) / len(rates):.0%}"
+    return f"fails intermittently: {share} of the recent probes from {_list_machines(rates)} failed"
 
 
 def describe_unknown(check: CheckDefinition, verdict: Verdict) -> str:
@@ -88,7 +99,8 @@ def describe_vote(check: CheckDefinition, vote: Vote | None) -> str:
     if vote is None:
         return "no result yet"
     slow = f"slow: {describe_slow(check, vote.seconds)}" if vote.is_slow else ""
-    return "; ".join(filter(None, (slow, vote.reason)))
+    flaky = f"{vote.failure_rate:.0%} of the recent probes failed" if vote.failure_rate else ""
+    return "; ".join(filter(None, (slow, vote.reason, flaky)))
 
 
 def _most_common_reason(votes: Mapping[str, Vote]) -> str:

@@ -89,7 +89,7 @@ def check() -> None:
     "--status",
     metavar="CODE",
     multiple=True,
-    help="An HTTP status to accept. Repeat it for several.  [default: 200 to 299]",
+    help="The HTTP statuses to accept, such as 200,401.  [default: 200 to 299]",
 )
 @click.option("--contains", metavar="TEXT", help="Text that the page or a DNS record must have.")
 @click.option(
@@ -109,8 +109,9 @@ def check() -> None:
 )
 @click.option("--probes", metavar="COUNT", help="How many machines probe, up to 5.  [default: 3]")
 @click.option("--replace", is_flag=True, help="Replace the check that has the same name.")
+@click.option("--yes", "-y", is_flag=True, help="Do not ask before saving a check that fails.")
 @agent_options
-def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
+def add(agent: Client, target: str, yes: bool, as_json: bool, **fields: Any) -> None:
     """Add a check, run it, and show what each machine saw.
 
     \b
@@ -121,8 +122,9 @@ def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
       tls:HOST[:PORT]      a certificate
       dns:NAME             a DNS record; also dns://SERVER/NAME?type=MX
 
-    A URL may have a login, as in https://USER:PASSWORD@HOST/. Use - to read TARGET from standard
-    input, which keeps it out of the shell's history.
+    HOST may be the name of a machine in the cluster. A URL may have a login, as in
+    https://USER:PASSWORD@HOST/. Use - to read TARGET from standard input, which keeps it out of the
+    shell's history.
     """
     if target == "-":
         target = sys.stdin.readline()
@@ -131,11 +133,24 @@ def add(agent: Client, target: str, as_json: bool, **fields: Any) -> None:
 
         hide_from_process_list(target)
     body = fields | {"target": target, "status": fields["status"] or None}
-    row = agent.request("POST", "/v1/checks", "check", body, ADD_TIMEOUT_SECONDS)["check"]
-    print_result(as_json, row, f"added {row['name']}\n{_format_check(row)}")
+    can_ask = _is_interactive() and not (yes or as_json)
+    path = "/v1/checks?unless_failing=1" if can_ask else "/v1/checks"
+    response = agent.request("POST", path, "check", body, ADD_TIMEOUT_SECONDS)
+    row = response["check"]
+    outcome = f"{'replaced' if response.get('replaced') else 'added'} {row['name']}"
+    is_saved = response.get("saved", True)  # agents before 0.4.0 always save
+    if is_saved:
+        print_result(as_json, row, f"{outcome}\n{_format_check(row)}")
+    else:
+        click.echo(_format_check(row))
     parsed = parse_target(target.strip())
     if row["state"] == "unknown" and parsed is not None and is_loopback(parsed.host):
         click.echo(LOOPBACK_NOTE, err=True)
+    if not is_saved:
+        if not click.confirm("The check passes on no machine. Save it anyway?"):
+            raise click.ClickException("the check was not saved")
+        agent.request("POST", "/v1/checks", "check", body, ADD_TIMEOUT_SECONDS)
+        click.echo(outcome)
 
 
 @check.command("list", epilog=examples("priomon check list --json | jq '.checks[].state'"))
@@ -230,6 +245,10 @@ def apply(agent: Client, file: Path, prune: bool, dry_run: bool, as_json: bool) 
     if unchanged := len(changes["unchanged"]):
         lines.append(f"{unchanged} unchanged")
     print_result(as_json, changes, "\n".join(lines) or f"{file} lists no checks")
+
+
+def _is_interactive() -> bool:
+    return sys.stdin.isatty() and sys.stdout.isatty()
 
 
 def _path_of(name: str) -> str:

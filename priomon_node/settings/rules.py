@@ -182,9 +182,11 @@ CLUSTER_RULES: dict[Rule, str] = {
     Rule("check_down", "critical"): "a shared check fails on a majority of its machines",
     Rule("check_partial", "warning", 10 * MINUTE): "a shared check fails on some of its machines",
     Rule("check_unknown", "warning", 5 * MINUTE): "too few machines can run a shared check",
+    Rule("check_flaky", "warning", 5 * MINUTE): "a shared check fails intermittently",
     Rule("check_slow", "warning", 5 * MINUTE): "a shared check takes longer than its `slow` limit",
     Rule("certificate_expiring", "warning", MINUTE): "a shared check's certificate expires soon",
     Rule("no_internet", "critical", 30.0): "no public target of any check answers a location",
+    Rule("dns_failing", "critical", 30.0): "the machines in a location cannot look up names",
     Rule("heartbeat_failed", "critical"): "a scheduled job reports a failure",
     # The wait gives an agent time to fetch a ping that it has missed.
     Rule("heartbeat_late", "critical", 10.0): "a scheduled job has not reported in time",

@@ -66,7 +66,8 @@ class ChecksApi:
         """Add a check, and return its first results: {"target": "https://example.org/"}.
 
         "name" and the other keys of a definition are optional. Changing an existing check needs
-        "replace": true.
+        "replace": true. With ?unless_failing=1, a check that passes on no machine is taken back
+        before it can raise an alert, and "saved" is false.
         """
         fields = await read_json_body(request)
         may_replace = _pop_flag(fields, "replace")
@@ -82,10 +83,20 @@ class ChecksApi:
                 f"a different check named {definition.name} exists; choose another name, "
                 "or change it with `priomon check add --replace`",
             )
-        catalog.put(definition)
-        if definition.paused:
-            return {"check": self._service.row(definition.name)}
-        return {"check": await self._service.first_results(definition.name)}
+        previous = catalog.definitions.get(definition.name)
+        stored = catalog.put(definition)
+        row = await self._service.first_results(stored.name)
+        is_rejected = (
+            request.query_params.get("unless_failing") == "1"
+            and _fails_everywhere(row)
+            and stored != previous
+            and catalog.get(stored.name).revision == stored.revision  # nobody has changed it since
+        )
+        if is_rejected and previous is None:
+            catalog.remove(stored.name)
+        elif is_rejected and previous is not None:
+            catalog.put(previous)
+        return {"check": row, "saved": not is_rejected, "replaced": previous is not None}
 
     @endpoint("DELETE /v1/checks/{name}")
     def remove_check(self, request: Request) -> Json:
@@ -174,6 +185,12 @@ class ChecksApi:
             if row["kind"] == "heartbeat" and row["name"] in names:
                 problem = f"a heartbeat is named {row['name']}"
                 raise HTTPException(409, f"{problem}; give the check another name")
+
+
+def _fails_everywhere(row: CheckView) -> bool:
+    """Return whether some machines were to probe a check, and none has reported a success."""
+    states = {result["state"] for result in row["results"]}
+    return bool(states) and states.isdisjoint({"up", "warning"})
 
 
 def _unused_name(stem: str, taken: Container[str]) -> str:

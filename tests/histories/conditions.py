@@ -66,6 +66,7 @@ def find_conditions(truth):
     conditions = {
         Incident("check_down", "", "shop"): _check_down(truth, majority),
         Incident("check_unknown", "", "shop"): _check_in_doubt(truth),
+        Incident("dns_failing", "", "local"): Condition(bool(truth.without_dns), True, lag=90),
         Incident("heartbeat_failed", "", "backup"): _job_failed(truth),
         Incident("heartbeat_late", "", "cron"): _job_late(truth, majority),
         UNREACHABLE: _unreachable(truth, majority),

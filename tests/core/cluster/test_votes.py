@@ -26,6 +26,9 @@ def status():
     [
         Vote(Outcome.PASSING, "", 0.0123, 1_800_000_000, is_slow=True, is_public=True),
         Vote(Outcome.FAILING, 'HTTP 502 "ü"', may_be_offline=True, is_urgent=True),
+        Vote(Outcome.PASSING, seconds=0.1, outlier_seconds=4.002),
+        Vote(Outcome.RETRYING, failure_rate=0.3),
+        Vote(Outcome.ABSTAINING, lacks_dns=True),
     ],
 )
 def test_vote_survives_encoding_and_is_pushed_at_once_only_if_urgent(status, vote):
@@ -43,7 +46,14 @@ def test_vote_on_another_revision_or_from_another_run_is_not_current(status):
 
 def test_votes_and_other_status_items_have_separate_quotas(status):
     status.publish("fs", {str(number): StatusItem("full") for number in range(MAX_ITEMS)}, 0)
-    vote = Vote(Outcome.FAILING, '"\n' * 1000)
+    vote = Vote(
+        Outcome.FAILING,
+        '"\n' * 1000,
+        10.1234,
+        1_800_000_000,
+        outlier_seconds=59.1234,
+        failure_rate=0.33,
+    )
     publish_votes(status, {f"{number:063}": (STAMP, vote) for number in range(MAX_VOTES + 1)}, 0)
     assert len(status.get("web", "fs")) == MAX_ITEMS
     assert len(status.get("web", VOTE_TOPIC)) == MAX_VOTES

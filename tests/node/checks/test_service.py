@@ -1,5 +1,6 @@
 """Whole agents run shared checks against simulated targets, in virtual time."""
 
+import asyncio
 import time
 from contextlib import closing
 from dataclasses import replace
@@ -12,12 +13,14 @@ from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts.silences import start_silence
 from priomon_node.checks import scheduler
 from priomon_node.checks.definitions import MAX_CHECKS, parse_definition
+from priomon_node.checks.probing import run_probe
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, Certificate
 from priomon_node.settings.rules import BUILT_IN_RULES
 from tests.support import checking_cluster
 from tests.support.checking_cluster import CheckingCluster
+from tests.support.sites import hosts  # noqa: F401
 from tests.support.virtual_cluster import VirtualLoop
 
 START_TIME = 1_800_000_000  # Unix seconds
@@ -339,16 +342,16 @@ def test_machines_with_a_broken_network_abstain_and_are_replaced(cluster, fault,
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("cause", [Cause.TIMEOUT, Cause.RESOLVER])
-def test_location_without_internet_causes_one_alert_and_no_outage(cluster, cause):
+def test_location_without_internet_causes_one_alert_and_no_outage(cluster):
     start(cluster, 2, "shop", "blog")
     cluster.add_check("nas", is_public=False)
-    cluster.internet.outage = cause
+    cluster.internet.outage = Cause.TIMEOUT
     cluster.wait(150)
     assert cluster.check_alerts == ["the local network seems to be offline"]
     assert "these checks are down: blog and shop." in cluster.channel.messages[0]["text"]
     assert cluster.channel.messages[0]["severity"] == "critical"
     assert [row["state"] for row in cluster.any_service.rows()] == ["unknown", "up", "unknown"]
+    cluster.internet.outage = Cause.RESOLVER  # the cached names expire
     cluster.power_cycle(*cluster.agents)
     cluster.wait(100)
     assert len(cluster.check_alerts) == 1
@@ -663,3 +666,107 @@ def test_one_machine_runs_the_maximum_number_of_checks_with_bounded_concurrency(
     assert max(overlaps) == scheduler.MAX_CONCURRENT_PROBES
     assert [row["state"] for row in cluster.any_service.rows()] == ["up"] * MAX_CHECKS
     assert cluster.agents["n0"].node.stores.status.dropped("n0") == 0
+
+
+@pytest.mark.usefixtures("hosts")
+def test_name_of_a_member_resolves_to_its_address(cluster):
+    cluster.start("n0", "n1")
+    cluster.wait(5)
+
+    def reason_for(target):
+        check, nothing = parse_definition({"target": target}), NetworkPolicy(("loopback",))
+        return asyncio.run(run_probe(check, nothing, cluster.any_service.address_of_member)).reason
+
+    assert reason_for("N1:5432").startswith(f"{cluster.address_of('n1').host} is not allowed")
+    assert reason_for("dv:5432") == "the name dv does not exist"
+
+
+@pytest.mark.parametrize("is_public", [True, False])
+def test_name_that_fails_while_others_resolve_is_down(cluster, is_public):
+    site = start(cluster, 2, "shop", "blog", is_public=is_public)
+    site.failure = Cause.RESOLVER
+    assert wait_for_alerts(cluster, 1, 90) == [
+        "shop is down: the lookup of shop.example failed (seen from 2 of 2 machines)"
+    ]
+
+
+def test_slow_probe_shows_in_the_row_at_once(cluster):
+    site = start(cluster, 1, every="10s")
+    site.seconds = 4
+    cluster.wait(15)
+    row = cluster.row("shop")
+    assert row["response_seconds"] == row["results"][0]["response_seconds"] == 4
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("is_public", [True, False])
+def test_dead_resolver_causes_one_alert_about_dns(cluster, is_public):
+    start(cluster, 2, "shop", "blog", is_public=is_public)
+    cluster.internet.without_resolver.update(cluster.agents)
+    cluster.wait(400)
+    assert cluster.check_alerts == ["DNS is failing in the local network"]
+    assert "These checks cannot run: blog and shop." in cluster.channel.messages[0]["text"]
+    assert cluster.channel.messages[0]["severity"] == "critical"
+    cluster.power_cycle(*cluster.agents)
+    cluster.wait(100)
+    assert len(cluster.check_alerts) == 1
+    cluster.internet.without_resolver.clear()
+    assert wait_for_alerts(cluster, 2, 150)[1:] == [
+        "Resolved: DNS works again in the local network"
+    ]
+
+
+@pytest.mark.verify
+def test_resolver_that_answers_only_for_its_local_zone_makes_no_public_site_down(cluster):
+    start(cluster, 1, "shop", "blog")
+    cluster.add_check("nas", is_public=False)
+    cluster.internet.outage = Cause.RESOLVER
+    cluster.wait(150)
+    assert cluster.check_alerts == ["DNS is failing in the local network"]
+
+
+@pytest.mark.verify
+def test_dead_resolver_of_one_location_is_a_warning_that_outlasts_its_machine(cluster):
+    cluster.start("n0", "n1", tags={"location": "office"})
+    cluster.start("n2", tags={"location": "lab"})
+    cluster.internet.without_resolver.add("n2")
+    cluster.wait(5)
+    cluster.add_check("shop")
+    assert wait_for_alerts(cluster, 1, 90) == ["DNS is failing in the location lab"]
+    assert cluster.channel.messages[0]["severity"] == "warning"
+    stop(cluster, "n2")
+    cluster.wait(200)
+    assert len(cluster.check_alerts) == 1
+    cluster.call(cluster.any_service.catalog.remove, "shop")
+    assert wait_for_alerts(cluster, 2, 150)[1].endswith("lab no longer probes any host name")
+
+
+@pytest.mark.verify
+def test_site_that_fails_every_other_probe_is_a_warning_until_it_is_steady(cluster, monkeypatch):
+    site = start(cluster, 1, every="10s")
+    probe = cluster.internet.probe
+
+    def alternate(*arguments):
+        site.failure = None if site.failure else Cause.STATUS
+        return probe(*arguments)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(cluster.internet, "probe", alternate)
+        assert wait_for_alerts(cluster, 1, 420) == [
+            "shop fails intermittently: 50% of the recent probes from n0 failed"
+        ]
+        for _ in range(20):
+            cluster.wait(1)
+            row = cluster.row("shop")
+            assert (row["state"], row["failure_rate"]) == ("warning", 0.5)
+    site.failure = None
+    assert wait_for_alerts(cluster, 2, 250)[1:] == ["Resolved: shop no longer fails intermittently"]
+
+
+def test_repeated_outages_are_not_intermittent_failures(cluster):
+    site = start(cluster, 1, every="10s")
+    for failure, state in 2 * [(Cause.STATUS, "down"), (None, "up")]:
+        site.failure = failure
+        cluster.until(lambda state=state: cluster.row("shop")["state"] == state, 60)
+        cluster.wait(2)
+    assert cluster.row("shop")["failure_rate"] == 0

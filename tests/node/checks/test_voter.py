@@ -49,8 +49,12 @@ CASES = {
     "cut off": ([timeout(), timeout(Connectivity.CUT_OFF)], [RETRYING, ABSTAINING]),
     "one failed lookup is tolerated": ([OK, NO_LOOKUP, NO_LOOKUP], [PASSING, PASSING, ABSTAINING]),
     "failed lookups while offline": (
-        [NO_LOOKUP, (NO_LOOKUP[0], Connectivity.OFFLINE)],
-        [ABSTAINING, OFFLINE],
+        [timeout(Connectivity.OFFLINE), (NO_LOOKUP[0], Connectivity.OFFLINE)],
+        [OFFLINE, OFFLINE],
+    ),
+    "failed lookups while other names resolve": (
+        [NO_LOOKUP, *2 * [(NO_LOOKUP[0], Connectivity.RESOLVING)]],
+        [ABSTAINING, RETRYING, FAILING],
     ),
     "blocked address": ([OK, BLOCKED], [PASSING, ABSTAINING]),
     "no default route": ([NO_IPV4], [OFFLINE]),
@@ -86,3 +90,37 @@ def test_slow_vote_ignores_outliers_and_shows_a_time_above_the_limit(voter):
     votes = [record(voter, ProbeResult(None, seconds=each)) for each in (1.9, 1.9, 9, 2.1, 2.1)]
     assert [vote.is_slow for vote in votes] == [False, False, False, False, True]
     assert votes[-1].seconds == 2.1
+
+
+def test_slowdown_and_recovery_show_with_the_first_probe(voter):
+    times = [*9 * [0.06], 4.0, 4.3, *7 * [4.0], 0.07]
+    votes = [record(voter, ProbeResult(None, seconds=each)) for each in times]
+    assert [vote.latest_seconds for vote in votes] == times
+
+
+@pytest.mark.parametrize(
+    ("history", "rate"),
+    [
+        (".x..x.....", 0),
+        (".x..x...x.", 0.3),
+        ("x..x...x...", 0),
+        (".x.x.x", 0.5),
+        ("..xxxxxxxx.", 0),  # one long failure
+        ("..xxD.xxD.x.", 0),  # outages that were reported as such
+        ("x.x.xO.", 0),  # the last failure was this machine's fault
+    ],
+)
+def test_three_scattered_failures_in_ten_probes_are_intermittent(voter, history, rate):
+    for event in history:
+        if event == "D":
+            voter.note_outage()
+        else:
+            record(voter, *{".": OK, "x": ERROR, "O": timeout(Connectivity.OFFLINE)}[event])
+    assert voter.vote.failure_rate == rate
+
+
+def test_failed_lookup_is_blamed_on_the_resolver_only_after_a_test(voter):
+    assert not record(voter, *NO_LOOKUP).lacks_dns
+    assert voter.is_in_doubt
+    assert record(voter, NO_LOOKUP[0], Connectivity.UNTESTABLE).lacks_dns
+    assert not voter.is_in_doubt

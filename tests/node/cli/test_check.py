@@ -6,6 +6,7 @@ import time
 import pytest
 
 from priomon_node import client
+from priomon_node.cli import check as check_command
 from priomon_node.probes.result import Cause, Certificate
 from tests.support.agent_server import run
 from tests.support.checking_cluster import CheckingCluster
@@ -44,6 +45,33 @@ def test_add_shows_what_each_machine_saw(cluster):
     added = lines_of(check("add", URL, "--name", "shop", "--every", "30s"))
     assert (added[0], added[2], added[-2:]) == ("added shop", f"{URL}, every 30 s", results)
     assert lines_of(check("show", "shop"))[-2:] == results
+
+
+@pytest.fixture
+def on_terminal(monkeypatch):
+    monkeypatch.setattr(check_command, "_is_interactive", lambda: True)
+
+
+@pytest.mark.usefixtures("on_terminal")
+@pytest.mark.parametrize(
+    ("options", "answer", "names"), [([], "n", []), ([], "y", ["dv"]), (["--yes"], "", ["dv"])]
+)
+def test_check_that_fails_everywhere_is_saved_only_if_confirmed(cluster, options, answer, names):
+    cluster.internet.add_site("dv").failure = Cause.UNKNOWN_HOST
+    result = run("check", "add", "dv:5432", "--name", "dv", *options, given=f"{answer}\n")
+    assert "the name dv does not exist" in result.stdout
+    assert (result.exit_code, list(states())) == (0 if names else 1, names)
+
+
+@pytest.mark.usefixtures("on_terminal")
+def test_declined_replacement_keeps_the_previous_check_and_sends_nothing(cluster):
+    cluster.internet.sites["shop.example"].failures_by_machine["n1"] = Cause.STATUS
+    assert check("add", URL, "--name", "shop").startswith("added shop")
+    cluster.internet.add_site("dv").failure = Cause.UNKNOWN_HOST
+    run("check", "add", "dv:5432", "--name", "shop", "--replace", given="n\n")
+    cluster.wait(40)
+    assert (cluster.row("shop")["target"], cluster.check_alerts) == (URL, [])
+    assert check("add", f"{URL}a", "--name", "shop", "--replace").startswith("replaced shop")
 
 
 def test_long_reason_and_the_certificate_are_shown_in_full(cluster):
