@@ -27,7 +27,7 @@ from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
 from priomon_node.cli.common import connection_options, open_client
 from priomon_node.cli.output_capture import OutputCapture
-from priomon_node.client import Client, ClientError
+from priomon_node.client import Client, ClientError, Json
 from priomon_node.default_paths import local_agent_url
 from priomon_node.platform import IS_WINDOWS
 
@@ -58,7 +58,7 @@ class Ping(NamedTuple):
         return f"?rid={self.run_id}{duration}"
 
 
-SendPing = Callable[[str, Ping, float], None]  # takes an agent's URL, a ping and a timeout
+SendPing = Callable[[str, Ping, float], Json]  # takes an agent's URL, a ping and a timeout
 
 
 class JobCommand(click.Command):
@@ -155,7 +155,10 @@ def run(
 
 
 class Reporter:
-    """Sends each ping to the first of several agents that accepts it."""
+    """Sends each ping to the first of several agents that accepts it.
+
+    If that agent is cut off from the cluster, the next one gets the ping too.
+    """
 
     def __init__(self, send: SendPing, urls: Sequence[str]) -> None:
         self._send = send
@@ -164,16 +167,19 @@ class Reporter:
     def report(self, ping: Ping, timeout: float) -> str | None:
         """Try each agent once. Return None on success, or else the agents' error messages."""
         problems = []
+        is_accepted = False
         for url in self._urls:
             try:
-                self._send(url, ping, timeout)
+                response = self._send(url, ping, timeout)
             except Exception as error:  # whatever it is, the job must run and keep its exit code
                 problems.append(str(error))
-            else:
+                continue
+            is_accepted = True
+            if not response.get("is_cut_off"):
                 self._urls.remove(url)
                 self._urls.insert(0, url)  # the next ping need not wait for a dead agent
-                return None
-        return "; ".join(dict.fromkeys(problems))
+                break
+        return None if is_accepted else "; ".join(dict.fromkeys(problems))
 
     def report_end(self, ping: Ping) -> str | None:
         """Like `report`, but retry. The last attempt omits the output, in case it is too long."""
@@ -190,22 +196,24 @@ class Reporter:
 
 def _ping_by_name(
     name: str, connect: Callable[[str], Client], url: str, ping: Ping, timeout: float
-) -> None:
+) -> Json:
     if not name or "/" in name:  # do not send or print it, because it may contain a token
         raise ClientError("expected a heartbeat's name, or a URL that ends in /ping/TOKEN")
     path = f"/v1/heartbeats/{quote(name, safe='')}/ping{ping.query}"
     body = {"event": ping.event, "output": ping.output.decode(errors="replace")}
     with closing(connect(url)) as client:
-        client.request("POST", path, "ok", body, timeout)
+        return client.request("POST", path, "ok", body, timeout)
 
 
-def _ping_by_token(path: str, ca_file: Path | None, url: str, ping: Ping, timeout: float) -> None:
+def _ping_by_token(path: str, ca_file: Path | None, url: str, ping: Ping, timeout: float) -> Json:
     url = url.rstrip("/").removesuffix(path)  # a fallback may be a whole ping URL
     try:
         if not url.startswith(("http://", "https://")):
             raise ClientError(f"--fallback {url}: expected something like http://nas:7947")
         with closing(Client(url, ca_file=ca_file)) as client:
-            client.request("POST", f"{path}/{ping.event}{ping.query}", "ok", ping.output, timeout)
+            return client.request(
+                "POST", f"{path}/{ping.event}{ping.query}", "ok", ping.output, timeout
+            )
     except ClientError as error:  # cron mails the message, so it must not contain the token
         raise ClientError(str(error).replace(path, "/ping/***")) from None
 

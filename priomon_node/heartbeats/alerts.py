@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 
 from priomon_core.cluster.incidents import Incident, Subject
+from priomon_core.formatting import format_exact_duration
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.heartbeats.definitions import KIND, Heartbeat
-from priomon_node.heartbeats.pings import RESUMED, SUCCESS
+from priomon_node.heartbeats.pings import RESUMED
+from priomon_node.heartbeats.runs import SUCCESS
 from priomon_node.heartbeats.schedule import Cron
 from priomon_node.heartbeats.service import HeartbeatService
+from priomon_node.heartbeats.status import JobStatus
 
 FAILED = "heartbeat_failed"
 LATE = "heartbeat_late"
@@ -60,7 +64,8 @@ class HeartbeatAlerts:
         """Observe a job's latest result. The job has reported it, so it needs no majority."""
         name, pings = heartbeat.name, self._service.pings(heartbeat)
         if failure := self._service.status(heartbeat).failure:
-            return Holds(Statement(name, failure), is_first_hand=True)
+            details = self._service.describe_failure(heartbeat)
+            return Holds(Statement(name, failure, details), is_first_hand=True)
         if pings.is_new:  # an earlier heartbeat with this name failed
             return Clear(Reason.DELETED, Statement(name, "was removed"))
         if pings.outcome == RESUMED:
@@ -82,7 +87,7 @@ class HeartbeatAlerts:
             return Unknown("a machine that is booting may have a newer ping")
         if not view.has_majority and not self._service.was_pinged_on_this_side(heartbeat):
             return Unknown("the job reports to a machine that this one cannot reach")
-        return Holds(_describe_late(heartbeat, status.lateness), may_report=view.is_permanent)
+        return Holds(_describe_late(heartbeat, status), may_report=view.is_permanent)
 
     def subjects(self) -> Iterator[Subject]:
         """Return all heartbeats."""
@@ -93,7 +98,12 @@ def _subject(name: str) -> Subject:
     return Subject.of_cluster(KIND, name)
 
 
-def _describe_late(heartbeat: Heartbeat, lateness: str) -> Statement:
-    schedule = heartbeat.schedule
-    expected = f"at {schedule}" if isinstance(schedule, Cron) else str(schedule)
-    return Statement(heartbeat.name, f"is late: it {lateness}", f"It should run {expected}.")
+def _describe_late(heartbeat: Heartbeat, status: JobStatus) -> Statement:
+    schedule, due_in = heartbeat.schedule, status.due_in_seconds or 0
+    if -due_in <= heartbeat.grace_seconds:  # the job is late only because a run has not ended
+        details = f"Its grace period is {format_exact_duration(heartbeat.grace_seconds)}."
+    elif isinstance(schedule, Cron):
+        details = f"It was due at {schedule.format_time(time.time() + due_in)}."
+    else:
+        details = f"It should run {schedule}."
+    return Statement(heartbeat.name, f"is late: it {status.lateness}", details)

@@ -31,13 +31,13 @@ from priomon_node.heartbeats import compat
 from priomon_node.heartbeats.runs import (
     FAILURE,
     START,
+    SUCCESS,
     UNFINISHED,
     Run,
     add_ping,
     match_runs,
     trim_runs,
 )
-from priomon_node.heartbeats.runs import SUCCESS as SUCCESS
 
 RESUMED = "resumed"
 ADDED, RESET = "added", "reset"

@@ -59,6 +59,13 @@ class Cron(NamedTuple):
         minute = int(last_ping + MAX_CLOCK_SKEW_SECONDS) // 60 * 60
         return _next_run(self.expression, self.timezone, minute)
 
+    def format_time(self, due: float) -> str:
+        """Format a result of `next_due` in the job's time zone: 03:00 on 1 June (Europe/Berlin)."""
+        from zoneinfo import ZoneInfo
+
+        local = datetime.fromtimestamp(round(due / 60) * 60, ZoneInfo(self.timezone))
+        return f"{local:%H:%M} on {local.day} {local:%B} ({self.timezone})"
+
 
 Schedule = Interval | Cron
 

@@ -250,7 +250,7 @@ class HeartbeatService:
     def row(self, heartbeat: Heartbeat) -> CheckView:
         """Return a heartbeat's row for `GET /v1/checks`. The field `target` has its schedule."""
         status = self.status(heartbeat)
-        if not heartbeat.paused and not self.sees_majority():
+        if not (heartbeat.paused or status.failure or self.sees_majority()):
             status = JobStatus("unknown", "this machine is cut off and may have missed pings")
         row = check_view(heartbeat.name, KIND, str(heartbeat.schedule), status.state, status.reason)
         row["since_seconds"] = status.since_seconds

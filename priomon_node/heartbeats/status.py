@@ -85,7 +85,7 @@ def describe_failure(heartbeat: Heartbeat, pings: Pings, output: str | None) -> 
     if output and heartbeat.notify_output:
         lines = [line.strip() for line in output.splitlines() if line.strip()]
         excerpt = " | ".join(lines[-MAX_EXCERPT_LINES:])[-MAX_EXCERPT_CHARACTERS:]
-        sentences.append(f"Its output ends with: {excerpt}")
+        sentences.append(f'Its output ends with "{excerpt}".')
     elif run.output_id:
         sentences.append(f"`priomon heartbeat show {heartbeat.name}` prints its output.")
     return " ".join(sentences)

@@ -209,10 +209,7 @@ class HeartbeatsApi:
         # The reason for a failure is not for the holder of a token; it is in the agent's log.
         if await self._program.shared_state.commit_pings() is not None:
             raise HTTPException(507, "the ping is in effect, but this machine could not save it")
-        if not self._service.sees_majority():
-            problem = "the ping is saved, but this machine cannot reach most of the cluster"
-            raise HTTPException(503, f"{problem}; send it to another agent too")
-        return {"ok": True}
+        return {"ok": True} if self._service.sees_majority() else {"ok": True, "is_cut_off": True}
 
     def _describe(self, request: Request, heartbeat: Heartbeat) -> Json:
         row = self._service.row(heartbeat)

@@ -38,6 +38,7 @@ def pings(monkeypatch):
         sent.append(client.url + path + (f" {document['event']}" if is_by_name else ""))
         sent.queries.append(parse_qs(query))
         sent.outputs.append(document["output"].encode() if is_by_name else document)
+        return {"ok": True}
 
     monkeypatch.setattr(Client, "request", request)
     monkeypatch.setattr(heartbeat_run, "END_RETRY_SECONDS", (0.0,))
@@ -105,18 +106,19 @@ def test_local_agent_is_tried_if_the_agent_in_the_url_is_dead(pings, monkeypatch
     assert pings == [f"http://local/ping/{TOKEN}/start", f"http://local/ping/{TOKEN}/0"]
 
 
-def test_end_goes_first_to_the_agent_that_accepted_the_start():
+def test_end_goes_first_to_the_connected_agent_that_accepted_the_start():
     tried = []
 
     def send(url, ping, timeout):
         tried.append(url)
         if url == "dead":
             raise UnreachableError("no answer")
+        return {"ok": True, "is_cut_off": url == "cut off"}
 
-    reporter = heartbeat_run.Reporter(send, ["dead", "alive"])
+    reporter = heartbeat_run.Reporter(send, ["dead", "cut off", "alive", "spare"])
     reporter.report(heartbeat_run.Ping("start", "id"), 1)
     reporter.report_end(heartbeat_run.Ping("0", "id"))
-    assert tried == ["dead", "alive", "alive"]
+    assert tried == ["dead", "cut off", "alive", "alive"]
 
 
 def test_each_run_has_its_own_id(pings):

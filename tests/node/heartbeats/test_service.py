@@ -153,7 +153,8 @@ def test_isolated_agent_raises_no_alert_and_tells_the_job_to_ping_another(site):
         site.ping()
         site.wait(20)
     assert site.services["n2"].rows()[0]["state"] == "unknown"
-    assert site.ping("/start", node="n2") == 503
+    response = site.request("GET", f"/ping/{site.job.token}", node="n2")
+    assert response == (200, {"ok": True, "is_cut_off": True})
     site.ping()
     site.heal()
     site.wait(30)
@@ -462,9 +463,26 @@ def test_every_agent_has_the_output_for_its_alert_if_the_heartbeat_asks(site):
     site.job = site.services["n0"].put({"name": "job", "every": "1h", "notify_output": True})
     site.wait(1)
     fail_with_output(site)
-    site.wait(2)
+    site.wait(15)
+    assert "hunter2 | is wrong" in site.channels[0].messages[0]["text"]
     for service in site.services.values():
         assert "hunter2 | is wrong" in service.describe_failure(site.job)
+
+
+def test_alert_about_a_failure_says_where_and_how_long_the_job_ran(site):
+    site.add()
+    site.ping()
+    site.wait(3)
+    site.request("GET", f"/ping/{site.job.token}/3?ping=4000", headers={"x-forwarded-for": "::9"})
+    site.wait(15)
+    assert "It ran on ::9 for 4 s. It last succeeded" in site.channels[0].messages[0]["text"]
+
+
+def test_alert_about_a_cron_job_gives_the_time_that_it_missed(site):
+    fields = {"name": "job", "cron": "1 17 * * *", "timezone": "Asia/Tokyo", "grace": "1s"}
+    site.services["n0"].put(fields)
+    site.wait(80)
+    assert "It was due at 17:01 on 15 January (Asia/Tokyo)." in site.channels[0].messages[0]["text"]
 
 
 def test_output_is_dropped_with_its_heartbeat(site):
