@@ -145,15 +145,17 @@ class Dispatcher:
             )
 
         is_repeat = items[0].kind == Kind.REMINDER and _is_repeating(sender.channel)
-        await evaluator.query_disks()
-        if is_repeat:  # worded like the first notification
-            parts = self._describe([item._replace(kind=Kind.FIRING) for item in items])
-        else:
-            parts = self._describe(items)
+        # A repeat is worded like the first notification.
+        worded = [item._replace(kind=Kind.FIRING) for item in items] if is_repeat else items
         try:
-            await sender.send(parts, is_current, is_repeat)
+            await evaluator.query_disks()
+            await sender.send(self._describe(worded), is_current, is_repeat)
         except ChannelError:
             sender.outbox.abandon(agent.now_ns())
+        except BaseException:  # a lease that is renewed for ever would mute the whole cluster
+            sender.outbox.abandon(agent.now_ns())
+            sender.outbox.back_off(agent.now_ns())
+            raise
         else:
             sender.outbox.delivered(items, reminders, agent.now_ns())
         # If this agent died before its peers had the receipts, they would send the message again.

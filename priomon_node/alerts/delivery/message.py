@@ -19,6 +19,7 @@ from priomon_node.settings.rules import Rule, severity_rank
 MAX_LINES = 20  # the most alerts that the text of a message lists
 RECENT_SECONDS = 20 * 3600.0  # an older time is shown with its weekday
 THIS_WEEK_SECONDS = 6 * 24 * 3600.0  # an older time is shown with its date
+MAX_UNIX_SECONDS = 2**32  # a later time from a peer might not be formatted
 
 # The title of a message about several machines, keyed by the reason that all its alerts share.
 GROUP_TITLES: Mapping[str, str] = {
@@ -113,7 +114,7 @@ def describe(item: Notification, unix_now: float) -> Part:
     rule, subject = Incident.parse(incident)
     # Receivers identify an alert by its severity too, so a resolution repeats what they were told.
     told = receipt if kind == Kind.RESOLVED else episode
-    since = told.since or episode.since or int(unix_now)
+    since = min(max(told.since or episode.since, 0) or int(unix_now), MAX_UNIX_SECONDS)
     if episode.is_firing:
         title = episode.problem or f"The alert {rule} is firing on {subject.node or subject.name}"
         sentences = [episode.details, f"Since {_format_time(since, unix_now)}."]
@@ -149,7 +150,7 @@ def _describe_end(item: Notification, since: int, unix_now: float) -> tuple[str,
     title = episode.title or generic.title(subject.node)
     if not episode.ended:
         return title, [episode.details]
-    duration = format_duration(max(0, episode.ended - since))
+    duration = format_duration(max(0, min(episode.ended, MAX_UNIX_SECONDS) - since))
     if kind == Kind.MISSED and episode.problem:
         period = f"It began at {_format_time(since, unix_now)} and lasted {duration}."
         return episode.problem, [period, f"Resolved: {title}.", episode.details]

@@ -210,3 +210,17 @@ def test_storage_alert_names_the_full_disk_even_without_per_disk_metrics(virtual
     assert phone.titles == ["storage on n1 is 96% full"]
     text = phone.messages[0]["text"]
     assert text.startswith("storage on n1 is 96% full. /var of n1 is 96% full. Since ")
+
+
+def test_agent_whose_sending_crashes_leaves_the_message_to_the_others(cluster, phone):
+    phone.failing_senders = {"n0", "n1"}
+    phone.error = RuntimeError("a bug")
+    cluster.crash("n2")
+    cluster.wait(25)
+    for name in phone.failing_senders:  # as the agent's supervisor does
+        _, task = cluster._tasks[name]
+        if task.done() and task.exception():
+            cluster._tasks[name][1] = cluster.loop.create_task(cluster.dispatchers[name].run())
+    phone.error = ChannelError("connection refused")
+    cluster.wait(40)
+    assert phone.titles == ["n2 is down"]
