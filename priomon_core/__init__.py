@@ -8,8 +8,8 @@ Each group of modules below imports only from itself and the groups under it:
     node, wire                           one node's inputs and outputs; messages as bytes
     detection, swim, liveness            failure detection
     reads, relays, shared/               quorum reads, NAT relays, replicated key-value stores
-    tree, links, repair, strategy        dissemination of metric updates
-    congestion, data_budget              limits on the sending rate
+    tree/, repair, strategy              dissemination of metric updates
+    congestion/, data_budget             limits on the sending rate
     replica, messages, update_log, table what a node knows, and what it sends
     identity, filter, metrics, config    a node's identity, and what it publishes
 

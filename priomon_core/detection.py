@@ -24,6 +24,11 @@ from math import gcd
 from random import Random
 
 from priomon_core.config import DETECTORS, NEVER, SECOND, DetectionSettings, GossipSettings
+from priomon_core.congestion.timeouts import (
+    estimate_answer_time,
+    note_slow_suspect,
+    suspicion_factor,
+)
 from priomon_core.data_budget import CONTACT_BURST, TokenBucket
 from priomon_core.errors import SettingError
 from priomon_core.events import Event, Joined, Stalled
@@ -144,7 +149,7 @@ class FailureDetection(Receiver):
         self._buffered = 0
 
         self._strategy = strategy
-        self._congestion = strategy.congestion
+        self._congestion = strategy.congestion_control
         self._directory = directory
         self._random = random
         self._datagram_limit = gossip.datagram_limit
@@ -217,7 +222,8 @@ class FailureDetection(Receiver):
         return self.relays.any_behind_nat and self.relays.needs_relay(key)
 
     def _is_unusually_slow(self, key: int) -> bool:
-        return self._congestion.rate_of(key) > 0 and self._congestion.are_slow_lines_rare()
+        sharing = self._congestion.sharing
+        return sharing.rate_of(key) > 0 and sharing.are_slow_lines_rare()
 
     def on_round_started(self, messages: Outbox, now: int) -> None:
         """Use a gossip round's first messages as liveness probes, and ping doubtful nodes."""
@@ -269,7 +275,7 @@ class FailureDetection(Receiver):
 
     def _may_recheck(self, key: int, now: int) -> bool:
         """Return whether to ping a suspect. Many pings would clog a slow link, so few nodes do."""
-        if 2 * self._congestion.answer_time(key, now) <= self.membership.period:
+        if 2 * estimate_answer_time(self._congestion, key, now) <= self.membership.period:
             return True
         is_chosen = self._random.random() * self.membership.live_count < 1
         return is_chosen and self._congestion.has_room(None, now)
@@ -347,7 +353,7 @@ class FailureDetection(Receiver):
         period = self.membership.period
 
         def factor_of(key: int) -> float:
-            return congestion.suspicion_factor(key, period, now)
+            return suspicion_factor(congestion, key, period, now)
 
         if self.membership.is_unsettled():
             congestion.note_trouble(now, True)  # an echo may show that a suspect is only slow
@@ -497,7 +503,7 @@ class FailureDetection(Receiver):
         if self.membership.doubts_itself:
             return  # this node withholds its accusations, so the suspect may not know of this one
         if 2 * (now - peer.since) > self.membership.period:
-            self._congestion.note_slow_suspect(sender, now)
+            note_slow_suspect(self._congestion, sender, now)
 
     def _confirm_new_suspects(self, now: int) -> None:
         """Probe each new suspect at random, so that about `CONFIRMING_NODES` nodes probe it."""
@@ -556,7 +562,7 @@ class FailureDetection(Receiver):
                 claims = claims[:-1]
                 size = claims_size(claims)
 
-            if self._congestion.is_active and self._congestion.is_slow(peer):
+            if self._congestion.is_active and self._congestion.sharing.is_slow(peer):
                 space = min(space, size + SLOW_CLAIMS_BYTES)
             # A queued claim is sent only a few times, so none is wasted on a node that may be dead.
             if membership.claims.count and not accusation:

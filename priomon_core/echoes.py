@@ -12,15 +12,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from priomon_core.config import NEVER, NO_LIMIT, SECOND
-from priomon_core.congestion import (
-    BLOCKED_ECHOES,
-    DATAGRAM_OVERHEAD,
-    TARGET_DELAY_NS,
-    WINDOW_NS,
-    Congestion,
-    State,
-)
-from priomon_core.line_reports import HEARSAY, HEARSAY_TTL_NS, LineReport
+from priomon_core.congestion.controller import BLOCKED_ECHOES, TARGET_DELAY_NS, Congestion, State
+from priomon_core.congestion.line_reports import HEARSAY, HEARSAY_TTL_NS, LineReport
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, WINDOW_NS
 from priomon_core.messages import (
     HEADER_BYTES,
     Buckets,
@@ -106,6 +100,7 @@ class LineMonitor(Receiver):
     ) -> None:
         self._replica = replica
         self._congestion = congestion
+        self._sharing = congestion.sharing
         self._outbox = outbox
         self._directory = directory
         self._others = others
@@ -146,7 +141,7 @@ class LineMonitor(Receiver):
         assert isinstance(message, Echo)
         congestion = self._congestion
         is_urgent = congestion.is_enabled and self._store_reports(message.reports, now)
-        if message.backlog and not congestion.rate_of(message.sender):
+        if message.backlog and not self._sharing.rate_of(message.sender):
             # The sender has no limit, so its updates are delayed by this node's network link.
             congestion.note_backlog(message.sender, decode_age(message.backlog), now)
         if message.is_answer:
@@ -184,10 +179,12 @@ class LineMonitor(Receiver):
         suspicion just before the timeout, and so receives this reply in time.
         """
         congestion = self._congestion
-        if isinstance(message, Echo) or congestion.line_rate(message.sender):
+        if isinstance(message, Echo) or self._sharing.line_rate(message.sender):
             return  # two nodes would keep replying to each other, or a slow link would be loaded
         suspects = {claim.key for claim in message.claims if claim.state == MemberState.SUSPECT}
-        reports = [congestion.reports.limited[key] for key in suspects if congestion.rate_of(key)]
+        reports = [
+            congestion.reports.limited[key] for key in suspects if self._sharing.rate_of(key)
+        ]
         if reports and self._key_if_echoing(source) is not None:
             self._send_reports(source, message.sender, sorted(reports)[:MAX_REPORTS])
 
@@ -216,9 +213,11 @@ class LineMonitor(Receiver):
         if target != source:
             return
         del self._pending[answer.number]
-        is_peer_slow = congestion.rate_of(answer.sender) > 0
-        is_peers_delay = is_peer_slow and not congestion.rate and congestion.are_slow_lines_rare()
-        congestion.note_peer(answer.sender)
+        is_peer_slow = self._sharing.rate_of(answer.sender) > 0
+        is_peers_delay = (
+            is_peer_slow and not congestion.rate and self._sharing.are_slow_lines_rare()
+        )
+        self._sharing.note_peer(answer.sender)
         if is_peers_delay:
             return
         old_rate = congestion.rate or NO_LIMIT
@@ -238,7 +237,7 @@ class LineMonitor(Receiver):
         kept: Outbox = []
         for peer, message in self._outbox[start:]:
             is_needed = not is_bulk(message) or (answers_probe and not kept)
-            if is_needed or congestion.admit_bulk(peer, message.size, now):
+            if is_needed or self._sharing.admit_bulk(peer, message.size, now):
                 congestion.count_sent(message.size, now)
                 kept.append((peer, message))
         self._outbox[start:] = kept
@@ -277,7 +276,7 @@ class LineMonitor(Receiver):
             key = self._key_if_echoing(peer)
             if key is None:
                 continue
-            if not self._congestion.rate_of(key):
+            if not self._sharing.rate_of(key):
                 return peer, key
             fallback = fallback or (peer, key)
         return fallback
@@ -328,7 +327,7 @@ class LineMonitor(Receiver):
             key=self._replica.key,
             number=1 if previous is None else previous.number + 1,
             rate=status.rate,
-            links=min(len(congestion.neighbours), 255),
+            links=min(len(self._sharing.neighbours), 255),
             round_trip=encode_age(congestion.round_trip(now)),
             behind=encode_age(status.behind),
             is_bottleneck=status.is_bottleneck,
@@ -339,10 +338,10 @@ class LineMonitor(Receiver):
     def _notify_neighbours(self, now: int) -> None:
         """Report this node's rate limit to the neighbours whose share of the limit has changed."""
         congestion = self._congestion
-        share = congestion.rate / max(len(congestion.neighbours), 1)
-        for key in self._notified.keys() - congestion.neighbours:
+        share = congestion.rate / max(len(self._sharing.neighbours), 1)
+        for key in self._notified.keys() - self._sharing.neighbours:
             del self._notified[key]
-        for key in congestion.neighbours:
+        for key in self._sharing.neighbours:
             old_share, notified_at = self._notified.get(key, (0.0, 0))
             has_changed = max(share, old_share) > NOTIFY_CHANGE * min(share, old_share)
             is_stale = share > 0 and now - notified_at >= NOTIFY_EVERY_NS
@@ -352,7 +351,7 @@ class LineMonitor(Receiver):
             if peer is not None and self._key_if_echoing(peer) is not None:
                 self._notified[key] = share, now
                 # Only an unlimited neighbour must reply, to report its backlog for this node.
-                self._send(peer, key, self._next_number(), is_answer=congestion.rate_of(key) > 0)
+                self._send(peer, key, self._next_number(), is_answer=self._sharing.rate_of(key) > 0)
 
     def _send(self, peer: Peer, key: int, number: int, is_answer: bool) -> None:
         """Send an echo to the node `key`, with any reports that are waiting to be forwarded."""
@@ -364,9 +363,9 @@ class LineMonitor(Receiver):
     def _reports_for(self, key: int, is_answer: bool) -> tuple[LineReport, ...]:
         """Return the link reports to attach to an echo, including this node's if it is limited."""
         congestion = self._congestion
-        count = 1 if congestion.line_rate(key) else MAX_REPORTS - 1
+        count = 1 if self._sharing.line_rate(key) else MAX_REPORTS - 1
         reports = {report.key: report for report in congestion.reports.take_unforwarded(count)}
-        if is_answer and not congestion.rate and congestion.are_slow_lines_rare():
+        if is_answer and not congestion.rate and self._sharing.are_slow_lines_rare():
             # The peer may have missed some reports while they were spreading.
             for report in congestion.reports.take_in_turn(count - len(reports), reports):
                 reports[report.key] = report

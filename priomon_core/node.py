@@ -104,9 +104,9 @@ class GossipNode(Receiver):
         self._settings = gossip
         self._notes: NotesView | None = None  # created lazily with the stores; see `notes`
 
-        self.congestion = self.strategy.congestion
+        self.congestion = self.strategy.congestion_control
         self.congestion.is_enabled = self.strategy.adapts_rate
-        self.congestion.key_at = directory.key_at
+        self.congestion.sharing.key_at = directory.key_at
         self.monitor = LineMonitor(
             replica, self.congestion, self.outbox, directory, self._random_peers
         )

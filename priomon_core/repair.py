@@ -100,7 +100,8 @@ class Scuttlebutt(Strategy):
 
     def seeks(self, now: int) -> bool:
         """Return whether to start an exchange. A node on a saturated link skips a few rounds."""
-        is_full = self.congestion.is_active and not self.congestion.has_room(None, now)
+        congestion = self.congestion_control
+        is_full = congestion.is_active and not congestion.has_room(None, now)
         if is_full and self._skipped_rounds < MAX_SKIPPED_ROUNDS:
             self._skipped_rounds += 1
             return False
@@ -143,7 +144,7 @@ class Scuttlebutt(Strategy):
         digest.
         """
         if self.replica.roster_size == 1:
-            self.congestion.note_joining(now)
+            self.congestion_control.note_joining(now)
         if isinstance(message, Digest):
             self._answer_digest(message, source, now)
         elif isinstance(message, Delta):
@@ -199,7 +200,8 @@ class Scuttlebutt(Strategy):
         is_whole = digest.count == self.replica.versions.length
         first = self._cursor if is_whole and self._cursor < stop else start
         versions = self.replica.present()
-        burst = 1 if self.congestion.is_active and self.congestion.rate else self.settings.burst
+        congestion = self.congestion_control
+        burst = 1 if congestion.is_active and congestion.rate else self.settings.burst
 
         parts: list[Digest] = []
         slot = first
@@ -252,7 +254,7 @@ class Scuttlebutt(Strategy):
         # A delta from any peer but a current partner is a late answer from an earlier round. While
         # the roster changes, however, it may answer a digest that was itself an answer.
         if self._partners and source not in self._partners and self.is_stable():
-            self.congestion.note_trouble(now)
+            self.congestion_control.note_trouble(now)
         start = delta.start
         count = delta.count
         row = uninitialized_row(count)
@@ -280,8 +282,8 @@ class Scuttlebutt(Strategy):
         """
         if not self.replica.drop_withheld(draft):
             return
-        if self.congestion.is_active:
-            max_bytes = self.congestion.max_bulk_bytes(peer)
+        if self.congestion_control.is_active:
+            max_bytes = self.congestion_control.sharing.max_bulk_bytes(peer)
             if max_bytes < NO_LIMIT:
                 self._send_within(draft, peer, max_bytes, now)
                 return
@@ -313,7 +315,7 @@ class Scuttlebutt(Strategy):
             ageing = self.settings.ageing if self._shed_count % AGED_EVERY == 0 else NEVER
             self._shed(draft, budget, ageing, now)
             # The estimate assumes about one such delta per second.
-            self.congestion.note_backlog(draft.recipient, needed * SECOND // budget, now)
+            self.congestion_control.note_backlog(draft.recipient, needed * SECOND // budget, now)
         self.outbox += [(peer, part) for part in self._split_delta(draft)]
 
     def _burst_budget(self) -> int:

@@ -11,7 +11,7 @@ cdef class Strategy(Receiver):
     cdef public list outbox
     cdef public Replica replica
     cdef public object settings, choose, departed
-    cdef public Activity congestion
+    cdef public Activity congestion_control
     cdef readonly list silent
     cdef public long long deadline
     cdef public int guests, thrift

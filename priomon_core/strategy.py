@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Sequence
+from operator import attrgetter
 from typing import Any
 
+from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
@@ -36,8 +38,8 @@ class Strategy(Receiver):
     Class attributes:
         streams: Whether the strategy needs TCP. Only the simulator can run such a strategy.
         adapts_rate: Whether it takes part in congestion control. It then reports lost or late
-            datagrams to `congestion` and asks it how much to send, and the node drops its digests
-            and deltas while the link is full.
+            datagrams to `congestion_control` and asks it how much to send, and the node drops its
+            digests and deltas while the link is full.
 
     Attributes that the strategy sets:
         deadline: The time at which to call `flush`. The node reads it after each `wake`, but not
@@ -55,12 +57,13 @@ class Strategy(Receiver):
 
     streams = False
     adapts_rate = False
+    congestion = shadowable(attrgetter("congestion_control"))  # its name in 0.3.0
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
         self.settings = settings
         self.outbox: Outbox = []
-        self.congestion = Congestion(replica)
+        self.congestion_control = Congestion(replica)
         self.deadline = NEVER
         self.silent: list[int] = []
         self.choose: Callable[[], Sequence[Peer]] = no_peers

@@ -19,7 +19,8 @@ Each helper acks the request at once. If most do not, the problem is probably lo
 lengthens its timeouts (`Awareness`).
 
 On a slow link a reply may take seconds, and more pings would only lengthen the queue. The timeouts
-then grow with the response time that congestion.py expects, and only one helper is asked at a time.
+then grow with the response time that congestion/timeouts.py expects, and only one helper is asked
+at a time.
 
 Any class with the methods of `Detector` can replace `Swim`. A detector only decides which nodes to
 suspect. liveness.py decides what follows from a suspicion, and detection.py sends the messages.
@@ -31,6 +32,7 @@ from typing import Protocol
 
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.congestion import Congestion
+from priomon_core.congestion.timeouts import estimate_answer_time
 from priomon_core.replica import Replica
 
 MAX_AWARENESS_SCORE = 8  # as in Lifeguard: timeouts grow at most ninefold
@@ -189,7 +191,7 @@ class Swim:
         for key, probe in list(self._open.items()):
             if now >= probe.ping_at and self.congestion is not None:
                 self.congestion.note_trouble(now)
-                answer_time = self.congestion.answer_time(key, now)
+                answer_time = estimate_answer_time(self.congestion, key, now)
                 if 2 * answer_time > self._ack_timeout:
                     probe.slow_down(answer_time)
             if now >= probe.expires_at:

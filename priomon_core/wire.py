@@ -16,6 +16,7 @@ from hashlib import blake2b
 from typing import Any, NamedTuple
 
 from priomon_core.compat.notes import note_error
+from priomon_core.congestion.line_reports import MIN_REPORT_BYTES, put_report, read_report
 from priomon_core.echoes import Echo
 from priomon_core.encoding import (
     CLAIMS_FLAG,
@@ -32,7 +33,6 @@ from priomon_core.encoding import (
 from priomon_core.errors import WireError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
-from priomon_core.line_reports import MIN_REPORT_BYTES, put_report, read_report
 from priomon_core.messages import (
     BUCKET_BYTES,
     BUSY_FLAG,

@@ -21,8 +21,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from random import Random
-from typing import Any, Generic, TypeVar
+from typing import Any
 
+from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.identity import KEY_BYTES
@@ -32,8 +33,6 @@ from priomon_core.strategy import Peer
 from priomon_core.table import Row, answer_digest, copy_versions, merge_delta, varint_size, zero_row
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim import compat
-
-T = TypeVar("T")
 
 
 class ProtocolMessage(Message):
@@ -80,17 +79,6 @@ class ProtocolTimer:
     def cancel(self) -> None:
         """Stop the timer. This does nothing if it has already fired."""
         self.cancelled = True
-
-
-class shadowable(Generic[T]):  # noqa: N801  # a decorator, like property
-    """A read-only property that a subclass may replace with an instance attribute."""
-
-    def __init__(self, getter: Callable[[Any], T]) -> None:
-        self._getter = getter
-        self.__doc__ = getter.__doc__
-
-    def __get__(self, instance: Any, owner: type | None = None) -> T:
-        return self._getter(owner if instance is None else instance)
 
 
 class Protocol(Scuttlebutt):

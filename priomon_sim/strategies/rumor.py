@@ -21,13 +21,13 @@ from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 
 from priomon_core.config import GossipSettings
-from priomon_core.links import Flow
 from priomon_core.messages import Feedback, Message, Push, Summary
 from priomon_core.metrics import Priority
 from priomon_core.repair import Repair
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.table import Row
+from priomon_core.tree.links import Flow
 from priomon_core.update_log import Entries, new_entries
 
 MAX_PENDING_PUSHES = 16  # feedback on older pushes is ignored

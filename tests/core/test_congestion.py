@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from priomon_core.config import SECOND
-from priomon_core.congestion import (
-    DATAGRAM_OVERHEAD,
+from priomon_core.congestion.controller import (
     DRAIN_NS,
     MAX_CHECK_NS,
     MIN_HOLD_NS,
     Congestion,
     State,
 )
-from priomon_core.identity import Address, Identity
-from priomon_core.line_reports import (
+from priomon_core.congestion.line_reports import (
     FORWARD_COUNT,
     HEARSAY,
     REFRESH_NS,
@@ -21,6 +19,8 @@ from priomon_core.line_reports import (
     LineReports,
     LineStatus,
 )
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 

@@ -10,11 +10,11 @@ from priomon_core import table
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
 from priomon_core.filter import Change
 from priomon_core.identity import Address, Identity
-from priomon_core.links import Flow, Link, SyncState
 from priomon_core.messages import Delta, State
 from priomon_core.metrics import Metric, Priority
 from priomon_core.replica import AgentReplica
 from priomon_core.tree import Tree
+from priomon_core.tree.links import Flow, Link, SyncState
 from priomon_sim.strategies.rumor import Rumor
 from tests.support.core_cluster import CoreCluster
 from tests.support.lossy_network import CRITICAL, METRICS, Factory, LossyNetwork, LossyNode

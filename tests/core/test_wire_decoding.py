@@ -6,11 +6,11 @@ import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.identity import Address, Identity
-from priomon_core.links import Flow
 from priomon_core.messages import Delta, Digest, Message, Push, Update, encode_age
 from priomon_core.metrics import BUILT_IN, Priority
 from priomon_core.repair import Scuttlebutt
 from priomon_core.replica import AgentReplica, Replica
+from priomon_core.tree.links import Flow
 from priomon_core.wire import KEY_END
 from tests.support.datagrams import CODEC, delta, digest
 

@@ -5,6 +5,7 @@ from typing import ClassVar
 import pytest
 
 import priomon_sim as sim
+from priomon_core.repair import Scuttlebutt
 
 
 class PushPull(sim.Protocol):
@@ -62,3 +63,27 @@ class Collects(PushPull):
 def test_list_that_a_protocol_fills_itself_starts_empty():
     run(Collects)
     assert Collects.sizes.count(0) == 4
+
+
+class Backoff(PushPull):
+    def __init__(self, replica, settings):
+        super().__init__(replica, settings)
+        self.congestion = 0
+
+
+class BackingOffScuttlebutt(Scuttlebutt):
+    def congestion(self):
+        return 0
+
+    def round(self, peers, now):
+        super().round(peers[self.congestion() :], now)
+
+
+class ReadsCongestion(Scuttlebutt):
+    def seeks(self, now):
+        return self.congestion.has_room(None, now)
+
+
+@pytest.mark.parametrize("strategy", [Backoff, BackingOffScuttlebutt, ReadsCongestion])
+def test_strategy_may_use_the_name_congestion_or_replace_it(strategy):
+    assert run(strategy, detection={"detector": "swim"}).coverage_final == 1

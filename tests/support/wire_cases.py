@@ -8,11 +8,11 @@ from pathlib import Path
 from hypothesis import strategies as st
 
 from priomon_core.compat.notes import MAX_COUNTER, MAX_NOTE_LIFE_SECONDS, Note
+from priomon_core.congestion.line_reports import MAX_RATE, LineReport
 from priomon_core.description import format_description
 from priomon_core.echoes import Echo
 from priomon_core.filter import Change
 from priomon_core.identity import MAX_GENERATION, Address, Identity
-from priomon_core.line_reports import MAX_RATE, LineReport
 from priomon_core.messages import (
     MAX_INCARNATION,
     Answer,

@@ -6,6 +6,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon_core.config import SECOND
+from priomon_core.congestion.timeouts import note_slow_suspect
 from priomon_sim.invariants.fuzz import parse_scenario
 from priomon_sim.runner.build import build_simulation
 
@@ -96,7 +97,7 @@ def test_fast_node_promptly_corrects_a_false_report_that_its_link_is_slow():
     driver = cluster(nodes=12, network={"latency": "20 ms"})
     driver.clock.run_to(20 * SECOND)
     guesser, subject = driver.nodes[:2]
-    guesser.congestion.note_slow_suspect(subject.replica.key, driver.now)
+    note_slow_suspect(guesser.congestion, subject.replica.key, driver.now)
     assert guesser.congestion.reports.has_hearsay()
     driver.clock.run_to(30 * SECOND)  # an undenied guess would last 40 s
     assert not any(node.congestion.reports.has_hearsay() for node in driver.nodes)

@@ -1,4 +1,4 @@
-"""Congestion control: limits the bytes per second that a node sends and receives.
+"""The congestion controller, which detects a queue and sets the node's rate limit.
 
 The signal is queueing delay, as in LEDBAT (RFC 6817). Packet loss alone is not a signal: a radio
 link loses datagrams at any sending rate, and sending less would only make the values more stale. A
@@ -24,34 +24,28 @@ back are separated by the transmission time of the second one. The limit does no
 capacity. Traffic shapers that allow bursts make the estimate too high, and then only delay limits
 the rate.
 
-A node keeps no queue of datagrams. Updates wait in the replica, where a newer one replaces an older
-one, and a datagram is built only when it can be sent. All traffic counts against the rate, in this
-order of precedence:
-
-1. Probes, acknowledgements, reads, leases, incidents and joins are never held back.
-2. The links of the tree share most of the rate, and spend it by priority (see throttle.py).
-3. Anti-entropy exchanges and other bulk messages get what is left; see `has_room` and `admit_bulk`.
-
-One rate applies to both directions, because a round trip does not show which one has the queue. The
-node publishes the rate (see line_reports.py), and its neighbours each stay within their share of
-it.
+One rate applies to both directions, because a round trip does not show which one has the queue.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable
 from enum import Enum
 from statistics import median_low
 from typing import Any
 
 from priomon_core.activity import Activity
-from priomon_core.config import NEVER, NO_LIMIT, SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
-from priomon_core.line_reports import HEARSAY, MAX_RATE, LineReport, LineReports, LineStatus
-from priomon_core.messages import decode_age, encode_age
+from priomon_core.config import NEVER, SECOND
+from priomon_core.congestion.line_reports import (
+    HEARSAY,
+    MAX_RATE,
+    LineReport,
+    LineReports,
+    LineStatus,
+)
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
+from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
 from priomon_core.replica import Replica
 
-DATAGRAM_OVERHEAD = UDP_IPV4_HEADERS + SEAL_OVERHEAD  # bytes counted in addition to each message
 TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of congestion
 
 # Detecting a queue
@@ -84,25 +78,9 @@ DRAIN_NS = 30 * SECOND  # other nodes' queues may cause delays this long after l
 MIN_HOLD_NS = 120 * SECOND
 MAX_HOLD_NS = 1920 * SECOND
 
-# Sharing the rate
-LINK_SHARE = 0.8  # the share of the rate for non-critical updates on all tree links together
-BULK_SHARE = 0.3  # the share of a slow network link for the bulk messages of any one node
-MAX_BACKLOG_NS = SECOND  # with a longer backlog, bulk messages get no more than BULK_SHARE
-MAX_DEBT_NS = 3 * SECOND  # the longest backlog that is counted
-WINDOW_NS = 5 * SECOND  # the window for measuring throughput
-
-# Comparing this node with its peers
-MAX_PEER_SAMPLE = 5  # recent echo replies used to estimate how many peers are rate limited
-MIN_PEER_SAMPLE = 3
-SETTLE_NS = 15 * SECOND  # after limiting starts, the time to learn this node's and peers' rates
-
-# Failure detection
+# Measurements for timeouts.py
 ROUND_TRIP_TTL_NS = 60 * SECOND
-MAX_ANSWER_TIME_NS = 4 * SECOND
 SLOW_JOIN_NS = SECOND  # a join that takes longer suggests an overloaded seed
-HEARSAY_SUSPICION_FACTOR = 2.0  # for all suspects, while some node is guessed to be slow
-MAX_SUSPICION_FACTOR = 6.0  # for a suspect whose response time is known
-MAX_BLOCKED_SUSPICION_FACTOR = 15.0  # if the refutation may be in a queue of unknown length
 
 # The status that users see
 STATUS_MEMORY_NS = 35 * SECOND  # how long a backlog stays in the status
@@ -117,77 +95,22 @@ class State(Enum):
     LIMITED = "limited"
 
 
-class Meter:
-    """Counts the bytes that cross a network link in one direction. All times are in ns."""
-
-    def __init__(self, now: int) -> None:
-        self._started_at = now
-        # When a link running at exactly the rate limit would finish the counted datagrams.
-        self.busy_until = now
-        self._recent: deque[tuple[int, int]] = deque()
-
-    def count(self, size: int, rate: float, now: int) -> None:
-        """Count a datagram against a rate in bytes per second, where 0 means no limit."""
-        self._recent.append((now, size))
-        while now - self._recent[0][0] > WINDOW_NS:
-            self._recent.popleft()
-        if rate:
-            done_at = max(self.busy_until, now) + int(size * SECOND / rate)
-            self.busy_until = min(done_at, now + MAX_DEBT_NS)
-
-    def backlog(self, now: int) -> int:
-        """Return the remaining transmission time of the counted datagrams."""
-        return max(0, self.busy_until - now)
-
-    def throughput(self, now: int) -> float:
-        """Return the mean throughput over the last few seconds, in bytes per second."""
-        window = min(max(now - self._started_at, SECOND), WINDOW_NS)
-        return sum(size for at, size in self._recent if now - at <= window) * SECOND / window
-
-
-def _share_count(links: int) -> float:
-    """Return the number of shares into which a node with `links` neighbours divides its rate.
-
-    The link to the parent carries only the updates of the subtree, so it counts half.
-    """
-    return max(links - 0.5, 1)
-
-
-def _no_key(peer: Any) -> int | None:
-    return None
-
-
 class Congestion(Activity):
-    """The congestion controller of one node.
-
-    It sets the node's rate limit, tracks the limits of other nodes, and derives sending rates and
-    timeouts from both.
-
-    All times are in ns.
+    """The congestion controller of one node. All times are in ns.
 
     Attributes:
-        rate: The limit in bytes per second, or 0 unless `state` is LIMITED.
         reports: The latest reports from rate-limited nodes.
-        neighbours: The keys of the nodes that share the rate. The strategy sets them.
-        key_at: Maps a peer's address to its node key. `GossipNode` sets it.
+        sharing: Divides the rate limits among the node's messages.
         is_active: False while there is no limit, check or report, so callers can skip the object.
     """
 
     def __init__(self, replica: Replica) -> None:
         super().__init__()
         self.state = State.OPEN
-        self.rate = 0
         self.is_enabled = False
         self.reports = LineReports()
-        self.neighbours: list[int] = []
-        self.key_at: Callable[[Any], int | None] = _no_key
-        self.limited_at = 0
+        self.sharing = RateSharing(replica, self.reports)
         self._replica = replica
-        self._sent = self._received = _IDLE
-        self._reserved_until = 0
-        self._bulk_sent = Meter(0)
-        self._bulk_to: dict[int, Meter] = {}
-        self._peers_limited: list[bool] = []
 
         # Checks
         self._checked_at = -NEVER
@@ -224,6 +147,11 @@ class Congestion(Activity):
         # By neighbour: how long updates had waited, and when that was recorded.
         self._backlogs: dict[int, tuple[int, int]] = {}
 
+    @property
+    def rate(self) -> int:
+        """The limit in bytes per second, or 0 unless `state` is LIMITED."""
+        return self.sharing.rate
+
     # Inputs
 
     def note_trouble(self, now: int, is_serious: bool = False) -> None:
@@ -244,8 +172,8 @@ class Congestion(Activity):
             self._forget_echoes(now)
 
     def _reset_meters(self, now: int) -> None:
-        self._sent = Meter(now)
-        self._received = Meter(now)
+        self.sharing.sent = Meter(now)
+        self.sharing.received = Meter(now)
 
     def note_joining(self, now: int) -> None:
         """Record that a message arrived while this node knew no other node.
@@ -317,7 +245,7 @@ class Congestion(Activity):
     def count_sent(self, size: int, now: int) -> None:
         """Count a message of `size` bytes that the node sends."""
         if self.state is not State.OPEN:
-            self._sent.count(size + DATAGRAM_OVERHEAD, self.rate, now)
+            self.sharing.sent.count(size + DATAGRAM_OVERHEAD, self.rate, now)
 
     def count_received(self, size: int, now: int) -> None:
         """Count a received message of `size` bytes, and update the link capacity estimate."""
@@ -328,7 +256,7 @@ class Congestion(Activity):
         if gap > 0:
             self._capacity = max(self._capacity, size * SECOND // gap)
         self._received_at = now
-        self._received.count(size, self.rate, now)
+        self.sharing.received.count(size, self.rate, now)
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
         """Record how long the oldest update to or from the node `key` has waited; 0 if none has."""
@@ -348,7 +276,7 @@ class Congestion(Activity):
             self._hold_time = min(4 * self._hold_time, MAX_HOLD_NS)
             self._open(now)
         self.reports.expire(now)
-        self._bulk_to = {key: meter for key, meter in self._bulk_to.items() if meter.backlog(now)}
+        self.sharing.expire(now)
         for key, (_, noted_at) in list(self._backlogs.items()):
             if now - noted_at >= STATUS_MEMORY_NS:
                 del self._backlogs[key]
@@ -360,25 +288,6 @@ class Congestion(Activity):
             return False
         self.is_active = True
         return self.reports.add(report, now)
-
-    def note_slow_suspect(self, key: int, now: int) -> None:
-        """Assume that a suspect has a slow link, because it still sends but has not refuted.
-
-        Its queues may be so long that it cannot report its own rate limit in time.
-        """
-        if not self.is_enabled or self.rate or not self.are_slow_lines_rare():
-            return
-        guess = LineReport(
-            key=key,
-            number=HEARSAY,
-            rate=2 * MIN_RATE,
-            links=1,
-            round_trip=encode_age(MAX_ANSWER_TIME_NS),
-            behind=0,
-            is_bottleneck=False,
-            is_overloaded=False,
-        )
-        self.add_report(guess, now)
 
     # Transitions
 
@@ -421,9 +330,9 @@ class Congestion(Activity):
 
     def _open(self, now: int) -> None:
         self.state = State.OPEN
-        self.rate = 0
+        self.sharing.rate = 0
         self.is_active = bool(self.reports)
-        self._sent = self._received = _IDLE
+        self.sharing.sent = self.sharing.received = IDLE
         self._checked_at = now
         self._check_pause = min(CHECK_PAUSE_GROWTH * self._check_pause, MAX_CHECK_PAUSE_NS)
 
@@ -434,18 +343,17 @@ class Congestion(Activity):
         outgoing traffic may be many times the link's capacity.
         """
         self.state = State.LIMITED
-        self.limited_at = now
+        self.sharing.note_limited(now)
         self._check_pause = MIN_CHECK_PAUSE_NS
         self._decreases.clear()
-        self._peers_limited.clear()  # the peers may be about to set limits too
-        arrived = self._received.throughput(now)
+        arrived = self.sharing.received.throughput(now)
         rate = START_FACTOR * arrived
         if max(self._late) <= MAX_JITTER_NS and self._capacity < MAX_CAPACITY_RATIO * arrived:
             # A short delay may come from the peers' queues while this link is mostly idle. A limit
             # based on its low throughput would then delay the whole subtree for half a minute.
             rate = max(rate, self._capacity / 2)
         self._set_lower_rate(rate, now)
-        self._fast_below = max(arrived, self._sent.throughput(now) / 2)
+        self._fast_below = max(arrived, self.sharing.sent.throughput(now) / 2)
         self._echoes_in_time = 0
 
     def _decrease(self, now: int) -> None:
@@ -463,7 +371,7 @@ class Congestion(Activity):
             factor = 1.0  # the queue is already draining
         rate = factor * self.rate
         # The delay may come from the peers' queues, so lower the rate only a little.
-        if now - self.limited_at < DRAIN_NS:
+        if now - self.sharing.limited_at < DRAIN_NS:
             rate = max(rate, min(self._fast_below * 3 / 4, self.rate))
         elif not self._decreases:
             self._fast_below = MAX_DECREASE_FACTOR * self.rate
@@ -477,7 +385,7 @@ class Congestion(Activity):
         return len(round_trips) > 3 and is_steady and round_trip <= MAX_BASE_DELAY_NS
 
     def _set_lower_rate(self, rate: float, now: int) -> None:
-        self.rate = max(int(rate), MIN_RATE)
+        self.sharing.rate = max(int(rate), MIN_RATE)
         self._decreases = [*self._decreases[-2:], min(self._late)]
         self._forget_echoes(now)
         self._decided_at = self._needed_at = now
@@ -488,7 +396,7 @@ class Congestion(Activity):
         An unused rate is untested, and must not grow (RFC 7661).
         """
         self._decreases.clear()
-        throughput = max(self._sent.throughput(now), self._received.throughput(now))
+        throughput = max(self.sharing.sent.throughput(now), self.sharing.received.throughput(now))
         was_held_back = now - self._held_back_at < WINDOW_NS
         if throughput <= self.rate / (4 if was_held_back else 2):
             return
@@ -497,23 +405,9 @@ class Congestion(Activity):
         if self.rate >= self._fast_below:
             step = min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
         ceiling = max(self.rate, int(CAPACITY_SHARE * self._capacity))
-        self.rate = min(int(self.rate * (1 + step)), ceiling, MAX_RATE)
+        self.sharing.rate = min(int(self.rate * (1 + step)), ceiling, MAX_RATE)
 
-    # Sending
-
-    def backlog(self, now: int) -> int:
-        """Return the remaining transmission time of the sent datagrams, at the rate limit."""
-        return max(self._sent.busy_until, self._reserved_until, now) - now
-
-    def reserve_line(self, size: int, now: int) -> None:
-        """Add the transmission time of a queued message to the send backlog immediately.
-
-        Otherwise the backlog would grow only when `count_sent` is called, which happens after the
-        node has handled the current input.
-        """
-        if self.rate:
-            duration = (size + DATAGRAM_OVERHEAD) * SECOND // self.rate
-            self._reserved_until = now + self.backlog(now) + duration
+    # The state of the node's network link
 
     def has_room(self, peer: Any, now: int) -> bool:
         """Return whether there is spare bandwidth for a deferrable exchange like anti-entropy.
@@ -522,7 +416,9 @@ class Congestion(Activity):
         """
         if not self.is_active:
             return True
-        return self._bulk_backlog(peer, now) < MAX_BACKLOG_NS // 4 and not self.is_blocked(now)
+        return self.sharing.bulk_backlog(peer, now) < MAX_BACKLOG_NS // 4 and not self.is_blocked(
+            now
+        )
 
     def is_blocked(self, now: int) -> bool:
         """Return whether the node receives messages while its echoes go unanswered.
@@ -545,134 +441,15 @@ class Congestion(Activity):
         """Return whether random packet loss is still the best explanation for missing echoes."""
         return self._was_clear(now) and not self._late and self.unanswered < LATE_ECHOES
 
-    def max_bulk_bytes(self, peer: Any) -> int:
-        """Return the maximum size of a bulk message to a peer.
-
-        That is half a second of traffic at the lower of the two nodes' rate limits, or `NO_LIMIT`.
-        """
-        rate = self.line_rate(self.key_at(peer))
-        return rate // 2 if rate else NO_LIMIT
-
-    def admit_bulk(self, peer: Any, size: int, now: int) -> bool:
-        """Return whether a bulk message of `size` bytes may be sent, and if so, count it.
-
-        Bulk messages get `BULK_SHARE` even on a saturated link. Otherwise peers would repeat their
-        unanswered requests forever, and keep the link saturated.
-        """
-        key = self.key_at(peer)
-        if key is None:
-            return True  # the peer is trying to join
-        if self._bulk_to.get(key, _IDLE).backlog(now) > MAX_BACKLOG_NS:
-            return False
-        if self._sent.backlog(now) > MAX_BACKLOG_NS and self._bulk_sent.backlog(now):
-            return False
-        size += DATAGRAM_OVERHEAD
-        self._bulk_sent.count(size, self.rate * BULK_SHARE, now)
-        if peer_rate := self.rate_of(key):
-            self._bulk_to.setdefault(key, Meter(now)).count(size, peer_rate * BULK_SHARE, now)
-        return True
-
-    def _bulk_backlog(self, peer: Any, now: int) -> int:
-        key = None if peer is None else self.key_at(peer)
-        to_peer = _IDLE if key is None else self._bulk_to.get(key, _IDLE)
-        return max(self._sent.backlog(now), self._received.backlog(now), to_peer.backlog(now))
-
-    def rate_of(self, key: int | None) -> int:
-        """Return another node's rate limit in bytes per second, or 0 if none is known."""
-        report = None if key is None else self.reports.limited.get(key)
-        return 0 if report is None else report.rate
-
-    def is_slow(self, peer: Any) -> bool:
-        """Return whether this node or the peer has a rate limit."""
-        return bool(self.rate or self.rate_of(self.key_at(peer)))
-
-    def link_rate(self, key: int) -> int:
-        """Return the bytes per second allowed to a broadcast tree neighbour, or 0 for no limit.
-
-        Each end divides its rate limit among its tree links, and the smaller share applies.
-        """
-        shares = []
-        if self.rate:
-            shares.append(self.rate / _share_count(len(self.neighbours)))
-        if (report := self.reports.limited.get(key)) is not None:
-            shares.append(report.rate / _share_count(report.links))
-        return max(int(LINK_SHARE * min(shares)), 1) if shares else 0
-
-    def line_rate(self, key: int | None) -> int:
-        """Return the lower of this node's and another node's rate limits, or 0 without limits."""
-        peer_rate = self.rate_of(key)
-        if self.rate and peer_rate:
-            return min(self.rate, peer_rate)
-        return self.rate or peer_rate
-
-    def critical_rate_to(self, key: int) -> int:
-        """Return the rate at which a neighbour can receive critical updates, or 0 for no limit.
-
-        This is more than an equal share, because a node's neighbours rarely all have critical
-        updates at once.
-        """
-        report = self.reports.limited.get(key)
-        if report is None:
-            return 0
-        return max(int(LINK_SHARE * report.rate / max(report.links / 2, 1)), 1)
-
-    # Advice for the tree and for failure detection
-
-    def are_slow_lines_rare(self) -> bool:
-        """Return whether most nodes have no rate limit, and can take work off the slow nodes.
-
-        If many nodes have a limit, their reports spread slowly, and counting the reports would
-        underestimate them. The peers that recently answered a round-trip probe therefore serve as a
-        sample.
-        """
-        if 3 * len(self.reports.limited) > self._replica.roster_size:
-            return False
-        return 2 * sum(self._peers_limited) <= len(self._peers_limited)
-
-    def is_slower_than_peers(self, now: int) -> bool:
-        """Return whether this node has been rate limited for a while, unlike most sampled peers."""
-        if not self.rate or now - self.limited_at < SETTLE_NS:
-            return False
-        sampled = len(self._peers_limited)
-        return sampled >= MIN_PEER_SAMPLE and 4 * sum(self._peers_limited) < sampled
-
-    def note_peer(self, key: int) -> None:
-        """Record whether a random peer that has just answered an echo has a rate limit."""
-        self._peers_limited = [*self._peers_limited[1 - MAX_PEER_SAMPLE :], self.rate_of(key) > 0]
+    def has_joined_slowly(self, now: int) -> bool:
+        """Return whether the node's join was recent and slow, and no timely echo has followed."""
+        return self._clear_at < self._slow_join_at and now - self._slow_join_at < ROUND_TRIP_TTL_NS
 
     def round_trip(self, now: int) -> int:
         """Return the typical round trip to other nodes, or 0 if none was measured recently."""
         if not self._round_trips or now - self._measured_at > ROUND_TRIP_TTL_NS:
             return 0
         return median_low(self._round_trips)
-
-    def answer_time(self, key: int, now: int) -> int:
-        """Return how long the healthy node `key` may take to answer, or 0 if that is unknown."""
-        expected = MAX_ANSWER_TIME_NS if self.is_blocked(now) else self.round_trip(now)
-        transmission = 3 * TYPICAL_DATAGRAM * SECOND  # divided by a rate, this gives a time
-        if self.rate:
-            expected += transmission // self.rate
-        report = self.reports.limited.get(key)
-        if report is not None:
-            expected = max(expected, decode_age(report.round_trip) + transmission // report.rate)
-        return min(expected, MAX_ANSWER_TIME_NS)
-
-    def suspicion_factor(self, key: int, period: int, now: int) -> float:
-        """Return how many times longer than usual a node gets to refute a suspicion."""
-        if self.is_blocked(now) or self.round_trip(now) > MAX_ANSWER_TIME_NS:
-            return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
-        if self._clear_at < self._slow_join_at and now - self._slow_join_at < ROUND_TRIP_TTL_NS:
-            return MAX_BLOCKED_SUSPICION_FACTOR
-        report = self.reports.limited.get(key)
-        if report is not None and report.number == HEARSAY:
-            # The suspect has no rate limit yet. The accusation and the refutation may each have
-            # to cross a full queue.
-            return MAX_BLOCKED_SUSPICION_FACTOR
-        factor = min(2 * self.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
-        if self.reports.has_hearsay():
-            # Slow nodes are still being discovered, and this suspect's report may be in transit.
-            return max(factor, HEARSAY_SUSPICION_FACTOR)
-        return factor
 
     # The status that users see
 
@@ -699,6 +476,3 @@ class Congestion(Activity):
         if self.rate:
             lines[self._replica.key] = self.status(now)
         return lines
-
-
-_IDLE = Meter(0)  # a placeholder while traffic is not counted; it is never written to

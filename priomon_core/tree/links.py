@@ -33,7 +33,7 @@ from priomon_core.metrics import Priority
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
 from priomon_core.table import REQUEST_FLAG, varint_size, zero_row
-from priomon_core.throttle import Throttle
+from priomon_core.tree.throttle import Throttle
 from priomon_core.update_log import Entries, PeerGroup, new_entries
 
 MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # with a pulse number below 2^35

@@ -1,7 +1,7 @@
 """Reports about the slow network links in a cluster.
 
 In identifiers, `line` means a machine's network link, as opposed to a link of the broadcast tree. A
-node that has to limit its rate (see congestion.py) publishes a `LineReport`, which spreads by
+node that has to limit its rate (see controller.py) publishes a `LineReport`, which spreads by
 gossip on `Echo` messages (see echoes.py). Other nodes then send less to that node, and wait longer
 for its answers. A cluster without slow links has no reports and spends no bandwidth on them.
 

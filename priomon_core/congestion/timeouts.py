@@ -1,0 +1,66 @@
+"""Timeouts that allow for slow network links, so that a slow node is not taken for a dead one.
+
+All times are in ns.
+"""
+
+from __future__ import annotations
+
+from priomon_core.config import SECOND
+from priomon_core.congestion.controller import MIN_RATE, TYPICAL_DATAGRAM, Congestion
+from priomon_core.congestion.line_reports import HEARSAY, LineReport
+from priomon_core.messages import decode_age, encode_age
+
+MAX_ANSWER_TIME_NS = 4 * SECOND
+HEARSAY_SUSPICION_FACTOR = 2.0  # for all suspects, while some node is guessed to be slow
+MAX_SUSPICION_FACTOR = 6.0  # for a suspect whose response time is known
+MAX_BLOCKED_SUSPICION_FACTOR = 15.0  # if the refutation may be in a queue of unknown length
+
+
+def estimate_answer_time(congestion: Congestion, key: int, now: int) -> int:
+    """Return how long the healthy node `key` may take to answer, or 0 if that is unknown."""
+    expected = MAX_ANSWER_TIME_NS if congestion.is_blocked(now) else congestion.round_trip(now)
+    transmission = 3 * TYPICAL_DATAGRAM * SECOND  # divided by a rate, this gives a time
+    if congestion.rate:
+        expected += transmission // congestion.rate
+    report = congestion.reports.limited.get(key)
+    if report is not None:
+        expected = max(expected, decode_age(report.round_trip) + transmission // report.rate)
+    return min(expected, MAX_ANSWER_TIME_NS)
+
+
+def suspicion_factor(congestion: Congestion, key: int, period: int, now: int) -> float:
+    """Return how many times longer than usual a node gets to refute a suspicion."""
+    if congestion.is_blocked(now) or congestion.round_trip(now) > MAX_ANSWER_TIME_NS:
+        return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
+    if congestion.has_joined_slowly(now):
+        return MAX_BLOCKED_SUSPICION_FACTOR
+    report = congestion.reports.limited.get(key)
+    if report is not None and report.number == HEARSAY:
+        # The suspect has no rate limit yet. The accusation and the refutation may each have
+        # to cross a full queue.
+        return MAX_BLOCKED_SUSPICION_FACTOR
+    factor = min(2 * estimate_answer_time(congestion, key, now) / period, MAX_SUSPICION_FACTOR)
+    if congestion.reports.has_hearsay():
+        # Slow nodes are still being discovered, and this suspect's report may be in transit.
+        return max(factor, HEARSAY_SUSPICION_FACTOR)
+    return factor
+
+
+def note_slow_suspect(congestion: Congestion, key: int, now: int) -> None:
+    """Assume that a suspect has a slow link, because it still sends but has not refuted.
+
+    Its queues may be so long that it cannot report its own rate limit in time.
+    """
+    if not congestion.is_enabled or congestion.rate or not congestion.sharing.are_slow_lines_rare():
+        return
+    guess = LineReport(
+        key=key,
+        number=HEARSAY,
+        rate=2 * MIN_RATE,
+        links=1,
+        round_trip=encode_age(MAX_ANSWER_TIME_NS),
+        behind=0,
+        is_bottleneck=False,
+        is_overloaded=False,
+    )
+    congestion.add_report(guess, now)

@@ -1,0 +1,22 @@
+"""The `tree` strategy: in each round, updates go up a broadcast tree and down to every node.
+
+Plumtree (Leitao, Pereira and Rodrigues, "Epidemic Broadcast Trees", SRDS 2007) finds a tree in a
+gossip overlay by pruning the links on which a message arrives twice. Here one tree serves all
+origins, and it is shaped by the root's heartbeats, which are called *pulses*.
+
+Each line below imports only from the lines under it:
+
+    strategy                      `Tree`: handles the node's inputs, and keeps its timer
+    shape, sync                   parent and children; anti-entropy over new links
+    senders                       chooses the sender for a link
+    shared, metered, throttled    one sender for each kind of link
+    sender                        acknowledgements and retransmissions, which all kinds need
+    neighbours                    the state that these parts have in common
+    intervals                     the send intervals of metered links
+    links                         push numbers, the state of one link, and the timing of pulses
+    throttle                      the priority scheduler of a throttled link
+"""
+
+from priomon_core.tree.strategy import Tree
+
+__all__ = ["Tree"]

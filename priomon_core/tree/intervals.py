@@ -1,0 +1,89 @@
+"""The send intervals of metered links."""
+
+from __future__ import annotations
+
+from priomon_core.data_budget import OWN_ALARM_BURST, Backoff, TokenBucket
+from priomon_core.replica import Replica
+from priomon_core.strategy import Peer
+from priomon_core.tree.links import Link
+
+
+class LinkIntervals:
+    """The send intervals that data budgets impose on a node's links; see data_budget.py.
+
+    Attributes:
+        own: The node's own send interval in ns, or 0 if it has no budget.
+        is_leaf: Whether the node must be a leaf, because it has a budget and some others do not.
+    """
+
+    def __init__(self, replica: Replica, period: int) -> None:
+        self.own = 0
+        self.is_leaf = False
+        self._replica = replica
+        self._period = period
+        self._roster_checksum = -1  # the roster's checksum when the intervals were computed
+        self._search_backoff = Backoff(period)
+        self._alarms = TokenBucket(OWN_ALARM_BURST)
+
+    def refresh(self, links: dict[Peer, Link]) -> bool:
+        """Recompute the intervals if nodes have joined or left, and return whether any have."""
+        if self._roster_checksum == self._replica.roster_checksum:
+            return False
+        self._roster_checksum = self._replica.roster_checksum
+        self.own = self._interval_of(self._replica.key)
+        self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster_size
+        for link in links.values():
+            self.add_link(link)
+        return True
+
+    def add_link(self, link: Link) -> None:
+        """Set a link's send interval to the longer of its two nodes' intervals.
+
+        A metered link also gets its own update log.
+        """
+        link.interval = max(self.own, self._interval_of(link.key)) if self._replica.metered else 0
+        if link.interval and link.throttle is not None:
+            link.throttle = None  # the link keeps the log that it had as a throttled link
+            link.invalidate_sync()
+        elif link.interval and link.group is None:
+            link.group = self._replica.audience()
+            link.invalidate_sync()
+        elif not link.interval and link.throttle is None and link.group is not None:
+            self.remove_link(link)
+            link.invalidate_sync()
+
+    def remove_link(self, link: Link) -> None:
+        """Discard a link's own update log, if it has one."""
+        if link.group is not None:
+            self._replica.audiences.remove(link.group)
+            link.group = None
+
+    def _interval_of(self, key: int) -> int:
+        """Return a node's send interval, or 0 if its budget is too large to matter."""
+        interval = self._replica.pace(key)
+        return interval if interval > 2 * self._period else 0
+
+    def may_search(self, now: int) -> bool:
+        """Return whether the node can afford to contact another peer, and count the attempt."""
+        return not self.own or self._search_backoff.try_now(self.own, now)
+
+    def is_due(self, link: Link, now: int) -> bool:
+        """Return whether a child with a data budget is due all updates with this heartbeat.
+
+        This is always false on an unmetered parent, because its metered leaves poll it instead. The
+        margin of a quarter interval allows for pulses that arrive early.
+        """
+        return self.own > 0 and now - link.flushed_at >= link.interval * 3 // 4
+
+    def is_alarm(self, now: int) -> bool:
+        """Return whether the node's latest update crossed an alarm threshold and may be sent now.
+
+        On a metered node, a token bucket limits the alarms of a value that keeps crossing its
+        threshold.
+        """
+        values = self._replica.values
+        own = self._replica.own
+        version = self._replica.versions.cells[own]
+        if values.crossed.cells[own * values.depth + version * values.step] != version:
+            return False
+        return not self.own or self._alarms.take(self.own, now)

@@ -1,0 +1,26 @@
+# Cython type declarations for metered.py.
+
+cimport cython
+
+from priomon_core.messages cimport Push
+from priomon_core.tree.intervals cimport LinkIntervals
+from priomon_core.tree.links cimport Flow, Link
+from priomon_core.tree.neighbours cimport Neighbours
+from priomon_core.tree.sender cimport Sender
+from priomon_core.update_log cimport PeerGroup
+
+cdef int LINK_TIMEOUT_PERIODS, _LOW, _CRITICAL
+cdef long long NEVER
+
+cdef class MeteredSender(Sender):
+    cdef push_up(self, Link link, int lowest, long long now)
+    @cython.locals(intervals=LinkIntervals, is_due=bint)
+    cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
+    @cython.locals(link=Link)
+    cdef push_alarms(self, long long now)
+    @cython.locals(is_poll=bint)
+    cdef acknowledge(self, Push push, Link link, long long now)
+    @cython.locals(silence=cython.longlong, is_unacked=bint, is_silent=bint, has_work=bint)
+    cdef bint maintain(self, Link link, long long now) except -1
+    @cython.locals(neighbours=Neighbours, flow=Flow, group=PeerGroup, may_alarm=bint, keyed=bint, critical=list, parts=list, turn=cython.longlong, pushes=list, last=Push)
+    cdef _push_updates(self, Link link, bint is_due, bint always, long long now)

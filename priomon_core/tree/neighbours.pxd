@@ -1,0 +1,26 @@
+# Cython type declarations for neighbours.py.
+
+from priomon_core.repair cimport Repair
+from priomon_core.replica cimport Replica
+from priomon_core.tree.intervals cimport LinkIntervals
+from priomon_core.tree.links cimport Flow, Heartbeat, Link
+from priomon_core.update_log cimport PeerGroup
+
+cdef int COMPARISON_ROUND_TRIPS
+
+cdef class Neighbours:
+    cdef readonly dict links
+    cdef readonly Link parent
+    cdef readonly Replica replica
+    cdef readonly Repair repair
+    cdef readonly Flow flow
+    cdef readonly Heartbeat heartbeat
+    cdef readonly LinkIntervals intervals
+    cdef readonly long long period, ack_timeout
+    cdef long long grew_at, _report_loss_at
+    cdef bint is_blocked
+    cdef bint shares_roster(self, Link link) except -1
+    cdef PeerGroup private_group(self, Link link)
+    cdef long long round_trip(self) except -1
+    cdef bint is_learning(self, long long now) except -1
+    cdef note_loss(self, long long now)

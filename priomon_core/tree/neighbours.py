@@ -1,0 +1,68 @@
+"""The state that the parts of the tree have in common."""
+
+from __future__ import annotations
+
+from priomon_core.repair import Repair
+from priomon_core.strategy import Peer
+from priomon_core.tree.intervals import LinkIntervals
+from priomon_core.tree.links import Flow, Heartbeat, Link
+from priomon_core.update_log import PeerGroup
+
+COMPARISON_ROUND_TRIPS = 3  # the duration of an anti-entropy exchange
+
+
+class Neighbours:
+    """A node's links in the tree, and the objects that serve all of them. All times are in ns.
+
+    Attributes:
+        links: The links to the parent and the children, by peer. Only `Shape` changes them.
+        parent: The link to the parent, or None.
+        ack_timeout: How long a push may stay unacknowledged.
+        grew_at: When many new origins last arrived at once.
+        is_blocked: `Congestion.is_blocked` at the start of the round.
+    """
+
+    def __init__(self, repair: Repair) -> None:
+        replica, settings = repair.replica, repair.settings
+        self.replica = replica
+        self.repair = repair
+        self.flow = Flow(replica, settings)
+        self.heartbeat = Heartbeat(replica, settings.period)
+        self.intervals = LinkIntervals(replica, settings.period)
+        self.links: dict[Peer, Link] = {}
+        self.parent: Link | None = None
+        self.period = settings.period
+        self.ack_timeout = settings.period // 4
+        self.grew_at = 0
+        self.is_blocked = False
+        self._report_loss_at = 0
+
+    def shares_roster(self, link: Link) -> bool:
+        """Return whether a neighbour appears to know the same set of nodes (roster) as this one."""
+        if link.roster_checksum < 0:
+            return self.repair.is_stable()
+        return link.roster_checksum == self.replica.roster_checksum
+
+    def private_group(self, link: Link | None) -> PeerGroup | None:
+        """Return the peer group whose only member is the neighbour on `link`, or None."""
+        if link is None:
+            return None
+        if link.group is not None:
+            return link.group
+        return self.flow.parent if link is self.parent else None
+
+    def round_trip(self) -> int:
+        """Return the round-trip time to the parent, or 0 if there is no parent."""
+        if self.parent is None:
+            return 0
+        return min(self.parent.round_trip, self.ack_timeout)
+
+    def is_learning(self, now: int) -> bool:
+        """Return whether new origins are arriving faster than anti-entropy would fetch them."""
+        return now - self.grew_at < COMPARISON_ROUND_TRIPS * self.round_trip()
+
+    def note_loss(self, now: int) -> None:
+        """Report a lost push to congestion control, at most once per period."""
+        if now >= self._report_loss_at:
+            self._report_loss_at = now + self.period
+            self.repair.congestion_control.note_trouble(now)

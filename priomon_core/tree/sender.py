@@ -1,0 +1,161 @@
+"""The base class of the senders, which makes pushes reliable.
+
+Pushes are numbered. Each one acknowledges the peer's pushes and lists the missing ones, which are
+then retransmitted. After a loss, a shared link counts as *lossy* for a while: its nodes flush four
+times per round, and ask for an acknowledgement if none is due soon. Anti-entropy (repair.py) finds
+anything else.
+"""
+
+from __future__ import annotations
+
+from priomon_core.messages import Pulse, Push
+from priomon_core.metrics import Priority
+from priomon_core.strategy import Strategy
+from priomon_core.table import varint_size
+from priomon_core.tree.links import IDLE_PULSE_PERIODS, MAX_MISSING, ROOT_TIMEOUT_PERIODS, Link
+from priomon_core.tree.neighbours import Neighbours
+from priomon_core.update_log import Entries
+
+LINK_TIMEOUT_PERIODS = IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS  # then a silent link is dropped
+LOSSY_PERIODS = 30  # how long a link counts as lossy after a loss
+
+
+class Sender:
+    """Sends over all of a node's links of one kind. All times are in ns.
+
+    A sender keeps no state about a link, so a link can change its kind at any time.
+    """
+
+    def __init__(self, strategy: Strategy, neighbours: Neighbours) -> None:
+        self._strategy = strategy
+        self._neighbours = neighbours
+        self._flow = neighbours.flow
+
+    # The methods that each kind of link defines
+
+    def push_up(self, link: Link, lowest: Priority, now: int) -> None:
+        """Push the updates of priority `lowest` or higher to the parent, which is on `link`."""
+        raise NotImplementedError
+
+    def push_down(self, link: Link, parts: list[Entries], has_pulse: bool, now: int) -> None:
+        """Push to a child. `parts` are the unsent updates in the children's shared log."""
+        raise NotImplementedError
+
+    def acknowledge(self, push: Push, link: Link, now: int) -> None:
+        """Answer a push if it asks for that or reveals a gap, and resend what the peer lacks."""
+        raise NotImplementedError
+
+    def maintain(self, link: Link, now: int) -> bool:
+        """Sync with a neighbour if needed, and probe it if it is silent. Called once per round.
+
+        Returns False if the neighbour has departed or timed out, so the link must be dropped.
+        """
+        raise NotImplementedError
+
+    # The methods that all kinds share
+
+    def begin(self, link: Link, now: int) -> None:
+        """Send the first push of a link, which tells the peer where the numbering starts."""
+        link.sent = self._flow.number
+        link.sent_at = now
+        push = self._flow.empty_push(link.sent, link.sent)
+        push.begin = True
+        self._send(push, link, True)
+
+    def retransmit(self, link: Link, after: int, upto: int, now: int) -> None:
+        """Resend the pushes (after, upto], unless the node's network link is blocked."""
+        if not self._neighbours.is_blocked:
+            self._resend(link, after, upto, now)
+
+    def _answer(self, push: Push, link: Link, is_push_due: bool, now: int) -> None:
+        """Acknowledge a push at once. If `is_push_due`, the caller's next push carries the ack."""
+        wants_ack = push.asks or (link.owes_ack and not link.has_gap)
+        link.owes_ack = wants_ack and link.has_gap
+        sends_ack = wants_ack and not is_push_due
+        # On a link that is not lossy, a missing push may just be late.
+        if sends_ack or (link.has_gap and now < link.lossy_until):
+            self._push(link, [], sends_ack, now)
+        if push.got:
+            acked = push.got - 1
+            link.acked = max(link.acked, acked)
+            if push.missing:
+                self._retransmit_missing(link, acked, push.missing, now)
+            elif acked < link.sent and now - link.sent_at > self._neighbours.ack_timeout:
+                self.retransmit(link, acked, link.sent, now)
+
+    def _push(self, link: Link, pushes: list[Push], always: bool, now: int) -> None:
+        """Send pushes over a link, and report which of the peer's pushes are missing.
+
+        With `always`, an empty push is sent if `pushes` is empty.
+        """
+        ack_timeout = self._neighbours.ack_timeout
+        is_lossy = now < link.lossy_until
+        round_trip = link.round_trip or ack_timeout
+        missing = 0
+        # A recent gap on a link that is not lossy may be reordering.
+        if link.has_gap and (is_lossy or now - link.gap_at > 2 * round_trip):
+            retry_pause = min(ack_timeout, ack_timeout // 4 + round_trip)
+            if now - link.gap_reported_at >= retry_pause:
+                missing = link.missing()
+        if not pushes and (missing or always):
+            pushes = [self._flow.empty_push(link.sent, link.sent)]
+        if missing:
+            link.gap_reported_at = now
+            pushes[0].missing = missing
+
+        # If pushes are rare, the next one would reveal the loss of this one too late.
+        needs_ack = is_lossy and now - link.sent_at > 2 * ack_timeout
+        for push in pushes:
+            is_last = push is pushes[-1]
+            link.sent = push.number
+            link.sent_at = now
+            link.wants_ack = needs_ack and is_last and link.acked < link.sent
+            push.asks = link.wants_ack
+            self._send(push, link, is_last)
+
+    def _send(self, push: Push, link: Link, with_pulse: bool) -> None:
+        """Send a `Push` with an ack added, and with the root's heartbeat if it goes to a child."""
+        push.got = link.expected
+        push.size += varint_size(push.got)
+        if push.missing:
+            push.size += varint_size(push.missing)
+        is_child = link is not self._neighbours.parent and link.is_open()
+        if with_pulse and is_child and push.number and push.pulse is None:
+            pulse = self._pulse()
+            push.pulse = pulse
+            push.size += pulse.size
+        self._strategy.outbox.append((link.peer, push))
+
+    def _pulse(self) -> Pulse:
+        """Return the root's heartbeat, as it is sent to a child."""
+        return self._neighbours.heartbeat.pulse
+
+    def _retransmit_missing(self, link: Link, acked: int, missing: int, now: int) -> None:
+        """Retransmit the pushes after `acked` whose bits are set in `missing`.
+
+        Each consecutive run is sent separately, so that the peer notices if one is lost again.
+        """
+        run_start = -1
+        for bit in range(MAX_MISSING + 1):
+            if missing >> bit & 1:
+                if run_start < 0:
+                    run_start = bit
+            elif run_start >= 0:
+                self.retransmit(link, acked + run_start, acked + bit, now)
+                run_start = -1
+
+    def _resend(self, link: Link, after: int, upto: int, now: int) -> None:
+        """Send the current state of the origins in pushes (after, upto], up to one burst."""
+        neighbours = self._neighbours
+        link.sent_at = now
+        link.lossy_until = now + LOSSY_PERIODS * neighbours.period if link.group is None else 0
+        neighbours.note_loss(now)
+        group = neighbours.private_group(link) or self._flow.start_child_log()
+        keyed = not neighbours.shares_roster(link)
+        parts = self._flow.retransmission(group, link.acked, after, upto, keyed)
+        pushes = self._flow.build_pushes(parts, link.index, after)
+        if not pushes:  # the peer still needs a push that closes its gap
+            pushes = [self._flow.empty_push(parts[-1].number, after)]
+        for push in pushes:
+            push.asks = link.acked < link.must_ack
+            self._send(push, link, True)

@@ -1,0 +1,80 @@
+# Cython type declarations for shape.py.
+
+cimport cython
+
+from priomon_core.activity cimport Activity
+from priomon_core.data_budget cimport RateLimit
+from priomon_core.messages cimport Pulse, Push, Summary
+from priomon_core.replica cimport Replica
+from priomon_core.strategy cimport Strategy
+from priomon_core.table cimport varint_size
+from priomon_core.tree.intervals cimport LinkIntervals
+from priomon_core.tree.links cimport Heartbeat, Link
+from priomon_core.tree.neighbours cimport Neighbours
+from priomon_core.tree.senders cimport Senders
+
+cdef int EXPLORE_PERIODS, FIRST_SEARCH_DIVISOR, PRUNE_COPIES, MIN_LINKS, NO_FREE_LINK_HOPS
+cdef long long NEVER
+
+cdef class Shape:
+    cdef Strategy _strategy
+    cdef Activity _congestion
+    cdef Neighbours _neighbours
+    cdef Heartbeat _heartbeat
+    cdef LinkIntervals _intervals
+    cdef Senders _senders
+    cdef RateLimit _early_sends
+    cdef long long _parent_changed_at, _search_at, _search_pause
+    cdef int _next_link_index
+    cdef bint _is_slow_minority
+
+    # The root
+    @cython.locals(was_root=bint)
+    cdef bint check_root(self, long long now) except -1
+    @cython.locals(parent=Link, interval=cython.longlong)
+    cdef _set_pulse_period(self)
+
+    # Searching for a parent
+    @cython.locals(may_be_root=bint)
+    cdef bint needs_parent(self, long long now) except -1
+    @cython.locals(is_exploring=bint)
+    cdef search(self, object partners, long long now)
+    cdef search_if_due(self, long long now)
+    @cython.locals(is_soon=bint)
+    cdef long long schedule_search(self, long long now) except -1
+    cdef bint _may_search(self, long long now) except -1
+    cdef bint _try_search_early(self, long long now) except -1
+    @cython.locals(replica=Replica, firm=bint)
+    cdef offer_to(self, object peers, bint compares=*)
+    @cython.locals(own=Pulse)
+    cdef Pulse _offered_pulse(self, long long peer_root)
+    @cython.locals(offered=Pulse, own=Pulse, link=Link, is_better=bint, is_newer=bint)
+    cdef receive_offer(self, Summary message, object peer, long long now)
+    @cython.locals(own=Pulse, is_parent=bint, is_same_root=bint)
+    cdef receive_pulse(self, Pulse pulse, Link link, long long now)
+    @cython.locals(has_parent=bint)
+    cdef bint _is_better(self, Pulse offered, long long sender, long long now) except -1
+    @cython.locals(old_parent=Link)
+    cdef _set_parent(self, Link link, bint is_new_root, long long now)
+
+    # The number of links
+    @cython.locals(neighbours=Neighbours, link=Link)
+    cdef maintain_links(self, long long now)
+    @cython.locals(neighbours=Neighbours, link=Link, children=list)
+    cdef _prune_surplus(self)
+    cdef bint _counts_toward_degree(self, Link link) except -1
+    @cython.locals(link=Link, used=int, degree=cython.longlong)
+    cdef int _free_links(self) except? -1
+    @cython.locals(link=Link)
+    cdef step_down_if_slow(self, long long now)
+
+    # Grafts and prunes
+    @cython.locals(link=Link)
+    cdef Link accept_graft(self, Push push, object peer, Link old, long long now)
+    cdef receive_prune(self, Link link, long long now)
+    cdef drop(self, Link link)
+    @cython.locals(links=dict, link=Link)
+    cdef Link _add_link(self, object peer, long long key, long long expected, long long now)
+    cdef _prune(self, Link link)
+    @cython.locals(push=Push)
+    cdef _send_prune(self, object peer, long long expected)

@@ -1,0 +1,340 @@
+"""The shape of the tree: how a node chooses its parent, and accepts or prunes children.
+
+A node periodically advertises its latest pulse to a random peer in a `Summary`, and does so more
+often if the pulse is late. It grafts a link to a peer that has a newer pulse or a shorter path to
+the root, and a peer without a free link refuses. The first pulse over the new link makes that peer
+the parent. Only then is the old link pruned, so a lost datagram disconnects no node. A pulse from
+any other neighbour is a duplicate, and that link is pruned. A descendant never has a newer pulse
+than its ancestor, so a graft cannot close a cycle.
+
+If most nodes have no rate limit, a slow node steps down: it prunes its children and declines to be
+the root.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from priomon_core.config import NEVER
+from priomon_core.data_budget import RateLimit
+from priomon_core.messages import Pulse, Push, Summary
+from priomon_core.strategy import Peer, Strategy
+from priomon_core.table import varint_size
+from priomon_core.tree.links import NO_FREE_LINK_HOPS, Link
+from priomon_core.tree.neighbours import Neighbours
+from priomon_core.tree.senders import Senders
+
+EXPLORE_PERIODS = 10  # after a parent change, look for a better parent each round for this long
+FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
+PRUNE_COPIES = 3  # prunes sent on a metered link, where noticing a lost one takes minutes
+MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
+MIN_LINK_RATE = 400  # the minimum rate that each tree link should get, in bytes per second
+MAX_SLOW_LINKS = 4  # the link limit if a node cannot give each link MIN_LINK_RATE
+
+
+class Shape:
+    """Adds and removes a node's links, and chooses its parent. All times are in ns.
+
+    `early_sends` limits the searches between rounds.
+    """
+
+    def __init__(
+        self, strategy: Strategy, neighbours: Neighbours, senders: Senders, early_sends: RateLimit
+    ) -> None:
+        self._strategy = strategy
+        self._congestion = strategy.congestion_control
+        self._neighbours = neighbours
+        self._heartbeat = neighbours.heartbeat
+        self._intervals = neighbours.intervals
+        self._senders = senders
+        self._early_sends = early_sends
+        self._next_link_index = 1
+        self._parent_changed_at = 0
+        self._search_at = 0  # the next search for a parent, if it is due before the next round
+        self._search_pause = neighbours.period // FIRST_SEARCH_DIVISOR
+        self._is_slow_minority = False  # this node has a rate limit, and most others have none
+
+    # The root
+
+    def check_root(self, now: int) -> bool:
+        """Become the root if the old root is gone, and return whether this node is the root."""
+        self._set_pulse_period()
+        was_root = self._heartbeat.is_root()
+        if not self._heartbeat.check_root(self._strategy.departed, now):
+            return False
+        self._neighbours.parent = None
+        if not was_root:
+            self._parent_changed_at = now
+        return True
+
+    def _set_pulse_period(self) -> None:
+        """Expect one root heartbeat per gossip period, or fewer if a data budget requires that."""
+        parent = self._neighbours.parent
+        interval = self._intervals.own if parent is None else parent.interval
+        self._heartbeat.period = max(self._neighbours.period, interval)
+
+    # Searching for a parent
+
+    def needs_parent(self, now: int) -> bool:
+        """Return whether the node is not in a tree, or the root's heartbeat is overdue."""
+        if not self._neighbours.links:
+            return True
+        may_be_root = self._heartbeat.is_root() and not self._intervals.is_leaf
+        if self._neighbours.parent is None and not may_be_root:
+            return True
+        return self._heartbeat.is_overdue(now)
+
+    def search(self, partners: Sequence[Peer], now: int) -> None:
+        """Look for a better parent among the round's partners, and among more peers if urgent."""
+        self.offer_to(partners)
+        if not partners:
+            is_exploring = now - self._parent_changed_at < EXPLORE_PERIODS * self._neighbours.period
+            if is_exploring and self._may_search(now):
+                # This offer is not a probe, because every probe risks a false suspicion.
+                self.offer_to(self._strategy.choose())
+        elif self._intervals.own and self.needs_parent(now):
+            # The next search is far off, so try several peers at once.
+            self.offer_to([*self._strategy.choose(), *self._strategy.choose()], compares=False)
+
+    def search_if_due(self, now: int) -> None:
+        """Look for a parent between rounds, if the time from `schedule_search` has come."""
+        if now >= self._search_at and self._may_search(now):
+            self.offer_to(self._strategy.choose())
+
+    def schedule_search(self, now: int) -> int:
+        """Return the time of the next search between rounds, or `NEVER`. The pauses double."""
+        if now >= self._search_at:
+            is_soon = self._search_pause < self._neighbours.period
+            self._search_at = now + self._search_pause if is_soon else NEVER
+            self._search_pause *= 2
+        return self._search_at
+
+    def _may_search(self, now: int) -> bool:
+        """Return whether the node's rate limit and data budget allow it to contact another peer."""
+        return self._congestion.has_room(None, now) and self._intervals.may_search(now)
+
+    def _try_search_early(self, now: int) -> bool:
+        """Return whether to look for a parent before the next round, and count that as a send."""
+        return self.needs_parent(now) and self._early_sends.try_acquire(now)
+
+    def offer_to(self, peers: Sequence[Peer], compares: bool = True) -> None:
+        """Advertise this node's tree root and distance to it (its pulse), and ask for the peers'.
+
+        With `compares`, the same message also starts an anti-entropy exchange if one is due.
+        """
+        replica = self._neighbours.replica
+        firm = compares and self._neighbours.repair.firm
+        for peer in peers:
+            checksum = replica.checksum() if firm else None
+            pulse = self._offered_pulse(self._heartbeat.pulse.root)
+            summary = Summary(replica.key, checksum, pulse, asks=True, firm=firm)
+            self._strategy.outbox.append((peer, summary))
+
+    def _offered_pulse(self, peer_root: int) -> Pulse:
+        """Return the heartbeat (pulse) to advertise to a non-neighbour whose root is `peer_root`.
+
+        A node without a free link reports `NO_FREE_LINK_HOPS`. A NAT relay always accepts a node
+        from another tree, because that tree may have no other route to the rest of the cluster.
+        """
+        own = self._heartbeat.pulse
+        if self._free_links() > 0 or (self._strategy.guests and peer_root != own.root):
+            return own
+        return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
+
+    def receive_offer(self, message: Summary, peer: Peer, now: int) -> None:
+        """Handle a pulse (a tree root's heartbeat) that a peer advertises.
+
+        If it is better than this node's pulse, adopt it or request a link to the peer. If it is
+        worse, reply with this node's pulse.
+        """
+        offered = message.pulse
+        if offered is None:
+            return
+        own = self._heartbeat.pulse
+        link = self._neighbours.links.get(peer)
+        is_better = self._is_better(offered, message.sender, now)
+        if is_better and link is not None and link.interval:
+            self.receive_pulse(offered, link, now)  # the link's next pulse may be minutes away
+        elif is_better and link is None:
+            if offered.hops < NO_FREE_LINK_HOPS:
+                # If the peer accepts, its first pulse makes it the parent.
+                link = self._add_link(peer, message.sender, 0, now)
+                self._senders.of(link).begin(link, now)
+            elif self._try_search_early(now) and self._may_search(now):
+                self.offer_to(self._strategy.choose())
+        elif message.asks:
+            is_newer = own.root == offered.root and own.number > offered.number
+            if self._heartbeat.precedes(own.root, offered.root) or is_newer:
+                pulse = self._offered_pulse(offered.root)
+                answer = Summary(self._neighbours.replica.key, None, pulse)
+                self._strategy.outbox.append((peer, answer))
+
+    def receive_pulse(self, pulse: Pulse, link: Link, now: int) -> None:
+        """Handle a pulse (the root's heartbeat) that arrived over a tree link."""
+        own = self._heartbeat.pulse
+        is_parent = link is self._neighbours.parent
+        is_same_root = pulse.root == own.root
+        if is_parent and is_same_root:
+            if pulse.number > own.number:
+                self._heartbeat.follow(pulse, link.round_trip, now)
+        elif self._is_better(pulse, link.key, now):
+            if not is_parent:
+                self._set_parent(link, not is_same_root, now)
+            self._heartbeat.follow(pulse, link.round_trip, now)
+        elif is_same_root:
+            self._prune(link)  # the pulse is a duplicate
+
+    def _is_better(self, offered: Pulse, sender: int, now: int) -> bool:
+        """Return whether the heartbeat (pulse) from `sender` offers a better tree root or path."""
+        if self._neighbours.replica.is_spared(sender):
+            return False
+        has_parent = self._neighbours.parent is not None
+        return self._heartbeat.is_better(offered, has_parent, self._strategy.departed, now)
+
+    def _set_parent(self, link: Link, is_new_root: bool, now: int) -> None:
+        """Make a neighbour the parent.
+
+        The old parent is pruned, unless the root is new. In that case it becomes a child, so that
+        its part of the tree learns of the new root.
+        """
+        old_parent = self._neighbours.parent
+        self._neighbours.parent = link
+        self._parent_changed_at = now
+        self._set_pulse_period()
+        self._neighbours.flow.promote_child(link.index)
+        if old_parent is None:
+            return
+        if is_new_root:
+            old_parent.invalidate_sync()  # as a child, it may need more updates
+        else:
+            self._prune(old_parent)
+
+    # The number of links
+
+    def maintain_links(self, now: int) -> None:
+        """Drop the links that are dead or surplus, and maintain the others. Call once per round."""
+        neighbours = self._neighbours
+        for link in list(neighbours.links.values()):
+            if self._intervals.is_leaf and neighbours.parent not in (None, link):
+                self._prune(link)
+            elif not self._senders.of(link).maintain(link, now):
+                self.drop(link)
+        self._prune_surplus()
+
+    def _prune_surplus(self) -> None:
+        """Prune one child if there are too many, as happens when two trees merge at this node."""
+        neighbours = self._neighbours
+        if self._free_links() >= 0 or not neighbours.repair.is_stable() or self._strategy.guests:
+            return
+        children = []
+        for link in neighbours.links.values():
+            if link is not neighbours.parent and self._counts_toward_degree(link):
+                if not link.is_open():
+                    return  # this peer may be about to become the parent
+                children.append(link)
+        self._prune(children[-1])
+
+    def _counts_toward_degree(self, link: Link) -> bool:
+        """Return whether a link counts toward the node's maximum number of links.
+
+        Links from an unmetered node to its metered leaves do not, because they cost almost nothing.
+        """
+        return self._intervals.own > 0 or not link.interval
+
+    def _free_links(self) -> int:
+        """Return how many more links the node accepts, which is negative if it has too many."""
+        if self._intervals.is_leaf:
+            return 1 - len(self._neighbours.links)
+        if self._is_slow_minority:
+            return 0
+        used = 0
+        for link in self._neighbours.links.values():
+            used += self._counts_toward_degree(link)
+        # The degree grows with the logarithm of the cluster size, to keep the load even.
+        degree = max(MIN_LINKS, self._neighbours.replica.roster_size.bit_length() - 2)
+        degree = min(degree, self._strategy.settings.degree)
+        if self._congestion.is_active and 0 < self._congestion.rate < degree * MIN_LINK_RATE:
+            degree = min(degree, MAX_SLOW_LINKS)
+        return degree - used
+
+    def step_down_if_slow(self, now: int) -> None:
+        """Become a leaf if this node's network link is slow and faster nodes can do its work."""
+        congestion = self._congestion
+        # Taking children again would reshape the tree, so wait until the rate limit ends.
+        is_minority = self._heartbeat.declines and congestion.rate > 0
+        if not is_minority:
+            sharing = congestion.sharing
+            is_minority = sharing.is_slower_than_peers(now) and sharing.are_slow_lines_rare()
+        self._is_slow_minority = is_minority and not self._strategy.guests
+        if not self._is_slow_minority:
+            self._heartbeat.decline(False)
+        elif self._is_too_slow_to_forward(now):
+            self._heartbeat.decline(True)
+        if self._heartbeat.declines:
+            for link in list(self._neighbours.links.values()):
+                # A link that is not open yet is this node's own graft to a future parent.
+                if link is not self._neighbours.parent and link.is_open():
+                    self._prune(link)
+
+    def _is_too_slow_to_forward(self, now: int) -> bool:
+        """Return whether this node's network link would delay the updates of other nodes."""
+        if self._congestion.rate < MIN_LINKS * MIN_LINK_RATE:
+            return True
+        return self._congestion.status(now).behind > 2 * self._neighbours.period
+
+    # Grafts and prunes
+
+    def accept_graft(self, push: Push, peer: Peer, old: Link | None, now: int) -> Link | None:
+        """Accept a link request if a link is free. Otherwise send a prune and return None."""
+        if not push.grafts() or (
+            old is None and self._free_links() <= 0 and not self._strategy.guests
+        ):
+            self._send_prune(peer, 0)
+            return None
+        link = self._add_link(peer, push.sender, push.number + 1, now)
+        if old is not None and old is self._neighbours.parent:
+            self._neighbours.parent = link
+        self._senders.of(link).begin(link, now)
+        return link
+
+    def receive_prune(self, link: Link, now: int) -> None:
+        """Drop a link at the peer's request, and look for a new parent if necessary."""
+        self.drop(link)
+        if self._try_search_early(now):
+            self.offer_to(self._strategy.choose())
+
+    def drop(self, link: Link) -> None:
+        """Remove a link. If it led to the parent, start searching for a new one."""
+        self._neighbours.links.pop(link.peer, None)
+        self._intervals.remove_link(link)
+        if link is self._neighbours.parent:
+            self._neighbours.parent = None
+            self._search_pause = self._neighbours.period // FIRST_SEARCH_DIVISOR
+            self._search_at = 0
+
+    def _add_link(self, peer: Peer, key: int, expected: int, now: int) -> Link:
+        """Create a link to a peer, replacing any existing one. See `Link.expected`."""
+        links = self._neighbours.links
+        if peer in links:
+            self._intervals.remove_link(links[peer])
+        link = Link(self._next_link_index, peer, key, self._neighbours.flow.number, now, expected)
+        links[peer] = link
+        self._next_link_index += 1
+        self._intervals.add_link(link)
+        if self._congestion.is_active:
+            self._senders.throttled.set_throttle(link, now)
+        return link
+
+    def _prune(self, link: Link) -> None:
+        """Drop a link, and ask the peer to drop it too."""
+        self.drop(link)
+        for _ in range(PRUNE_COPIES if link.interval else 1):
+            self._send_prune(link.peer, link.expected)
+
+    def _send_prune(self, peer: Peer, expected: int) -> None:
+        """Ask a peer to drop its link to this node."""
+        push = self._neighbours.flow.empty_push(0, 0)
+        push.prune = True
+        push.got = expected
+        push.size += varint_size(expected)
+        self._strategy.outbox.append((peer, push))

@@ -1,0 +1,23 @@
+# Cython type declarations for shared.py.
+
+cimport cython
+
+from priomon_core.messages cimport Push
+from priomon_core.repair cimport Repair
+from priomon_core.tree.links cimport Flow, Link
+from priomon_core.tree.neighbours cimport Neighbours
+from priomon_core.tree.sender cimport Sender
+from priomon_core.update_log cimport PeerGroup
+
+cdef int KEEPALIVE_PERIODS, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS
+cdef long long NO_LIMIT
+
+cdef class SharedSender(Sender):
+    @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, link=Link, children=PeerGroup)
+    cdef list pending_for_children(self, int lowest, long long now)
+    @cython.locals(neighbours=Neighbours, flow=Flow, parts=list, usual_periods=int, needs_keepalive=bint)
+    cdef push_up(self, Link link, int lowest, long long now)
+    cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
+    cdef acknowledge(self, Push push, Link link, long long now)
+    @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong, usual_periods=int)
+    cdef bint maintain(self, Link link, long long now) except -1

@@ -1,0 +1,84 @@
+"""The sender for ordinary links, which send in step with the root's heartbeats.
+
+All children on such links share one update log (a `PeerGroup`), so their pushes are built once. The
+parent has another log.
+"""
+
+from __future__ import annotations
+
+from priomon_core.config import NO_LIMIT
+from priomon_core.messages import Push
+from priomon_core.metrics import Priority
+from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
+from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
+from priomon_core.update_log import Entries
+
+KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
+
+
+class SharedSender(Sender):
+    """Sends over the links that have neither a data budget nor a rate limit."""
+
+    def pending_for_children(self, lowest: Priority, now: int) -> list[Entries]:
+        """Return the unsent updates of priority `lowest` or higher in the children's shared log."""
+        neighbours = self._neighbours
+        acked = NO_LIMIT
+        has_children = False
+        keyed = False
+        for link in neighbours.links.values():
+            if link is not neighbours.parent and link.group is None and link.is_open():
+                has_children = True
+                if link.acked < link.sent:
+                    acked = min(acked, link.acked)
+                keyed = keyed or not neighbours.shares_roster(link)
+        if not has_children:
+            self._flow.stop_child_log()
+            return []
+        children = self._flow.start_child_log()
+        children.acknowledge(acked)
+        return self._flow.pending(children, lowest, now, keyed)
+
+    def push_up(self, link: Link, lowest: Priority, now: int) -> None:
+        """Push the updates of priority `lowest` or higher to the parent, or a due keepalive."""
+        neighbours = self._neighbours
+        flow = self._flow
+        assert flow.parent is not None
+        flow.parent.acknowledge(link.acked)
+        parts = flow.pending(flow.parent, lowest, now, not neighbours.shares_roster(link))
+        usual_periods = KEEPALIVE_PERIODS if neighbours.heartbeat.pulse.busy else IDLE_PULSE_PERIODS
+        needs_keepalive = 2 * (now - link.sent_at) > (2 * usual_periods - 1) * neighbours.period
+        self._push(link, flow.build_pushes(parts, link.index, link.sent), needs_keepalive, now)
+        flow.mark_sent(parts, flow.parent)
+
+    def push_down(self, link: Link, parts: list[Entries], has_pulse: bool, now: int) -> None:
+        """Push `parts` to a child. A new pulse is sent even without updates."""
+        if link.is_open():
+            self._push(link, self._flow.build_pushes(parts, link.index, link.sent), has_pulse, now)
+
+    def acknowledge(self, push: Push, link: Link, now: int) -> None:
+        """Answer a push at once, if it needs an answer."""
+        self._answer(push, link, False, now)
+
+    def maintain(self, link: Link, now: int) -> bool:
+        """Sync with a neighbour if needed, and probe it if its push is half a period late."""
+        neighbours = self._neighbours
+        repair = neighbours.repair
+        is_parent = link is neighbours.parent
+        if link.is_open() and repair.is_stable() and not neighbours.shares_roster(link):
+            repair.exchange(link.peer)  # one side lacks origins
+        elif link.needs_sync() or (is_parent and not neighbours.shares_roster(link)):  # noqa: SIM102
+            if not neighbours.is_learning(now):
+                repair.compare(link.peer, firm=True)
+
+        silence = now - link.received_at
+        timeout = LINK_TIMEOUT_PERIODS * neighbours.period + neighbours.heartbeat.grace
+        if link.key in self._strategy.departed or silence > timeout:
+            return False
+        usual_periods = IDLE_PULSE_PERIODS
+        if neighbours.heartbeat.pulse.busy:
+            usual_periods = 1 if is_parent else KEEPALIVE_PERIODS
+        if not link.is_open():  # the first push or its answer was lost
+            self.begin(link, now)
+        elif 2 * silence > (2 * usual_periods + 1) * neighbours.period:
+            self._strategy.silent.append(link.key)
+        return True

@@ -1,0 +1,63 @@
+# Cython type declarations for strategy.py.
+
+cimport cython
+
+from priomon_core.data_budget cimport RateLimit
+from priomon_core.messages cimport Message, Pulse, Push, Summary
+from priomon_core.repair cimport Repair
+from priomon_core.replica cimport Replica
+from priomon_core.strategy cimport Strategy
+from priomon_core.table cimport Row
+from priomon_core.tree.intervals cimport LinkIntervals
+from priomon_core.tree.links cimport Heartbeat, Link
+from priomon_core.tree.neighbours cimport Neighbours
+from priomon_core.tree.senders cimport Senders
+from priomon_core.tree.shape cimport Shape
+from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
+from priomon_core.update_log cimport has_alarm
+
+cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_ALARM_SENDS, MAX_TRICKLE_ORIGINS, _LOW, _CRITICAL
+cdef long long NEVER
+
+cdef class Tree(Strategy):
+    cdef readonly dict links
+    cdef Neighbours _neighbours
+    cdef Senders _senders
+    cdef Shape _shape
+    cdef Repair _repair
+    cdef Heartbeat _heartbeat
+    cdef LinkIntervals _intervals
+    cdef RateLimit _early_sends, _alarm_sends
+    cdef long long _period, _flush_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at
+    cdef bint _has_unsent_alarm, _is_near_slow_line
+
+    # The Strategy interface
+    @cython.locals(is_slow=bint)
+    cpdef round(self, object peers, long long now)
+    @cython.locals(parent=Link)
+    cpdef long long step(self, long long due) except -1
+    @cython.locals(neighbours=Neighbours, senders=Senders)
+    cpdef flush(self, long long now)
+    @cython.locals(link=Link, known=int, new_origins=int)
+    cpdef receive(self, Message message, object source, long long now)
+
+    # Rounds
+    cdef _adapt_to_slow_lines(self, long long now)
+    @cython.locals(parts=list, changes=cython.longlong)
+    cdef _pulse_if_due(self, long long now)
+    @cython.locals(neighbours=Neighbours, parent=Link, min_pause=cython.longlong, turn=cython.longlong, needs_repair=bint)
+    cdef _schedule(self, long long now)
+    @cython.locals(parent=Link, link=Link, is_leaf=bint)
+    cdef bint _has_lossy_link(self, long long now) except -1
+
+    # Updates that do not wait for the round
+    cdef _push_critical(self, long long now)
+    cdef bint _try_introduce(self, long long now) except -1
+    cdef bint _has_critical_metric(self) except -1
+
+    # Receiving pushes
+    @cython.locals(neighbours=Neighbours, is_readable=bint, useful_before=cython.longlong, pulse_before=Pulse, gaps=Row, index=int, is_latest=bint)
+    cdef _receive_push(self, Push push, object peer, Link link, long long now)
+    cdef _receive_begin(self, Push push, Link link)
+    @cython.locals(is_complete=bint)
+    cdef _forward(self, Push push, Link link, bint is_latest, long long now)

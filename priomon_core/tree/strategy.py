@@ -1,0 +1,336 @@
+"""`Tree` handles a node's inputs, and decides when updates move up and down the tree.
+
+A pulse travels down with all new updates, and each node forwards it immediately. If that takes
+several datagrams, the last one carries the pulse, and nodes wait for it. Shortly before the next
+pulse, each node pushes the updates of its subtree to its parent. Nodes far from the root go first,
+so that everything arrives in time and each link carries as few datagrams as possible.
+
+Critical updates are sent immediately, and so are alarms (`MAX_ALARM_SENDS`). A node forwards new
+origins at most twice per round trip.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from priomon_core.config import NEVER, GossipSettings
+from priomon_core.congestion.timeouts import estimate_answer_time
+from priomon_core.data_budget import RateLimit
+from priomon_core.messages import Message, Push, Summary
+from priomon_core.metrics import Priority
+from priomon_core.repair import Repair
+from priomon_core.replica import Replica
+from priomon_core.strategy import Peer, Strategy
+from priomon_core.tree.links import Link
+from priomon_core.tree.neighbours import Neighbours
+from priomon_core.tree.senders import Senders
+from priomon_core.tree.shape import Shape
+from priomon_core.tree.sync import must_sync_with_parent, receive_comparison
+from priomon_core.update_log import has_alarm
+
+MAX_EARLY_SENDS = 32  # extra sends per round to announce new nodes or to find a parent
+MAX_SLOW_EARLY_SENDS = 2  # the same with a data budget, or near a slow network link
+MAX_ALARM_SENDS = 8  # extra sends per round to forward alarms
+MAX_TRICKLE_ORIGINS = 8  # more new origins in one message mean that the cluster is starting
+SLOW_REPAIR_FACTOR = 4  # near a slow network link, anti-entropy runs this many times less often
+
+# strategy.pxd declares these as C integers.
+_LOW = Priority.LOW
+_CRITICAL = Priority.CRITICAL
+
+
+class Tree(Strategy):
+    """One node of the broadcast tree. All times are in ns.
+
+    Attributes:
+        links: The links to the parent and the children, by peer.
+    """
+
+    adapts_rate = True
+
+    def __init__(self, replica: Replica, settings: GossipSettings) -> None:
+        super().__init__(replica, settings)
+        self._repair = Repair(replica, settings)
+        self.outbox = self._repair.outbox
+        self.congestion_control = self._repair.congestion_control
+        self.deadline = 0
+        self._early_sends = RateLimit(MAX_EARLY_SENDS, settings.period // 1024)
+        self._alarm_sends = RateLimit(MAX_ALARM_SENDS, settings.period // 50)
+        self._neighbours = Neighbours(self._repair)
+        self._senders = Senders(self, self._neighbours)
+        self._shape = Shape(self, self._neighbours, self._senders, self._early_sends)
+        self._heartbeat = self._neighbours.heartbeat
+        self._intervals = self._neighbours.intervals
+        self.links = self._neighbours.links
+
+        self._period = settings.period
+        self._flush_at = 0
+        self._flushed_at = 0
+        self._has_unsent_alarm = False  # whether another node's alarm still has to be forwarded
+        self._changes_at_pulse = 0  # `Repair.changes` at this node's last pulse as the root
+        self._useful_at_sample = 0  # `Replica.useful` at the last sample
+        self._introduced_at = 0  # when new origins were last forwarded
+        self._is_near_slow_line = False
+
+    # The Strategy interface
+
+    def seeks(self, now: int) -> bool:
+        """Return whether the node needs a gossip partner, to find a parent or for anti-entropy."""
+        needs_parent = self._shape.needs_parent(now)
+        self._repair.due(needs_parent)
+        if not (needs_parent or self._repair.firm):
+            return False
+        return self._repair.seeks(now) and self._intervals.may_search(now)
+
+    def round(self, peers: Sequence[Peer], now: int) -> None:
+        """Send the tree's heartbeat if this node is the root, advertise it, and maintain links."""
+        if self._is_near_slow_line or self.congestion_control.is_active:
+            self._adapt_to_slow_lines(now)
+        is_slow = self._intervals.own > 0 or self._is_near_slow_line
+        self._early_sends.reset(MAX_SLOW_EARLY_SENDS if is_slow else MAX_EARLY_SENDS)
+        self._alarm_sends.reset(MAX_ALARM_SENDS)
+        if self._intervals.refresh(self.links):
+            self._repair.every = self.settings.repair * max(1, self._intervals.own // self._period)
+        if self._shape.check_root(now):
+            self._pulse_if_due(now)
+        self._shape.search(peers, now)
+        self._shape.maintain_links(now)
+        if self._shape.needs_parent(now):
+            self._senders.push_to_children(_LOW, False, now)
+        if self.replica.metered:
+            self._senders.metered.push_alarms(now)
+        self._schedule(now)
+
+    def step(self, due: int) -> int:
+        """Align the round with the push to the parent, so that the push carries a fresh sample."""
+        parent = self._neighbours.parent
+        if parent is None or parent.group is not None:
+            return due
+        return self._heartbeat.next_turn(due - self._period // 2)
+
+    def greet(self, peer: Peer, now: int) -> None:
+        """Send a digest to a new peer."""
+        self._repair.greet(peer, now)
+
+    def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
+        """Ask a peer for newer versions of the nodes whose replica indexes are in `slots`."""
+        self._repair.request(slots, peer, key, now)
+
+    def flush(self, now: int) -> None:
+        """Push new updates to the parent, and retransmit pushes that were not acknowledged."""
+        neighbours = self._neighbours
+        senders = self._senders
+        if senders.throttled.has_links:
+            senders.throttled.serve(now)
+            if now < self._flush_at:
+                self.deadline = min(self._flush_at, senders.throttled.next_tick(now))
+                return
+        self._flushed_at = now
+        senders.push_to_parent(_LOW, now)
+        if neighbours.parent is None:  # after a loss, updates from below reach the root late
+            senders.push_to_children(_LOW, False, now)
+        self._shape.search_if_due(now)
+        self._repair.fetch(0, now)
+        if must_sync_with_parent(neighbours) and not neighbours.is_learning(now):
+            assert neighbours.parent is not None
+            self._repair.compare(neighbours.parent.peer, firm=True)
+        senders.retransmit_overdue(now)
+        self._schedule(now)
+
+    def gathers(self) -> bool:
+        """Return whether to republish early: updates have just arrived in a mostly idle cluster."""
+        has_updates = self.replica.useful > self._useful_at_sample
+        self._useful_at_sample = self.replica.useful
+        return has_updates and not self._heartbeat.pulse.busy and not self._is_near_slow_line
+
+    def published(self, now: int) -> None:
+        """Send the node's own update immediately if it may be critical."""
+        if self._has_critical_metric() or self._intervals.is_alarm(now):
+            self._push_critical(now)
+
+    def assume_told(self) -> None:
+        """Assume that all neighbours already have every known update."""
+        self._neighbours.flow.mark_all_sent()
+
+    def receive(self, message: Message, source: Peer, now: int) -> None:
+        """Handle a push or an anti-entropy message, then forward alarms and new origins."""
+        link = self.links.get(source)
+        known = self.replica.roster_size
+        if known == 1:
+            self.congestion_control.note_joining(now)
+        if isinstance(message, Push):
+            self._receive_push(message, source, link, now)
+        else:
+            receive_comparison(self._neighbours, message, source, link, now)
+            if isinstance(message, Summary):
+                self._shape.receive_offer(message, source, now)
+        new_origins = self.replica.roster_size - known
+        if new_origins > MAX_TRICKLE_ORIGINS:
+            self._neighbours.grew_at = now
+        if (
+            self.replica.values.has_critical
+            or (self._has_unsent_alarm and self._alarm_sends.try_acquire(now))
+            or (new_origins > 0 and self._try_introduce(now))
+        ):
+            self._has_unsent_alarm = False
+            self._push_critical(now)
+        elif self.replica.metered and isinstance(message, Push):
+            self._senders.metered.push_alarms(now)
+
+    # Rounds
+
+    def _adapt_to_slow_lines(self, now: int) -> None:
+        """Divide the rate limit among the links, and lengthen timeouts. Called once per round."""
+        congestion = self.congestion_control
+        self._shape.step_down_if_slow(now)
+        self._senders.throttled.share_rate(now)
+        self._neighbours.is_blocked = congestion.is_blocked(now)
+        self._is_near_slow_line = (
+            self._senders.throttled.has_links
+            or self._neighbours.is_blocked
+            or congestion.rate > 0
+            or not congestion.sharing.are_slow_lines_rare()
+        )
+        repair_factor = 1
+        self._heartbeat.grace = 0
+        if self._is_near_slow_line:
+            repair_factor = SLOW_REPAIR_FACTOR
+            self._heartbeat.grace = 2 * estimate_answer_time(
+                congestion, self._heartbeat.pulse.root, now
+            )
+        if not self._intervals.own:
+            self._repair.every = self.settings.repair * repair_factor
+
+    def _pulse_if_due(self, now: int) -> None:
+        """As the root, send a heartbeat (pulse) with all new updates, if one is due."""
+        parts = self._senders.shared.pending_for_children(_LOW, now)
+        changes = self._repair.changes()
+        if not self._heartbeat.beat(changes != self._changes_at_pulse, now):
+            return
+        self._changes_at_pulse = changes
+        self._senders.push_parts(parts, True, now)
+        if self._intervals.own:  # on metered nodes, separate trees would otherwise merge slowly
+            self._shape.offer_to(self.choose(), compares=False)
+
+    def _schedule(self, now: int) -> None:
+        """Set `deadline` to the next push to the parent, or earlier if other work is waiting."""
+        neighbours = self._neighbours
+        parent = neighbours.parent
+        self.deadline = NEVER
+        if parent is not None:
+            min_pause = self._heartbeat.period // (2 if parent.interval else 8)
+            turn = self._heartbeat.next_turn(self._flushed_at + min_pause)
+            self.deadline = turn if turn - now > self._period // 16 else now
+        self.deadline = min(self.deadline, self._shape.schedule_search(now))
+        needs_repair = must_sync_with_parent(neighbours) or self._has_lossy_link(now)
+        if needs_repair and not neighbours.is_blocked:
+            self.deadline = min(self.deadline, now + neighbours.ack_timeout)
+        self._flush_at = self.deadline
+        if self._senders.throttled.has_links:
+            self.deadline = min(self.deadline, self._senders.throttled.next_tick(now))
+
+    def _has_lossy_link(self, now: int) -> bool:
+        """Return whether a lossy link may need an ack or a resend before the next regular push."""
+        parent = self._neighbours.parent
+        is_leaf = len(self.links) == 1
+        if parent is not None and is_leaf and not parent.has_gap and parent.acked >= parent.sent:
+            return False  # nothing is missing in either direction
+        for link in self.links.values():  # noqa: SIM110 (a generator is slow when compiled)
+            if now < link.lossy_until:
+                return True
+        return False
+
+    # Updates that do not wait for the round
+
+    def _push_critical(self, now: int) -> None:
+        """Push critical updates and new origins to all neighbours."""
+        self._senders.push_to_parent(_CRITICAL, now)
+        self._senders.push_to_children(_CRITICAL, False, now)
+
+    def _try_introduce(self, now: int) -> bool:
+        """Return whether new origins may be forwarded now, and if so, count that as a send."""
+        if 2 * (now - self._introduced_at) < self._neighbours.round_trip():
+            return False
+        if not self._early_sends.try_acquire(now):
+            return False
+        self._introduced_at = now
+        return True
+
+    def _has_critical_metric(self) -> bool:
+        """Return whether this node measures a metric of critical priority."""
+        values = self.replica.values
+        if not values.has_critical:
+            return False
+        metrics = values.identity(self.replica.own).metrics
+        return _CRITICAL in [metric.priority for metric in metrics]
+
+    # Receiving pushes
+
+    def _receive_push(self, push: Push, peer: Peer, link: Link | None, now: int) -> None:
+        """Apply a push from any peer. If it came over a link, also acknowledge and forward it."""
+        neighbours = self._neighbours
+        if link is not None and link.key != push.sender:  # the peer has restarted
+            self._shape.drop(link)
+            link = None
+
+        # Positional entries name origins by their rank, so both nodes must know the same origins.
+        is_readable = (
+            not push.entries.count
+            or not push.positional
+            or push.checksum == self.replica.roster_checksum
+        )
+        useful_before = self.replica.useful
+        pulse_before = self._heartbeat.pulse
+        gaps = None  # the slots of entries that build on a version that this node lacks
+        if is_readable and push.entries.count:
+            index = 0 if link is None else link.index
+            gaps = self.replica.take(push, index, now, neighbours.private_group(link))
+        self._has_unsent_alarm |= has_alarm(push.entries, self.replica.values)
+
+        if push.prune:
+            if link is not None:
+                self._shape.receive_prune(link, now)
+            return
+        if link is None or push.grafts():
+            link = self._shape.accept_graft(push, peer, link, now)
+            if link is None:
+                return
+        is_latest = link.note_push(push, now)
+        if link.interval and self._repair.is_stable() and not neighbours.shares_roster(link):
+            link.invalidate_sync()
+        if push.pulse is not None and not push.grafts():
+            self._shape.receive_pulse(push.pulse, link, now)
+            if peer not in self.links:  # the pulse was a duplicate
+                return
+        if push.begin:
+            self._receive_begin(push, link)
+        elif is_readable:  # an unreadable push counts as lost
+            link.mark_received(push.since, push.number, now)
+        if gaps is not None:
+            self._repair.request(gaps, peer, push.sender, now)
+            link.note_request()
+        self._senders.of(link).acknowledge(push, link, now)
+
+        if self._heartbeat.pulse is not pulse_before:
+            self._senders.push_to_children(_LOW, True, now)
+        elif self.replica.useful > useful_before:
+            self._forward(push, link, is_latest, now)
+
+    def _receive_begin(self, push: Push, link: Link) -> None:
+        """Handle a link's first push. Pushes carry later updates, and anti-entropy earlier ones."""
+        link.begin(push.number)
+        if link is not self._neighbours.parent and link.group is None:
+            self._neighbours.flow.start_child_log()
+        if not push.grafts():
+            self._repair.compare(link.peer, firm=True)
+
+    def _forward(self, push: Push, link: Link, is_latest: bool, now: int) -> None:
+        """Forward the updates of a `Push` that brought no new heartbeat from the root."""
+        if link is not self._neighbours.parent:  # updates from below wait for the next push up
+            if link.group is None and self._repair.is_stable():
+                self._heartbeat.note_child_update(now)
+            return
+        # The last push of a batch carries the pulse. A retransmission may close the last gap.
+        is_complete = push.pulse is not None if is_latest else not link.has_gap
+        if is_complete:
+            self._senders.push_to_children(_LOW, False, now)

@@ -1,0 +1,20 @@
+# Cython type declarations for sync.py.
+
+cimport cython
+
+from priomon_core.messages cimport Delta, Digest, Message, Selection, Summary
+from priomon_core.repair cimport Repair
+from priomon_core.tree.links cimport Link
+from priomon_core.tree.neighbours cimport Neighbours
+
+cdef class Replies:
+    cdef list deltas
+    cdef int requests, digests, selections
+
+@cython.locals(repair=Repair, nearest=Link, start=cython.Py_ssize_t, index=int, replies=Replies)
+cpdef receive_comparison(Neighbours neighbours, Message message, object source, Link link, long long now)
+@cython.locals(parent=Link)
+cpdef bint must_sync_with_parent(Neighbours neighbours) except -1
+@cython.locals(is_digest=bint)
+cdef _advance(Neighbours neighbours, Link link, Message message, Replies replies)
+cdef _secure_metered_replies(Neighbours neighbours, Link link, Replies replies, long long now)

@@ -1,0 +1,101 @@
+"""Anti-entropy over the links of the tree.
+
+New neighbours run an exchange for the updates that predate their link; see `links.SyncState`. They
+postpone it while many new origins are arriving, because it would fetch what pushes are about to
+deliver. Exchanges with random peers run every `repair` rounds, and in every round while there is no
+tree.
+"""
+
+from __future__ import annotations
+
+from priomon_core.messages import Delta, Digest, Message, Selection, Summary
+from priomon_core.strategy import Outbox, Peer
+from priomon_core.tree.links import Link
+from priomon_core.tree.neighbours import Neighbours
+
+
+class Replies:
+    """The messages with which anti-entropy has answered one message, by kind.
+
+    Attributes:
+        deltas: The deltas.
+        requests: The number of those deltas that request updates.
+        digests, selections: The number of digests and selections.
+    """
+
+    def __init__(self, sent: Outbox) -> None:
+        self.deltas: list[Delta] = []
+        self.requests = 0
+        self.digests = 0
+        self.selections = 0
+        for _, message in sent:
+            if isinstance(message, Delta):
+                self.deltas.append(message)
+                self.requests += message.requests > 0
+            self.digests += isinstance(message, Digest)
+            self.selections += isinstance(message, Selection)
+
+
+def receive_comparison(
+    neighbours: Neighbours, message: Message, source: Peer, link: Link | None, now: int
+) -> None:
+    """Answer an anti-entropy message from any peer. `link` is the link to that peer, if any."""
+    repair = neighbours.repair
+    nearest = link or neighbours.parent
+    start = len(repair.outbox)
+    repair.is_shared = nearest is not None and neighbours.shares_roster(nearest)
+    repair.receive(message, source, now)
+    repair.is_shared = False
+    if isinstance(message, Delta) and message.recipient == neighbours.replica.key:
+        index = 0 if link is None else link.index
+        neighbours.flow.set_source(message, index, neighbours.private_group(link))
+    if link is None:
+        return
+    replies = Replies(repair.outbox[start:])
+    _advance(neighbours, link, message, replies)
+    if link.interval:
+        _secure_metered_replies(neighbours, link, replies, now)
+    elif link.throttle is None and replies.digests + len(replies.deltas) > 1:
+        link.restart_sync()  # the peer cannot tell whether it received every part
+
+
+def must_sync_with_parent(neighbours: Neighbours) -> bool:
+    """Return whether the parent link needs anti-entropy, and is not metered or throttled."""
+    parent = neighbours.parent
+    return parent is not None and parent.needs_sync() and parent.group is None
+
+
+def _advance(neighbours: Neighbours, link: Link, message: Message, replies: Replies) -> None:
+    """Update a link's `SyncState` after an anti-entropy message was received and answered."""
+    is_digest = isinstance(message, (Digest, Selection))  # faster than a union when compiled
+    if is_digest or replies.digests or replies.selections:
+        link.note_digest()
+    if isinstance(message, Summary):
+        if message.checksum is not None and message.checksum == neighbours.replica.checksum():
+            link.finish_sync()
+    elif isinstance(message, Delta):
+        if message.recipient != neighbours.replica.key:
+            return
+        # Failure detection asks about departed nodes at any time. The answer must not end an
+        # exchange on a metered link, which gets no other repair for minutes.
+        if not link.interval or neighbours.replica.names_present(message):
+            link.note_delta(bool(message.introductions))
+    elif is_digest and link.interval:
+        if replies.requests:
+            link.invalidate_sync()  # the requested updates may get lost
+        else:
+            link.finish_sync()
+
+
+def _secure_metered_replies(neighbours: Neighbours, link: Link, replies: Replies, now: int) -> None:
+    """Make sure that losing a reply on a metered link cannot delay an alarm.
+
+    Deltas are not acknowledged, but pushes are. So the critical updates in a delta are also queued
+    as a push, which is retransmitted until the peer acknowledges it.
+    """
+    for delta in replies.deltas:
+        neighbours.flow.requeue_critical(delta, link.group, now)
+    if replies.requests > 1:
+        link.restart_sync()  # the answer to one part would hide the loss of another
+    elif replies.digests > 1:
+        link.invalidate_sync()

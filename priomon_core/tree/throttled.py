@@ -1,0 +1,162 @@
+"""The sender for throttled links, on which either end has a rate limit; see congestion/.
+
+A throttled link has its own update log, and a `Throttle` decides what it carries and when. It may
+skip pulses, so it marks them as not busy, which makes the nodes below wait longer for the next one.
+"""
+
+from __future__ import annotations
+
+from priomon_core.congestion.timeouts import estimate_answer_time
+from priomon_core.messages import Pulse, Push
+from priomon_core.metrics import Priority
+from priomon_core.strategy import Strategy
+from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
+from priomon_core.tree.neighbours import Neighbours
+from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
+from priomon_core.tree.throttle import Throttle
+from priomon_core.update_log import Entries
+
+THROTTLE_TICKS = 8  # how often per period throttled links are polled
+MAX_PULSE_PAUSE_PERIODS = 3  # after this long, a pulse or keepalive is sent even under congestion
+
+
+class ThrottledSender(Sender):
+    """Sends over the links that have a `Throttle`.
+
+    Attributes:
+        has_links: Whether any link has been throttled during this round.
+    """
+
+    def __init__(self, strategy: Strategy, neighbours: Neighbours) -> None:
+        super().__init__(strategy, neighbours)
+        self.has_links = False
+        self._congestion = strategy.congestion_control
+
+    def share_rate(self, now: int) -> None:
+        """Divide the rate limits among the links. Called once per round near a slow line."""
+        links = self._neighbours.links
+        self._congestion.sharing.neighbours = [link.key for link in links.values()]
+        self.has_links = False
+        for link in links.values():
+            self.set_throttle(link, now)
+
+    def set_throttle(self, link: Link, now: int) -> None:
+        """Start, adjust or stop throttling a link. Metered links are never throttled."""
+        if link.interval:
+            return
+        neighbours = self._neighbours
+        rate = self._congestion.sharing.link_rate(link.key)
+        if not rate:
+            if link.throttle is not None:
+                # The peer goes back to a shared log, and anti-entropy fetches what it lacks.
+                neighbours.intervals.remove_link(link)
+                link.invalidate_sync()
+                link.throttle = None
+            return
+        if link.throttle is None:
+            shared = self._flow.parent if link is neighbours.parent else self._flow.children
+            link.group = neighbours.replica.audience()
+            if shared is not None and link.is_open():
+                link.group.split_from(shared, link.index)
+            settings = self._strategy.settings
+            link.throttle = Throttle(
+                neighbours.replica, self._congestion, settings, link.index, link.key, now
+            )
+            link.lossy_until = 0
+            link.wants_ack = False
+        link.throttle.set_rate(rate)
+        self.has_links = True
+
+    def next_tick(self, now: int) -> int:
+        """Return when the network link becomes idle, or the next regular poll if that is sooner."""
+        tick = self._neighbours.period // THROTTLE_TICKS
+        return now + min(self._congestion.sharing.backlog(now) or tick, tick)
+
+    def serve(self, now: int) -> None:
+        """Push over each throttled link, starting with the link with the oldest critical update."""
+        queue = []
+        for link in self._neighbours.links.values():
+            if link.throttle is not None and link.group is not None and link.is_open():
+                link.throttle.poll(link.group, now)
+                queue.append((link.throttle.critical_since, link.sent_at, link.index, link))
+        queue.sort()
+        for _, _, _, link in queue:
+            self._push_if_idle(link, now)
+
+    def push_up(self, link: Link, lowest: Priority, now: int) -> None:
+        """Do nothing, because `serve` decides when each link sends."""
+
+    def push_down(self, link: Link, parts: list[Entries], has_pulse: bool, now: int) -> None:
+        """Do nothing, because `serve` decides when each link sends."""
+
+    def acknowledge(self, push: Push, link: Link, now: int) -> None:
+        """Record what a push asks for. The answer waits until the network link is idle."""
+        assert link.throttle is not None
+        link.acked = link.throttle.note_push(push, link.acked)
+
+    def maintain(self, link: Link, now: int) -> bool:
+        """Retry anything that is unanswered, but not before its answer could have arrived."""
+        neighbours = self._neighbours
+        throttle = link.throttle
+        assert throttle is not None
+        silence = now - link.received_at - 2 * estimate_answer_time(self._congestion, link.key, now)
+        if (
+            link.key in self._strategy.departed
+            or silence > LINK_TIMEOUT_PERIODS * neighbours.period
+        ):
+            return False
+        if not link.is_open():
+            if now - link.sent_at >= neighbours.period and throttle.try_again("begin", now):
+                self.begin(link, now)
+        elif silence > (IDLE_PULSE_PERIODS + 1) * neighbours.period:
+            self._strategy.silent.append(link.key)
+        elif self._congestion.has_room(link.peer, now):
+            if neighbours.repair.is_stable() and not neighbours.shares_roster(link):
+                if throttle.try_again("comparison", now):
+                    neighbours.repair.exchange(link.peer)
+            elif link.needs_sync() and throttle.try_again("comparison", now):
+                neighbours.repair.compare(link.peer, firm=True)
+        return True
+
+    def retransmit(self, link: Link, after: int, upto: int, now: int) -> None:
+        """Resend the pushes (after, upto]. The throttle has already allowed that."""
+        self._resend(link, after, upto, now)
+
+    def _pulse(self) -> Pulse:
+        """Return the root's heartbeat, without the promise that the next one follows soon."""
+        pulse = self._neighbours.heartbeat.pulse
+        return Pulse(pulse.root, pulse.number, pulse.hops, False, pulse.lead)
+
+    def _push_if_idle(self, link: Link, now: int) -> None:
+        """Push over a link if the network is idle. Retransmissions go first."""
+        neighbours = self._neighbours
+        throttle = link.throttle
+        group = link.group
+        assert throttle is not None and group is not None
+        is_parent = link is neighbours.parent
+        has_pulse = not is_parent and throttle.pulse is not neighbours.heartbeat.pulse
+        is_quiet = now - link.sent_at >= MAX_PULSE_PAUSE_PERIODS * neighbours.period
+        is_overdue = is_quiet and (has_pulse or is_parent)
+        if not is_overdue and not throttle.is_line_idle(now):
+            return
+
+        start = len(self._strategy.outbox)
+        group.acknowledge(link.acked)
+        if throttle.lost is not None and throttle.try_again("retransmission", now):
+            after, upto = throttle.lost
+            throttle.lost = None
+            self.retransmit(link, after, upto, now)
+        else:
+            is_due = is_overdue or (has_pulse and throttle.has_spare())
+            if not is_due and throttle.has_tokens():
+                is_due = throttle.owes_ack or (link.has_gap and throttle.try_again("gap", now))
+            updates = throttle.select(group, not neighbours.shares_roster(link), is_due, now)
+            if updates is None and not is_due:
+                return
+            parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0)
+            self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
+            self._flow.mark_sent(parts, group)
+        throttle.pulse = neighbours.heartbeat.pulse
+        throttle.owes_ack = False
+        for _, message in self._strategy.outbox[start:]:
+            throttle.spend(message.size, now)
