@@ -581,6 +581,7 @@ class AgentReplica(Replica):
         self.contested: dict[int, int] = {}
         self.trusts = False
         self._refused: dict[int, Identity] = {}  # forgotten origins, by key
+        self._slots_by_rank: list[int] | None = None  # caches `slots_by_rank`
         super().__init__(self.latest, Row(1), 0)
 
     @property
@@ -612,6 +613,17 @@ class AgentReplica(Replica):
         if address is None:
             return None
         return nat_group_of(address.host)
+
+    def slots_by_rank(self) -> Sequence[int]:
+        """Return the slots of the present origins in order. A positional push indexes this list."""
+        if self._slots_by_rank is None:
+            self._slots_by_rank = [slot for slot, version in enumerate(self.present()) if version]
+        return self._slots_by_rank
+
+    def survey(self) -> None:
+        """See `Replica.survey`."""
+        self._slots_by_rank = None
+        super().survey()
 
     # Adding origins
 
@@ -692,6 +704,7 @@ class AgentReplica(Replica):
         return slot
 
     def _resize(self, slot: int, by: int) -> None:
+        self._slots_by_rank = None
         for row in (self.versions, *self.companions):
             row.resize(slot, by)
         for group in self.audiences:

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
 from hashlib import blake2b
 from typing import Any, NamedTuple
 
@@ -380,20 +381,57 @@ def _put_push(out: bytearray, push: Push, replica: Replica, now: int) -> None:
         put_varint(out, push.missing)
     put_pulse(out, push.pulse)
     put_varint(out, push.entries.count)
-    previous_rank = -1
-    for slot, rank, version, base, _, _ in push.entries:
-        steps = version - base if base > 0 else 0
-        if push.positional:
-            skipped = rank - previous_rank - 1
-            previous_rank = rank
-            put_varint(out, skipped * 2 + (steps != 1))  # the lowest bit says that `steps` follows
-        if not push.positional or steps != 1:
+    out += _entry_encoder(replica, now, push.positional).encode(push.entries)
+
+
+class _EntryEncoder:
+    """Encodes the entries that a node pushes at the time `now`, each only once.
+
+    A node pushes the same list to all of its children, less the updates that came from each child.
+    Leaving out an entry changes only the rank of the next one.
+    """
+
+    def __init__(self, replica: Replica, now: int, positional: bool) -> None:
+        self._values = replica.values
+        self._now = now
+        self._positional = positional
+        self._lists: dict[Entries, bytearray] = {}
+        self._entries: dict[tuple[int, int, int], bytearray] = {}  # by key, base and version
+
+    def encode(self, entries: Entries) -> bytearray:
+        """Return a list of entries as bytes. The caller must not change them."""
+        if entries in self._lists:
+            return self._lists[entries]
+        out = bytearray()
+        keys = self._values.keys
+        previous_rank = -1
+        for slot, rank, version, base, _, _ in entries:
+            steps = version - base if base > 0 else 0
+            if self._positional:
+                skipped = rank - previous_rank - 1
+                previous_rank = rank
+                put_varint(out, skipped * 2 + (steps != 1))  # the lowest bit: `steps` follows
+            name = keys[slot], base, version
+            entry = self._entries.get(name)
+            if entry is None:
+                entry = self._entries[name] = self._encode_after_rank(slot, base, version, steps)
+            out += entry
+        self._lists[entries] = out
+        return out
+
+    def _encode_after_rank(self, slot: int, base: int, version: int, steps: int) -> bytearray:
+        out = bytearray()
+        if not self._positional or steps != 1:
             put_varint(out, steps)
         if base == INTRODUCED:
-            put_identity(out, replica.values.identity(slot))
-        elif not push.positional:
-            put_integer(out, replica.values.keys[slot])
-        put_changes(out, replica.values, slot, max(base, 0), version, now)
+            put_identity(out, self._values.identity(slot))
+        elif not self._positional:
+            put_integer(out, self._values.keys[slot])
+        put_changes(out, self._values, slot, max(base, 0), version, self._now)
+        return out
+
+
+_entry_encoder = lru_cache(maxsize=2)(_EntryEncoder)  # one for keyed pushes, one for positional
 
 
 # An entry of a push: the origin's rank or key, the number of versions covered, and the update.
@@ -485,9 +523,7 @@ def _resolve_entries(
     for identity in identities:
         if replica.latest.find(identity.key) is None:  # replaced by a later identity in this push
             refused.add(identity.key)
-    slots_by_rank = []
-    if positional and parsed:
-        slots_by_rank = [slot for slot, version in enumerate(replica.present()) if version]
+    slots_by_rank = replica.slots_by_rank() if positional and parsed else ()
 
     entries = Entries(len(parsed))
     updates = {}

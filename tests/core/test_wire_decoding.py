@@ -1,9 +1,11 @@
 """Decoding against a replica: the entries that a node accepts, and those that it drops."""
 
 from collections.abc import Sequence
+from unittest.mock import Mock
 
 import pytest
 
+from priomon_core import wire
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.identity import Address, Identity
 from priomon_core.messages import Delta, Digest, Message, Push, Update, encode_age
@@ -258,3 +260,58 @@ def test_delta_for_another_recipient_is_ignored(recipient: int) -> None:
     )
     receiver.learn(message, 0)
     assert versions(receiver) == {2: 1, 4: 1} and message.recipient == recipient
+
+
+def pushes_for_children(sender: AgentReplica, links: Sequence[int]) -> list[Push]:
+    """Return a push for each link, after updates of nodes 3, 4 and 5 on the links 3, 4 and 5."""
+    flow = Flow(sender, GossipSettings())
+    group = flow.start_child_log()
+    for node in (3, 4, 5):
+        news = decode_delta(
+            delta(sender.key, news={KEYS[node]: Update(2, 0, ((1, node),))}), sender
+        )
+        sender.learn(news, 0)
+        flow.set_source(news, node, None)
+    parts = flow.pending(group, Priority.LOW, 0, False)
+    return [push for link in links for push in flow.build_pushes(parts, link, 1)]
+
+
+def test_update_is_encoded_once_for_all_children(monkeypatch: pytest.MonkeyPatch) -> None:
+    sender = replica(2, [3, 4, 5, 6])
+    pushes = pushes_for_children(sender, [3, 4, 6, 7])
+    put_changes = Mock(wraps=wire.put_changes)
+    monkeypatch.setattr(wire, "put_changes", put_changes)
+    datagrams = [CODEC.encode(push, sender, 0) for push in pushes]
+    heard = [CODEC.decode(data, replica(6, [2, 3, 4, 5])) for data in datagrams]
+    assert put_changes.call_count == 3
+    assert [
+        {slot + 2: update.levels for slot, update in push.updates.items()} for push in heard
+    ] == [
+        {node: ((1, node),) for node in nodes} for nodes in ([4, 5], [3, 5], [3, 4, 5], [3, 4, 5])
+    ]
+
+
+def test_push_that_is_encoded_again_later_has_the_new_age() -> None:
+    sender = replica(2, [3, 4, 5, 6])
+    (push,) = pushes_for_children(sender, [6])
+    first, later = (
+        CODEC.decode(CODEC.encode(push, sender, now), replica(6, [2, 3, 4, 5])).updates[1].age
+        for now in (0, 9 * SECOND)
+    )
+    assert first < later
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda receiver: receiver.slot(KEYS[0]),
+        lambda receiver: receiver.withhold(KEYS[3], True),
+        lambda receiver: receiver.forget(KEYS[3]),
+    ],
+)
+def test_ranks_follow_changes_of_the_replica(change) -> None:
+    receiver = replica(2, [3, 4])
+    assert receiver.slots_by_rank() == [0, 1, 2]
+    change(receiver)
+    present = [slot for slot, version in enumerate(receiver.present()) if version]
+    assert receiver.slots_by_rank() == present != [0, 1, 2]
