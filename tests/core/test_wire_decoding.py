@@ -282,8 +282,8 @@ def test_update_is_encoded_once_for_all_children(monkeypatch: pytest.MonkeyPatch
     put_changes = Mock(wraps=wire.put_changes)
     monkeypatch.setattr(wire, "put_changes", put_changes)
     datagrams = [CODEC.encode(push, sender, 0) for push in pushes]
-    heard = [CODEC.decode(data, replica(6, [2, 3, 4, 5])) for data in datagrams]
     assert put_changes.call_count == 3
+    heard = [CODEC.decode(data, replica(6, [2, 3, 4, 5])) for data in datagrams]
     assert [
         {slot + 2: update.levels for slot, update in push.updates.items()} for push in heard
     ] == [
