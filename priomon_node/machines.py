@@ -30,7 +30,7 @@ from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
 from priomon_core.nat_addresses import describe_router, local_address_of
 from priomon_core.reads import Outcome
 from priomon_core.shared.checks import read_check_failures
-from priomon_core.shared.filesystems import FileSystem, read_filesystems
+from priomon_core.shared.filesystems import FileSystem, get_filesystems
 from priomon_node.health import find_problems
 from priomon_node.machine_status import describe_status
 from priomon_node.measure.system import MemoryUsage
@@ -115,13 +115,19 @@ def collect_machines(
             state=agent.registry.state(member, now),
             state_since_ns=agent.registry.last_seen(member),
             host_responds=agent.is_port_closed(member.address),
-            filesystems=tuple(read_filesystems(agent.node.stores.status, member.name)),
+            filesystems=get_filesystems(agent.node.stores.status, member.name),
         )
         # The registry stores whole seconds, so `state_since_ns` jitters. Ignore that difference.
         previous = before.get(member.name, machine)
         is_unchanged = previous._replace(state_since_ns=machine.state_since_ns) == machine
         machines[member.name] = previous if is_unchanged else machine
     return machines
+
+
+def list_machines(agent: Agent) -> list[Machine]:
+    """Return all members of the cluster, sorted by name and then by generation."""
+    members = collect_machines(agent).values()
+    return sorted(members, key=lambda machine: (machine.name, machine.generation))
 
 
 def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[MachineKey, Machine]]:
@@ -144,7 +150,7 @@ def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[Machine
                 continue
             accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
             host_responds = agent.is_port_closed(str(identity.address))
-        filesystems = tuple(read_filesystems(agent.node.stores.status, identity.name))
+        filesystems = get_filesystems(agent.node.stores.status, identity.name)
         check_failures = read_check_failures(agent.node.stores.status, identity.name)
 
         # These are the last fields of `Machine`. Its other fields change only with the version.
@@ -218,8 +224,7 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
 def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
     """Yield the entries of `describe_nodes` one at a time, so the caller can pause in between."""
     now = agent.now_ns()
-    members = collect_machines(agent).values()
-    for machine in sorted(members, key=lambda machine: (machine.name, machine.generation)):
+    for machine in list_machines(agent):
         if name is not None and machine.name != name:
             continue
         node = describe_machine(agent, machine, now)

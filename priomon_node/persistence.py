@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 
@@ -102,7 +102,8 @@ def store_file(agent: Agent, store: Store) -> SavedFile:
     stores = agent.node.stores
 
     def content() -> dict[str, object]:
-        entries = store.dump(agent.now_ns())
+        read = store.iterate if is_status else store.dump  # the status can have 200,000 entries
+        entries: Iterable[Entry] = read(agent.now_ns())
         if store is stores.pings:
             entries = list(filter(_is_current_ping, entries))
         return {"unix_seconds": time.time(), "entries": entries}

@@ -272,7 +272,7 @@ class StateDirectory:
         if self._folder is None or stored.name in self._newer_files:
             return
         file, backup = self._folder / stored.name, self._folder / stored.backup_name
-        text = stored.write(content)
+        text = stored.encode(content)
         moves = self._moves.copy()  # later ones must also move what is written here
 
         def replace() -> set[str]:

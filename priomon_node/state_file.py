@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
+from itertools import islice
 from math import isfinite
 from pathlib import Path
 from typing import Any, Generic, TypeVar
@@ -21,6 +22,7 @@ from priomon_node.platform.files import replace_with_retries, set_permission_bit
 
 Content = TypeVar("Content", covariant=True)
 
+ITEMS_PER_PIECE = 1000
 _PARSE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError)
 
 
@@ -90,11 +92,33 @@ class Stored(Generic[Content]):
 
     def write(self, content: Any) -> str:
         """Return the text of a file with this content, in the newest version."""
+        return "".join(self.encode(content))
+
+    def encode(self, content: Any) -> list[str]:
+        """Return the result of `write` in pieces, so that a large text is never copied.
+
+        In a file without a checksum, a long list in the outer object may be given as an iterator.
+        """
         if self.backup is Backup.MIRROR:
             content = content | {"checksum": _checksum(content)}
         if self.migrations:
             content = {"version": len(self.migrations)} | content
-        return json.dumps(content) + "\n"
+        if not isinstance(content, dict):
+            return [json.dumps(content), "\n"]
+        pieces = ["{"]
+        for index, (key, value) in enumerate(content.items()):
+            pieces.append(f"{', ' if index else ''}{json.dumps(key)}: ")
+            pieces += _encode_list(value) if isinstance(value, Iterator) else [json.dumps(value)]
+        return [*pieces, "}\n"]
+
+
+def _encode_list(items: Iterator[Any]) -> Iterator[str]:
+    yield "["
+    separator = ""
+    while batch := list(islice(items, ITEMS_PER_PIECE)):
+        yield separator + json.dumps(batch)[1:-1]
+        separator = ", "
+    yield "]"
 
 
 def _checksum(content: Any) -> int:
@@ -113,11 +137,16 @@ def unchanged(content: Any) -> Any:
 
 
 def replace_file(
-    file: Path, text: str, durable: bool = False, mode: int = 0o600, keep_as: Path | None = None
+    file: Path,
+    text: str | Sequence[str],
+    durable: bool = False,
+    mode: int = 0o600,
+    keep_as: Path | None = None,
 ) -> None:
     """Replace a file atomically. If `durable`, sync it so that it also survives a power cut.
 
-    With `keep_as`, the old file is renamed to that path just before the new one takes its place.
+    `text` may be in pieces. With `keep_as`, the old file is renamed to that path just before
+    the new one takes its place.
     """
     file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     temporary = file.with_name(f".{file.name}.draft")
@@ -127,7 +156,7 @@ def replace_file(
         descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
         with open(descriptor, "w", encoding="utf-8") as opened:  # noqa: PTH123
             set_permission_bits(descriptor, mode)  # a service may have to read the file
-            opened.write(text)
+            opened.writelines([text] if isinstance(text, str) else text)
             opened.flush()
             if durable:
                 os.fsync(descriptor)

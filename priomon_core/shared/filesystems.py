@@ -7,13 +7,12 @@ cluster sends nothing.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
-from functools import lru_cache
+from collections.abc import Iterable, Mapping
 from hashlib import blake2b
 from typing import NamedTuple
 
 from priomon_core.identity import truncate_utf8
-from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.shared.status import StatusItem, StatusStore, deduplicate
 
 TOPIC = "fs"
 ERROR_BOUND = 0.5  # percentage points
@@ -42,8 +41,12 @@ def read_filesystems(status: StatusStore, machine: str) -> list[FileSystem]:
 
     Agents before 0.3.0 publish none.
     """
-    decoded = (_decode(mount, text) for mount, text in status.get(machine, TOPIC).items())
-    return [filesystem for filesystem in decoded if filesystem is not None]
+    return list(get_filesystems(status, machine))
+
+
+def get_filesystems(status: StatusStore, machine: str) -> tuple[FileSystem, ...]:
+    """Return the result of `read_filesystems` as a tuple, which is reused until it changes."""
+    return status.get_parsed(machine, TOPIC, _decode_all) or ()
 
 
 def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], now: int) -> None:
@@ -101,18 +104,22 @@ def _encode(filesystem: FileSystem) -> str:
     return json.dumps(fields, separators=(",", ":"), ensure_ascii=False)
 
 
-@lru_cache(maxsize=8192)  # alert rules read all file systems every second
+def _decode_all(texts: Mapping[str, str]) -> tuple[FileSystem, ...]:
+    decoded = (_decode(mount, text) for mount, text in texts.items())
+    return tuple(filesystem for filesystem in decoded if filesystem is not None)
+
+
 def _decode(mount: str, text: str) -> FileSystem | None:
     """Parse a published text, or return None if it is invalid. Later releases may append fields."""
     try:
         size, used, percent, inodes, metric, *_ = json.loads(text)
         filesystem = FileSystem(
-            mount,
+            deduplicate(mount),
             int(size),
             int(used),
             float(percent),
             None if inodes is None else float(inodes),
-            str(metric),
+            deduplicate(str(metric)),
         )
     except (ValueError, TypeError, OverflowError, RecursionError):
         return None

@@ -150,12 +150,18 @@ class Health(NamedTuple):
 
 def read_health(status: StatusStore, machine: str) -> Health | None:
     """Return the health of a machine, or None if it is unknown, as for agents before 0.3.0."""
-    counts = status.get_parsed(machine, COUNTS_TOPIC, _decode_counts)
+    counts = read_counts(status, machine)
     if counts is None:
         return None
-    preexisting = status.get_parsed(machine, PREEXISTING_TOPIC, _decode_items) or {}
+    # These are not cached, because every machine may have dozens, and only requests list them all.
+    preexisting = _decode_items(status.read_texts(machine, PREEXISTING_TOPIC))
     items = {key: item._replace(preexisting=True) for key, item in preexisting.items()}
     return Health(counts, {**items, **read_new_items(status, machine)})
+
+
+def read_counts(status: StatusStore, machine: str) -> Mapping[str, Counts] | None:
+    """Return a machine's number of items in each state, by kind, or None if it is unknown."""
+    return status.get_parsed(machine, COUNTS_TOPIC, _decode_counts)
 
 
 def read_counts_generation(status: StatusStore, machine: str) -> int | None:

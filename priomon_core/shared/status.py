@@ -12,9 +12,10 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Callable, Collection, Mapping, Set
+from collections.abc import Callable, Collection, Hashable, Mapping, Set
+from functools import lru_cache
 from types import MappingProxyType
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar, cast
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import escape_terminal
@@ -40,6 +41,7 @@ DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowErr
 """The exceptions that decoding a malformed JSON text from another machine can raise."""
 
 Parsed = TypeVar("Parsed")
+Value = TypeVar("Value", bound=Hashable)
 
 
 class StatusItem(NamedTuple):
@@ -50,6 +52,16 @@ class StatusItem(NamedTuple):
 
     text: str
     importance: float = 0.0
+
+
+def deduplicate(value: Value) -> Value:
+    """Return an equal object that was seen recently, or else `value`, so that copies are freed."""
+    return cast(Value, _first_seen(value))
+
+
+@lru_cache(maxsize=4096, typed=True)
+def _first_seen(value: Hashable) -> Hashable:
+    return value
 
 
 def machine_of(key: str) -> str:
@@ -74,7 +86,7 @@ def decode_text(value: object) -> str:
     """Return a string from decoded JSON as printable text. Raises `TypeError`."""
     if not isinstance(value, str):
         raise TypeError("expected a string")
-    return escape_terminal(value)
+    return deduplicate(escape_terminal(value))
 
 
 def decode_amount(value: Any) -> float | None:
@@ -150,7 +162,8 @@ class StatusTable(Store):
             self._drop(key)
 
     def _insert(self, entry: Entry, now: int) -> None:
-        super()._insert(entry, now)
+        key, text, *numbers = entry  # a machine's entries mostly have the same numbers
+        super()._insert(Entry(key, text, *map(deduplicate, numbers)), now)
         self._count(entry, 1)
 
     def _drop(self, key: str) -> None:
@@ -217,10 +230,7 @@ class StatusStore:
             return None
         cache = self.table.parsed.setdefault((machine, topic), {})
         if parse not in cache:
-            prefix = f"{machine}\t{topic}\t"
-            # The time does not matter, because only tombstones expire.
-            entries = self.table.find(prefix, now=0)
-            cache[parse] = parse({entry.key.removeprefix(prefix): entry.text for entry in entries})
+            cache[parse] = parse(self.read_texts(machine, topic))
         result: Parsed = cache[parse]
         return result
 
@@ -228,6 +238,13 @@ class StatusStore:
         """Return a number that grows whenever a machine changes one of its items, or 0."""
         entry = self.table.get_raw(f"{machine}\t{topic}\t{key}", now=0)
         return 0 if entry is None else entry.counter
+
+    def read_texts(self, machine: str, topic: str) -> dict[str, str]:
+        """Return the result of `get` without caching it, for large topics that are rarely read."""
+        prefix = f"{machine}\t{topic}\t"
+        # The time does not matter, because only tombstones expire.
+        entries = self.table.find(prefix, now=0)
+        return {entry.key.removeprefix(prefix): entry.text for entry in entries}
 
     def machines_with(self, topic: str) -> Collection[str]:
         """Return the machines that have published something under a topic."""

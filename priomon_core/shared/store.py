@@ -21,7 +21,7 @@ mixture of two texts.
 from __future__ import annotations
 
 from bisect import bisect_left, insort
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from heapq import heapify, heappop, heappush
 from typing import NamedTuple
 
@@ -181,8 +181,12 @@ class Store:
 
     def dump(self, now: int) -> list[Entry]:
         """Return all entries and tombstones that last at least another second, sorted by key."""
+        return list(self.iterate(now))
+
+    def iterate(self, now: int) -> Iterator[Entry]:
+        """Yield the entries of `dump` one at a time. The store must not change meanwhile."""
         entries = (self.get_raw(key, now) for key in self._sorted_keys)
-        return [entry for entry in entries if entry is not None and entry.life > 0]
+        return (entry for entry in entries if entry is not None and entry.life > 0)
 
     def find_long(self, prefix: str, now: int) -> dict[str, Entry | None]:
         """Return the long texts under `prefix`, each as one entry, or None if it is incomplete."""

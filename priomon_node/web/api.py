@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from inspect import isawaitable
@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from starlette.convertors import PathConvertor, register_url_convertor
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import JSONResponse, PlainTextResponse, Response
+from starlette.responses import JSONResponse, Response
 from starlette.routing import BaseRoute, Route
 
 from priomon_core import __version__
@@ -53,6 +53,7 @@ from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from priomon_node.web.checks import ChecksApi
+from priomon_node.web.chunked import ChunkedResponse
 from priomon_node.web.endpoints import ROUTES, endpoint, number_parameter, read_json_body
 from priomon_node.web.heartbeats import HeartbeatsApi
 from priomon_node.web.inventory import InventoryApi
@@ -81,7 +82,7 @@ MAX_QUERY_SECONDS = 60.0
 MAX_HISTORY_SECONDS = 100 * 365 * DAY_SECONDS
 MAX_POINTS = 2000
 MAX_PORT = 65_535
-NODES_PER_BATCH = 100
+NODES_PER_BATCH = 25
 
 # Exceptions whose message is meant for the client, and the HTTP status of each.
 ERROR_STATUSES: dict[type[Exception], int] = {
@@ -237,14 +238,10 @@ class Api:
         }
 
     @endpoint("GET /v1/nodes")
-    async def list_nodes(self, request: Request) -> Response:
+    def list_nodes(self, request: Request) -> Response:
         """Return all machines, with the value, age and error bound of each metric."""
         nodes = machines.iterate_nodes(self._agent)
-        parts = []
-        while batch := [*islice(nodes, NODES_PER_BATCH)]:
-            parts.append(JSONResponse(batch).body[1:-1])  # without the list's brackets
-            await asyncio.sleep(0)  # let the event loop answer probes during a long list
-        return Response(b'{"nodes":[%b]}' % b",".join(parts), media_type="application/json")
+        return ChunkedResponse(_encode_nodes(nodes), "application/json")
 
     @endpoint("GET /v1/nodes/{name:machine}")
     def get_node(self, request: Request) -> Json:
@@ -380,7 +377,7 @@ class Api:
     # Prometheus
 
     @endpoint("GET /metrics")
-    async def export_metrics(self, request: Request) -> Response:
+    def export_metrics(self, request: Request) -> Response:
         """Return all values in the Prometheus text format."""
         program = self._program
         counters = {
@@ -393,11 +390,8 @@ class Api:
         }
         machine, checks = program.samples.machine, _check_rows(program)
         containers = program.inventory.containers.list_own()
-        chunks = []
-        for chunk in prometheus.render_chunks(self._agent, counters, machine, checks, containers):
-            chunks.append(chunk)
-            await asyncio.sleep(0)  # let the event loop answer probes during a long export
-        return PlainTextResponse("".join(chunks), headers={"content-type": prometheus.CONTENT_TYPE})
+        chunks = prometheus.render_chunks(self._agent, counters, machine, checks, containers)
+        return ChunkedResponse(map(str.encode, chunks), prometheus.CONTENT_TYPE)
 
     @endpoint("GET /v1/http_sd")
     def list_targets(self, request: Request) -> Response:
@@ -600,6 +594,16 @@ class Api:
 
     def _rules(self) -> list[Json]:
         return views.list_rules(self._agent, self._program.alerts, self._program.shared)
+
+
+def _encode_nodes(nodes: Iterator[Json]) -> Iterator[bytes]:
+    """Yield the body of /v1/nodes, a few nodes at a time."""
+    yield b'{"nodes":['
+    separator = b""
+    while batch := [*islice(nodes, NODES_PER_BATCH)]:
+        yield separator + JSONResponse(batch).body[1:-1]  # without the list's brackets
+        separator = b","
+    yield b"]}"
 
 
 def _notices(program: Components) -> list[Json]:

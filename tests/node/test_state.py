@@ -385,3 +385,12 @@ def test_file_is_written_only_when_its_content_changes(
 
     virtual_loop.run_until_complete(scenario())
     assert written == [(20, 1), (40, 2)]
+
+
+@pytest.mark.parametrize("count", [0, 1, 2500])
+def test_list_given_as_an_iterator_is_saved_in_pieces_like_any_list(count: int) -> None:
+    stored = state_module.STORES["status"]
+    entries = [[f"key {number}", "text"] for number in range(count)]
+    pieces = stored.encode({"entries": iter(entries), "unix_seconds": 1.5})
+    assert json.loads("".join(pieces)) == {"version": 1, "entries": entries, "unix_seconds": 1.5}
+    assert max(map(len, pieces)) < 25_000

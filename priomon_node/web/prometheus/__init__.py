@@ -55,9 +55,9 @@ def render_chunks(
     checks: Sequence[CheckView] = (),
     containers: Sequence[ContainerStatus] = (),
 ) -> Iterator[str]:
-    """Yield the body of /metrics one metric family at a time, so the caller can pause in between.
+    """Yield the body of /metrics in small chunks, so the caller can pause in between.
 
-    All per-node values come from one snapshot, which is taken for the first chunk.
+    The states and metrics of all nodes come from one snapshot, which is taken for the first chunk.
     """
     metrics = machines.cluster_metrics(agent)
     current: dict[str, Family] = {}
@@ -72,6 +72,6 @@ def render_chunks(
         process_families(),
     ):
         current[family.name] = family
-        yield format_family(family)
+        yield from format_family(family)
     for family in deprecated_families(metrics, current):
-        yield format_family(family)
+        yield from format_family(family)

@@ -42,7 +42,8 @@ def discovery_targets(agent: Agent, port: int) -> list[Json]:
     Nodes behind a different NAT router are left out, because on this agent's network their
     addresses could belong to other machines.
     """
-    nodes = machines.describe_nodes(agent)
+    now = agent.now_ns()
+    nodes = [machines.describe_machine(agent, each, now) for each in machines.list_machines(agent)]
     reachable_routers = {None, *(node["behind"] for node in nodes if node.get("self"))}
     targets = []
     for node in nodes:
@@ -61,10 +62,7 @@ def _tag_labels(node: Json) -> dict[str, str]:
 def node_families(agent: Agent, metrics: Sequence[Metric]) -> Iterator[Family]:
     now = agent.now_ns()
     # A series must be unique, so of two nodes with the same name only the newer one is exported.
-    ordered = sorted(
-        machines.collect_machines(agent).values(), key=lambda each: (each.name, each.generation)
-    )
-    by_name = {machine.name: machine for machine in ordered}
+    by_name = {machine.name: machine for machine in machines.list_machines(agent)}
     nodes = {name: machines.describe_machine(agent, each, now) for name, each in by_name.items()}
     live = [machine for machine in by_name.values() if machine.is_live]
     states = {name: node["state"] for name, node in nodes.items() if node["state"]}

@@ -5,12 +5,12 @@ Their names do not start with priomon_node_, where they could collide with custo
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from priomon_core.cluster.acceptances import is_accepted
 from priomon_core.shared.facts import Facts, read_facts
-from priomon_core.shared.health import State, read_health
+from priomon_core.shared.health import State, read_counts, read_health
 from priomon_node.web.prometheus.text_format import Family, Series, gauge, optional_gauge
 
 if TYPE_CHECKING:
@@ -53,31 +53,31 @@ def _info_labels(facts: Facts) -> dict[str, str]:
     return {field: getattr(facts, field) or "" for field in INFO_FIELDS}
 
 
-def health_families(agent: Agent, names: Iterable[str]) -> Iterator[Family]:
+def health_families(agent: Agent, names: Sequence[str]) -> Iterator[Family]:
     """Yield the families priomon_health_* for the nodes with these names."""
-    stores = agent.node.stores
-    now = agent.now_ns()
-    counts: list[Series] = []
-    problems: list[Series] = []
-    for name in names:
-        health = read_health(stores.status, name)
-        if health is None:
-            continue
-        for kind, by_state in health.counts.items():
-            for state in State:
-                labels = {"node": name, "kind": kind, "state": state.value}
-                counts.append((labels, getattr(by_state, state)))
-        for item in health.problems:
-            labels = {"node": name, "kind": item.kind, "name": item.name, "state": item.state.value}
-            labels["accepted"] = str(is_accepted(stores.config, name, item, now)).lower()
-            labels["preexisting"] = str(item.preexisting).lower()
-            problems.append((labels, 1))
-
     yield gauge(
         "priomon_health_items",
         "Containers, units, arrays and disks of a node, by state: ok, warning, failing or unknown.",
-        counts,
+        _count_series(agent, names),
     )
-    yield gauge(
-        "priomon_health_problem", "A container, unit, array or disk that is not ok.", problems
-    )
+    help_text = "A container, unit, array or disk that is not ok."
+    yield Family("priomon_health_problem", "gauge", help_text, _problem_series(agent, names))
+
+
+def _count_series(agent: Agent, names: Iterable[str]) -> Iterator[Series]:
+    for name in names:
+        for kind, by_state in (read_counts(agent.node.stores.status, name) or {}).items():
+            for state in State:
+                yield {"node": name, "kind": kind, "state": state.value}, getattr(by_state, state)
+
+
+def _problem_series(agent: Agent, names: Iterable[str]) -> Iterator[Series]:
+    stores = agent.node.stores
+    now = agent.now_ns()
+    for name in names:
+        health = read_health(stores.status, name)
+        for item in () if health is None else health.problems:
+            labels = {"node": name, "kind": item.kind, "name": item.name, "state": item.state.value}
+            labels["accepted"] = str(is_accepted(stores.config, name, item, now)).lower()
+            labels["preexisting"] = str(item.preexisting).lower()
+            yield labels, 1

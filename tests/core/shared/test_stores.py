@@ -16,7 +16,12 @@ from priomon_core.messages import Notes
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.shared.entry import FOREVER, MAX_COUNTER, Entry
-from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
+from priomon_core.shared.filesystems import (
+    FileSystem,
+    get_filesystems,
+    publish_filesystems,
+    read_filesystems,
+)
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_core.shared.store import StoreFullError, Writer
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
@@ -361,3 +366,13 @@ def test_cluster_without_old_agents_sends_no_legacy_table_messages():
     node = cluster.members["n0"].node
     node.stores.config.put({"silence db-*": "upgrade"}, cluster.now, HOUR)
     assert node.outbox and not any(isinstance(message, Notes) for _, message in node.outbox)
+
+
+def test_file_systems_are_decoded_again_only_after_a_change():
+    status = lone_stores().status
+    publish_filesystems(status, [FileSystem("/", 100, 10, 10.0)], 0)
+    first = get_filesystems(status, "me")
+    status.publish("other", {"item": StatusItem("text")}, 0)
+    assert get_filesystems(status, "me") is first
+    publish_filesystems(status, [FileSystem("/", 100, 90, 90.0)], 0)
+    assert get_filesystems(status, "me") == (FileSystem("/", 100, 90, 90.0),)

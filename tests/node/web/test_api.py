@@ -585,6 +585,31 @@ def test_metrics_endpoint_yields_to_the_event_loop_between_metric_families(app):
     assert iterations >= b"".join(bodies).count(b"# HELP") > 20
 
 
+@pytest.mark.parametrize("path", ["/v1/nodes", "/metrics"])
+def test_large_response_is_sent_in_parts(still_agent: New, monkeypatch, path) -> None:
+    monkeypatch.setattr("priomon_node.web.api.NODES_PER_BATCH", 2)
+    monkeypatch.setattr("priomon_node.web.prometheus.text_format.SERIES_PER_CHUNK", 2)
+    monkeypatch.setattr("priomon_node.web.chunked.BUFFER_BYTES", 500)
+    agent = still_agent()
+    for number in range(6):
+        agent.add_node(Identity(f"n{number}", 1, Address("10.0.0.9", number + 1)), 1, ((0, 1),))
+    app = create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
+    sent = []
+
+    async def send(message):
+        sent.append(message)
+
+    asyncio.run(app(scope(path, "GET", {"host": "localhost"}), asyncio.Future, send))
+    start, *parts = sent
+    assert b"content-length" not in dict(start["headers"])
+    assert [part.get("more_body", False) for part in parts[-3:]] == [True, True, False]
+    text = b"".join(part["body"] for part in parts).decode()
+    if path == "/metrics":
+        assert text.count("priomon_node_info{") == 7
+    else:
+        assert json.loads(text) == {"nodes": as_json(machines.describe_nodes(agent))}
+
+
 def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) -> None:
     monkeypatch.setattr("priomon_node.web.api.NODES_PER_BATCH", 2)
     agent = still_agent()
