@@ -87,7 +87,7 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
     ]
 
 
-def list_channels(dispatcher: Dispatcher, shared: SharedConfig) -> list[Json]:
+def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) -> list[Json]:
     """Return the result of `Dispatcher.status` for all channels, with `label` and `id` added.
 
     `id` is None for a channel that only this machine has.
@@ -96,7 +96,7 @@ def list_channels(dispatcher: Dispatcher, shared: SharedConfig) -> list[Json]:
     channels = dispatcher.channels
     return [
         status | {"id": ids.get(channel), "label": shared.label(channel)}
-        for channel, status in zip(channels, dispatcher.status(channels), strict=True)
+        for channel, status in zip(channels, dispatcher.status(channels, is_admin), strict=True)
     ]
 
 

@@ -248,13 +248,13 @@ def _format_rule(rule: dict[str, Any], name_width: int) -> str:
 def test(agent: Client, channel: str | None, as_json: bool) -> None:
     """Send a test notification and show the response.
 
-    This tests CHANNEL, or all channels. The exit code is 1 if any of them fails.
+    This tests CHANNEL, or all channels. The exit code is 1 if any of them fails, even in part.
     """
     body = {} if channel is None else {"channel": channel}
     response = agent.request("POST", "/v1/alerts/test", "channels", body, TEST_TIMEOUT_SECONDS)
     statuses = response["channels"]
     click.echo(json.dumps(statuses) if as_json else "\n".join(map(_format_channel, statuses)))
-    if not all(status["arrived"] for status in statuses):
+    if not all(status["arrived"] and not status.get("warning") for status in statuses):
         raise click.exceptions.Exit(1)
 
 
@@ -355,4 +355,6 @@ def _format_channel(status: dict[str, Any]) -> str:
     if status["arrived"] is None:  # this agent has not used the channel, but others may have
         return name
     outcome = "worked" if status["arrived"] else "failed"
+    if status.get("warning"):
+        outcome = "worked in part"
     return f"{name}: {outcome} {format_duration(status['seconds'])} ago: {status['answer']}"

@@ -102,6 +102,8 @@ def _resource_rows(status: Json) -> Iterator[Row]:
     for channel in status["channels"]:
         if channel["arrived"] is False:
             yield f"channel {channel['channel']}", f"failing: {channel['answer']}"
+        elif channel.get("warning"):
+            yield f"channel {channel['channel']}", f"failing in part: {channel['answer']}"
     yield "memory", _format_usage(status["machine"]["memory"])
     for disk in status["machine"]["storage"]:
         yield f"storage {disk['path']}", f"{_format_usage(disk)}, {disk['percent']:.0f}% full"

@@ -418,7 +418,7 @@ class Api:
             "history": None if program.history is None else program.history.status(),
             "state_dir_trouble": program.state.failure,
             "failing": program.supervisor.status(),
-            "channels": program.messenger.status(program.messenger.channels),
+            "channels": program.messenger.status(program.messenger.channels, _is_admin(request)),
             "data": program.data_usage.status(),
             "slow_lines": slow_lines(self._agent),
             "paths": {str(announced): str(used) for announced, used in paths.items()},
@@ -488,9 +488,9 @@ class Api:
         return {
             "alerts": views.list_alerts(self._agent, self._program.alerts),
             "silences": views.list_silences(self._agent, None),
-            "channels": self._channels(),
+            "channels": self._channels(request),
             "rules": self._rules(),
-            "may_change": request.auth is Permission.COMMAND,
+            "may_change": _is_admin(request),
         }
 
     @endpoint("POST /v1/alerts/test")
@@ -503,14 +503,14 @@ class Api:
             raise HTTPException(404, f"this agent has no channel; {advice}")
         selected = [
             channel
-            for channel, entry in zip(dispatcher.channels, self._channels(), strict=True)
+            for channel, entry in zip(dispatcher.channels, self._channels(request), strict=True)
             if name is None or name in (str(channel), channel.name, entry["id"], entry["label"])
         ]
         if not selected:
             available = ", ".join(map(str, dispatcher.channels))
             raise HTTPException(404, f"unknown channel {name!r}; available: {available}")
         await dispatcher.send_test(selected)
-        entries = zip(dispatcher.channels, self._channels(), strict=True)
+        entries = zip(dispatcher.channels, self._channels(request), strict=True)
         return {"channels": [entry for channel, entry in entries if channel in selected]}
 
     @endpoint("POST /v1/alerts/channels")
@@ -523,7 +523,7 @@ class Api:
                 self._program.shared.remove_channel(channel)
             case _:
                 raise HTTPException(400, 'expected {"add": channel} or {"remove": channel}')
-        return {"channels": self._channels()}
+        return {"channels": self._channels(request)}
 
     @endpoint("POST /v1/alerts/rules")
     async def change_rules(self, request: Request) -> Json:
@@ -551,7 +551,7 @@ class Api:
         """Return all silences, or with ?node=web-3 those that cover one node."""
         return {
             "silences": views.list_silences(self._agent, request.query_params.get("node")),
-            "may_change": request.auth is Permission.COMMAND,
+            "may_change": _is_admin(request),
         }
 
     @endpoint("POST /v1/silences")
@@ -589,11 +589,16 @@ class Api:
         agent.flush()
         return {"silences": views.list_silences(agent, None)}
 
-    def _channels(self) -> list[Json]:
-        return views.list_channels(self._program.messenger, self._program.shared)
+    def _channels(self, request: Request) -> list[Json]:
+        program = self._program
+        return views.list_channels(program.messenger, program.shared, _is_admin(request))
 
     def _rules(self) -> list[Json]:
         return views.list_rules(self._agent, self._program.alerts, self._program.shared)
+
+
+def _is_admin(request: Request) -> bool:
+    return request.auth is Permission.COMMAND
 
 
 def _encode_nodes(nodes: Iterator[Json]) -> Iterator[bytes]:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from priomon_core.cluster.outbox import Outbox
 from priomon_core.config import SECOND
 from priomon_node.alerts import ChannelError
+from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.alerts.delivery.channel import Message, Part, Transport
 from priomon_node.logs import Log
 from priomon_node.settings.channels import Channel
@@ -21,6 +22,8 @@ class SendResult(NamedTuple):
     arrived: bool
     answer: str  # the server's response, or the reason for the failure
     at: int  # ns
+    summary: str = ""  # `answer` without the server's words, which only admins may see
+    warning: str = ""  # the part of the delivery that failed, although the message arrived
 
 
 class ChannelSender:
@@ -68,24 +71,30 @@ class ChannelSender:
             if not error.is_outdated:
                 self._record_failure(error)
             raise
-        self.result = SendResult(True, answer, self._clock())
-        self._is_unreachable = False
-        self.outbox.clear_failures()
+        self._record_success(Answer.of(answer))
         if not is_repeat:
             # Users filter logs by this event name, so it cannot change.
             self._log.info("people were told", channel=self.channel, title=message["title"])
 
+    def _record_success(self, answer: Answer) -> None:
+        if answer.warning and (self.result is None or self.result.warning != answer.warning):
+            self._log.warning("channel fails in part", channel=self.channel, reason=answer.warning)
+        self.result = SendResult(True, str(answer), self._clock(), answer.summary, answer.warning)
+        self._is_unreachable = False
+        self.outbox.clear_failures()
+
     def _record_failure(self, error: ChannelError) -> None:
         now = self._clock()
-        is_new_error = self.result is None or self.result.answer != str(error)
+        is_new_error = self.result is None or self.result.summary != error.summary
         pause = min(round(error.seconds * SECOND), MAX_RETRY_AFTER_NS)
-        self.result = SendResult(False, str(error), now)
+        self.result = SendResult(False, str(error), now, error.summary)
         self._is_unreachable = error.is_silent
         self._paused_until = now + pause
         self.outbox.back_off(now, pause)
         if is_new_error:
             advice = "test it with `priomon alerts test`"
-            self._log.warning("channel fails", channel=self.channel, reason=error, advice=advice)
+            reason = error.summary  # readers can follow the log in /v1/events
+            self._log.warning("channel fails", channel=self.channel, reason=reason, advice=advice)
 
     def start_probe(self) -> bool:
         """Return whether to call `probe` now, because the server was unreachable a while ago."""

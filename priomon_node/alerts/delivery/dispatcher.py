@@ -176,13 +176,17 @@ class Dispatcher:
 
     def _describe_failures(self) -> Iterator[str]:
         for channel, sender in self.senders.items():
-            if sender.result is not None and not sender.result.arrived:
-                yield f"Notifications through {channel} are failing: {sender.result.answer}."
+            result = sender.result
+            if result is not None and not result.arrived:
+                yield f"Notifications through {channel} are failing: {result.summary}."
+            elif result is not None and result.warning:
+                yield f"Notifications through {channel} arrive only in part: {result.warning}."
 
-    def status(self, channels: Sequence[Channel]) -> list[Json]:
-        """Return the result of each channel's last message as {channel, arrived, answer, seconds}.
+    def status(self, channels: Sequence[Channel], is_admin: bool = False) -> list[Json]:
+        """Return the result of each channel's last message.
 
-        `arrived`, `answer` and `seconds` are None if the channel has not been used.
+        Each is {channel, arrived, answer, warning, seconds}. All but `channel` are None if the
+        channel has not been used. `answer` quotes the server only for an admin.
         """
         now = self._agent.now_ns()
         statuses = []
@@ -191,11 +195,16 @@ class Dispatcher:
                 "channel": str(channel),
                 "arrived": None,
                 "answer": None,
+                "warning": None,
                 "seconds": None,
             }
             if result := self.senders[channel].result:
-                age = (now - result.at) / SECOND
-                status.update(arrived=result.arrived, answer=result.answer, seconds=age)
+                status.update(
+                    arrived=result.arrived,
+                    answer=result.answer if is_admin else result.summary,
+                    warning=result.warning or None,
+                    seconds=(now - result.at) / SECOND,
+                )
             statuses.append(status)
         return statuses
 

@@ -25,10 +25,11 @@ function describeRule({ severity, condition, for_seconds: delay, nodes, subjects
 }
 
 // `arrived` is null if this machine has not used the channel, although other machines may have.
-function describeChannel({ id, arrived, answer, seconds }) {
+function describeChannel({ id, arrived, answer, warning, seconds }) {
   let text = "";
   if (arrived !== null) {
-    text = `${arrived ? "worked" : "failed"} ${formatDuration(seconds)} ago: ${answer}`;
+    const success = warning ? "worked in part" : "worked";
+    text = `${arrived ? success : "failed"} ${formatDuration(seconds)} ago: ${answer}`;
   }
   return id ? text : `${text} (from this machine's settings)`;
 }
