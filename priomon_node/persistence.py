@@ -102,7 +102,8 @@ def store_file(agent: Agent, store: Store) -> SavedFile:
     stores = agent.node.stores
 
     def content() -> dict[str, object]:
-        read = store.iterate if is_status else store.dump  # the status can have 200,000 entries
+        is_large = store in (stores.status.table, stores.incidents)
+        read = store.iterate if is_large else store.dump
         entries: Iterable[Entry] = read(agent.now_ns())
         if store is stores.pings:
             entries = list(filter(_is_current_ping, entries))

@@ -68,8 +68,8 @@ class HealthAlerts:
         status, generation = self._stores.status, view.machines[machine].generation
         thing = _name_with_noun(incident.rule, kind, name)
         deleted = Clear(Reason.DELETED, Statement(thing, "is no longer present or monitored"))
-        health = read_health(status, machine)
         new_item = read_new_items(status, machine).get((kind, name))
+        health = read_health(status, machine) if new_item is None else None
         item = new_item or (None if health is None else health.items.get((kind, name)))
         if item is None:
             is_complete = health is not None and health.lists_all(kind)

@@ -77,6 +77,11 @@ class Conditions:
             return Holds(wording.describe_full_filesystem(filesystem))
         return self._recovery(rule, incident)
 
+    def may_begin(self, rule: Rule, filesystem: FileSystem) -> bool:
+        """Return whether a file system has reached the threshold at which a new alert begins."""
+        level = STORAGE.level(filesystem.percent)
+        return self._reached_threshold(rule, "", STORAGE, level) is not None
+
     def _observe_missing_metrics(self, machine: Machine) -> Holds | Clear:
         missing_seconds = {}
         for metric, level, _ in machine.readings.values():

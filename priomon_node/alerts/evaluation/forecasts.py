@@ -15,7 +15,7 @@ of the same size. The first such rise still triggers an alert.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
@@ -122,14 +122,43 @@ async def forecast(
     return trend
 
 
+class _Plan(NamedTuple):
+    """The histories to read for one machine. The plan holds until `inputs` change."""
+
+    inputs: object
+    rule_names: Container[str]
+    machine: Machine
+    histories: dict[str, tuple[Rule, str]]  # the rule and the metric, by incident
+
+
+class _ComputedIncidents:
+    """The incidents whose history has been read, or that are known to have none.
+
+    Most file systems have no history, so their incidents are looked up instead of stored.
+    """
+
+    def __init__(self) -> None:
+        self.read: set[str] = set()
+        self.plans: dict[str, _Plan] = {}  # by machine
+
+    def __contains__(self, key: object) -> bool:
+        if key in self.read:
+            return True
+        rule, subject = Incident.parse(str(key))
+        plan = self.plans.get(subject.node)
+        if plan is None or rule not in plan.rule_names or key in plan.histories:
+            return False
+        return any(subject_of(plan.machine, each) == subject for each in plan.machine.filesystems)
+
+
 class Forecasts:
     """The current trends for all forecast rules. `read` returns a metric's history."""
 
     def __init__(self, read: SeriesReader) -> None:
         self.trends: dict[str, Trend] = {}
         """The trends, by incident."""
-        self.computed: set[str] = set()
-        """The incidents whose history has been read, whether or not it showed a trend."""
+        self.computed = _ComputedIncidents()
+        """The incidents for which a missing trend means that there is none."""
         self._read = read
         self._last_read: dict[str, tuple[int, float]] = {}  # (level, Unix seconds), by incident
 
@@ -142,21 +171,31 @@ class Forecasts:
             for name, candidates in rules.items()
             if any(rule.within for rule in candidates)
         }
+        plans = {}
         watched = {}
         for machine in machines:
-            for name, candidates in forecast_rules.items():
-                for subject, rule, metric in _watched_subjects(machine, candidates):
-                    watched[Incident(name, subject).key] = machine, rule, metric
+            plan = plans[machine.name] = self._plan(machine, forecast_rules)
+            for incident, (rule, metric) in plan.histories.items():
+                watched[incident] = machine, rule, metric
 
-        self.computed &= watched.keys()
+        self.computed.plans = plans
+        self.computed.read &= watched.keys()
         for incident in (self.trends.keys() | self._last_read.keys()) - watched.keys():
             self._forget(incident)
         for incident, (machine, rule, metric) in watched.items():
-            if metric:
-                await self._update(incident, machine, rule, metric, now)
-            else:
-                self._forget(incident)
-                self.computed.add(incident)
+            await self._update(incident, machine, rule, metric, now)
+
+    def _plan(self, machine: Machine, rules: Mapping[str, Sequence[Rule]]) -> _Plan:
+        inputs = rules, machine.labels, machine.filesystems, tuple(machine.readings)
+        plan = self.computed.plans.get(machine.name)
+        if plan is not None and plan.inputs == inputs:
+            return plan
+        histories = {
+            Incident(name, subject).key: (rule, metric)
+            for name, candidates in rules.items()
+            for subject, rule, metric in _watched_subjects(machine, candidates)
+        }
+        return _Plan(inputs, rules, machine, histories)
 
     def _forget(self, incident: str) -> None:
         self.trends.pop(incident, None)
@@ -176,28 +215,27 @@ class Forecasts:
             self.trends.pop(incident, None)
         else:
             self.trends[incident] = trend
-        self.computed.add(incident)
+        self.computed.read.add(incident)
 
 
 def _watched_subjects(
     machine: Machine, candidates: Sequence[Rule]
 ) -> Iterator[tuple[Subject, Rule, str]]:
-    """Yield (subject, rule, metric) for the machine and each file system that needs a forecast.
+    """Yield (subject, rule, metric) for the machine and each file system that can be forecast.
 
-    `metric` is the name of the metric whose history is used, or empty if there is no such metric.
+    `metric` is the name of the metric whose history is used.
     """
     filesystems = machine.filesystems if any(rule.is_per_filesystem for rule in candidates) else ()
     rule = rule_for(machine, candidates)
     if rule is not None and rule.within and not (filesystems and rule.is_per_filesystem):
         yield Subject(machine.name), rule, rule.metric
+    highest_percent = max((filesystem.percent for filesystem in filesystems), default=0.0)
     for filesystem in filesystems:
-        rule = rule_for(machine, candidates, filesystem.mount)
-        if rule is None or not rule.within or not rule.is_per_filesystem:
+        has_own_metric = filesystem.metric in machine.readings
+        # The metric `storage` follows the fullest file system.
+        if not has_own_metric and filesystem.percent < highest_percent:
             continue
-        if filesystem.metric in machine.readings:
-            metric = filesystem.metric
-        elif filesystem.percent >= max(other.percent for other in filesystems):
-            metric = rule.metric  # `storage` follows the fullest file system
-        else:
-            metric = ""
-        yield subject_of(machine, filesystem), rule, metric
+        rule = rule_for(machine, candidates, filesystem.mount)
+        if rule is not None and rule.within and rule.is_per_filesystem:
+            metric = filesystem.metric if has_own_metric else rule.metric
+            yield subject_of(machine, filesystem), rule, metric

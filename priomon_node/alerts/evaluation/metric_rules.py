@@ -40,6 +40,7 @@ class MetricRules:
         self._unmeasured_since: dict[str, int] = {}  # by incident
         # Each machine as it was when it was last searched for problems with these rules.
         self._searched: Mapping[str, Machine] = {}
+        self._with_trends: dict[str, list[Incident]] = {}  # by machine
         self._rule_changes = 0
         self._watched_metrics: set[str] = set()
 
@@ -49,8 +50,14 @@ class MetricRules:
             old_trends = dict(self.forecasts.trends)
             live = [machine for machine in machines.values() if machine.is_live]
             await self.forecasts.refresh(self._rulebook.by_name, live, time.time())
-            if self.forecasts.trends != old_trends:
-                self._searched = {}
+            self._with_trends = {}
+            for incident in map(Incident.parse, self.forecasts.trends):
+                self._with_trends.setdefault(incident.subject.node, []).append(incident)
+            changed = self.forecasts.trends.items() - old_trends.items()
+            names = {Incident.parse(key).subject.node for key, _ in changed}
+            self._searched = {
+                name: machine for name, machine in self._searched.items() if name not in names
+            }
 
     def candidates(self, view: View) -> list[Incident]:
         """Return the incidents that hold on the machines that have changed."""
@@ -81,14 +88,22 @@ class MetricRules:
         """Yield a machine's possible incidents, if the data behind them has changed."""
         has_new_filesystems = before is None or before.filesystems != machine.filesystems
         if has_new_filesystems:
-            for name, rules in self._rulebook.by_name.items():
-                if any(rule.is_per_filesystem for rule in rules):
-                    for filesystem in machine.filesystems:
-                        yield Incident(name, subject_of(machine, filesystem))
+            yield from self._filesystem_incidents(machine)
         if before is None or has_new_filesystems or self._has_new_readings(before, machine):
             for name, rule in self._rulebook.of_machine(machine).items():
                 if rule.metric or name not in (DOWN, AWAY):
                     yield Incident(name, Subject(machine.name))
+
+    def _filesystem_incidents(self, machine: Machine) -> Iterator[Incident]:
+        """Yield the incidents of the file systems that have a trend or have reached a threshold."""
+        for name, candidates in self._rulebook.by_name.items():
+            rules = [rule for rule in candidates if rule.is_per_filesystem]
+            for filesystem in machine.filesystems if rules else ():
+                if any(self._conditions.may_begin(rule, filesystem) for rule in rules):
+                    yield Incident(name, subject_of(machine, filesystem))
+        for incident in self._with_trends.get(machine.name, ()):
+            if incident.subject.kind == FILESYSTEM:
+                yield incident
 
     def _has_new_readings(self, before: Machine, machine: Machine) -> bool:
         """Return whether a reading that a rule needs has changed. Most updates concern others."""

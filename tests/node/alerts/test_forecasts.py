@@ -7,7 +7,14 @@ from collections.abc import Callable
 
 import pytest
 
-from priomon_node.alerts.evaluation.forecasts import Series, find_trend, forecast
+from priomon_core.cluster.incidents import Incident
+from priomon_core.identity import Address
+from priomon_core.metrics import STORAGE
+from priomon_core.shared.filesystems import FileSystem
+from priomon_node.alerts.evaluation.filesystems import subject_of
+from priomon_node.alerts.evaluation.forecasts import Forecasts, Series, find_trend, forecast
+from priomon_node.machines import Machine, Reading
+from priomon_node.settings.rules import Rule
 
 NOW = 1_800_000_000.0
 HOUR = 3600.0
@@ -152,3 +159,30 @@ def test_forecast_does_not_warn_when_usage_repeats_an_earlier_temporary_rise(val
 )
 def test_forecast_warns_when_a_rise_in_usage_matches_no_earlier_rise(value: Disk) -> None:
     assert warns(value)
+
+
+def test_disk_without_a_history_counts_as_computed_once_it_has_been_seen() -> None:
+    rules = {"disk_filling": [Rule("disk_filling", metric="storage", above=100, within=3600)]}
+    fullest, other, new = (
+        FileSystem(mount, 100, percent, percent)
+        for mount, percent in [("/", 50), ("/srv", 10), ("/new", 60)]
+    )
+    readings = {"storage": Reading(STORAGE, STORAGE.level(50), 0)}
+    machine = Machine("db", 1, Address("10.0.0.2", 1), readings=readings)
+    keys = [
+        Incident("disk_filling", subject_of(machine, each)).key for each in (fullest, other, new)
+    ]
+    unread = []
+
+    async def read(*_):
+        unread.append([key for key in keys if key not in forecasts.computed])
+        return []
+
+    def refresh(*filesystems):
+        asyncio.run(forecasts.refresh(rules, [machine._replace(filesystems=filesystems)], 1e9))
+        return [key in forecasts.computed for key in keys]
+
+    forecasts = Forecasts(read)
+    assert refresh(fullest, other) == refresh(fullest, other) == [True, True, False]
+    assert refresh(fullest, new) == [True, False, True]
+    assert unread == [[keys[0], keys[2]], [keys[1], keys[2]]]
