@@ -122,8 +122,8 @@ def test_service_discovery_omits_machines_behind_other_routers(
         node | {"name": name, "behind": router, "self": name == asked}
         for name, router in behind.items()
     ]
-    agent: Any = None
-    monkeypatch.setattr(machines, "describe_nodes", lambda _: nodes)
+    monkeypatch.setattr(machines, "list_machines", lambda _: nodes)
+    monkeypatch.setattr(machines, "describe_machine", lambda _agent, node, _now: node)
     assert [
         each["labels"]["instance"] for each in prometheus.discovery_targets(agent, 9100)
     ] == found
