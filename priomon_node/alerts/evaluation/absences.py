@@ -98,8 +98,12 @@ class Absences:
         if not view.has_majority:
             return Unknown("this machine sees no majority")
         machine = view.members.get(name)
-        if machine is None or machine.state == State.ALIVE:  # an old cut-off names no machine
+        if machine is None:  # an old cut-off names no machine
             return Clear(Reason.RECOVERED)
+        if machine.state == State.ALIVE:
+            # Until it last came back, the machine may have been cut off again.
+            back_at = machine.state_since_ns if incident.rule == CUT_OFF else None
+            return Clear(Reason.RECOVERED, last_held=back_at)
         if incident.rule == CUT_OFF or machine.state not in RULE_BY_STATE:
             return Unknown("the machine does not answer")
 

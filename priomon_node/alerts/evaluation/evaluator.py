@@ -264,13 +264,14 @@ class AlertEvaluator:
             return None  # the machines that have the episode's version of the rule decide
         statement = self._resolution(key, seen.reason)
         alert = self.alerts.get(key)
+        held_at = (seen.last_held, None if alert is None else alert.last_held)
         return Cleared(
             seen.reason.value,
             statement.title(incident.subject.node),
             statement.details,
             # The end of a rule or of a subject does not come from newer data.
             seen.evidence if seen.reason == Reason.RECOVERED else self.ledger.firing[key].evidence,
-            None if alert is None else alert.last_held,
+            max((at for at in held_at if at is not None), default=None),
             view.has_majority and _needs_majority(incident, seen),
         )
 

@@ -51,6 +51,8 @@ class Clear(NamedTuple):
     statement: Statement | None = None
     evidence: Evidence = Evidence()
     is_first_hand: bool = False
+    last_held: int | None = None
+    """When the condition may last have held (ns), if this agent could not see that itself."""
 
 
 class Unknown(NamedTuple):
