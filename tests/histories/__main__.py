@@ -1,6 +1,7 @@
 """Plays random histories, and prints the violations by kind. It exits with 1 if there are any."""
 
 import argparse
+import gc
 import sys
 import time
 from collections import Counter, defaultdict
@@ -35,6 +36,7 @@ def main():
     histories = {f"seed {seed}": generate(seed) for seed in arguments.seeds}
     if arguments.file:
         histories = {arguments.file.name: eval(arguments.file.read_text(), {"History": History})}
+    gc.freeze()  # searching the imported modules for garbage would take much of the time
     failures = defaultdict(list)
     alerts = Counter()
     for label, history in histories.items():

@@ -263,6 +263,8 @@ class Truth:
         machine.departure = self.new_fact(self.in_sync(machine) - {machine})
         for other in self.machines.values():
             other.written_off.add(machine)
+            if other.departure is not None and self.now - other.since < SPREAD_SECONDS:
+                other.departure.copies.pop(machine, None)  # that news may still be on its way
         self._set_state(machine, "stopped")
 
     def _start(self, machine):

@@ -1,0 +1,52 @@
+"""Plays random histories, and shows with planted faults that the judge would notice."""
+
+import io
+
+import pytest
+
+from priomon_node.state import StateDirectory
+from tests.histories.harness import Cluster
+from tests.histories.history import History, generate
+from tests.histories.player import play
+
+QUICK_SEEDS = (1, 5)
+SLOW_SEEDS = range(6, 46)
+
+
+@pytest.mark.parametrize(
+    "seed", [*QUICK_SEEDS, *[pytest.param(seed, marks=pytest.mark.verify) for seed in SLOW_SEEDS]]
+)
+def test_random_history_keeps_the_invariants(seed):
+    violations = play(generate(seed)).violations
+    advice = f"run `python -m tests.histories --seeds {seed} --shrink`"
+    assert not violations, "\n".join([*map(str, violations), advice])
+
+
+def test_two_runs_of_a_history_are_identical():
+    history = History("a1 a2", [("lose_packets", 5), ("shop", "fails"), ("crash_sender", 0)])
+    timelines = [io.StringIO(), io.StringIO()]
+    for timeline in timelines:
+        play(history, timeline)
+    assert "MESSAGE" in timelines[0].getvalue()
+    assert timelines[0].getvalue() == timelines[1].getvalue()
+
+
+def test_agent_that_saves_nothing_is_caught(monkeypatch):
+    async def write_nothing(*_):
+        pass
+
+    monkeypatch.setattr(StateDirectory, "write", write_nothing)
+    judge = play(History("a1", [("stop", "a1"), ("start", "a1"), ("cron", "hangs")]))
+    assert "lost configuration" in {each.kind for each in judge.violations}
+
+
+def test_agent_that_sends_twice_is_caught(monkeypatch):
+    send = Cluster.send
+
+    async def send_twice(*arguments):
+        await send(*arguments)
+        return await send(*arguments)
+
+    monkeypatch.setattr(Cluster, "send", send_twice)
+    judge = play(History("a1", [("memory", "a1", 99)]))
+    assert {each.kind for each in judge.violations} == {"duplicate"}

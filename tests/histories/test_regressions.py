@@ -1,0 +1,131 @@
+"""Histories in which alerting has failed before. Add those that `--shrink` prints."""
+
+import pytest
+
+from tests.histories.history import CHANNELS, History
+from tests.histories.player import play
+
+pytestmark = pytest.mark.verify
+
+# Each history comes with the rules of the alerts that it must cause.
+CASES = {
+    "one channel fails and the sender dies": (
+        History(
+            "a1 a2 a3",
+            [
+                ("break", "pager", "refuses"),
+                ("backup", "a1", "failure"),
+                ("crash_sender", 12),
+                ("mend", "pager"),
+            ],
+        ),
+        {"heartbeat_failed", "down"},
+    ),
+    "the only agent with a rule dies": (
+        History("a1 a2 a3", [("memory", "a2", 85), ("wait", 40), ("crash", "a3"), ("wait", 420)]),
+        {"memory_full", "down"},
+    ),
+    "two of three die and then a site fails": (
+        History("a1 a2 a3", [("crash", "a2"), ("crash", "a3"), ("wait", 60), ("shop", "fails")]),
+        {"cut-off", "check_down"},
+    ),
+    "a channel is removed and the key changes during a partition": (
+        History(
+            "a1 a2 a3",
+            [
+                ("isolate", "a3"),
+                ("wait", 10),
+                ("remove", "a1", "pager"),
+                ("wait", 5),
+                ("change_key", "rotation", "reload"),
+                ("wait", 5),
+                ("heal",),
+                ("wait", 60),
+                ("backup", "a2", "failure"),
+            ],
+        ),
+        {"heartbeat_failed", "down"},
+    ),
+    "a silence covers a lost majority": (
+        History(
+            "a1 a2 a3",
+            [
+                ("silence", "a1", "a3", 200),
+                ("wait", 10),
+                ("isolate", "a3"),
+                ("wait", 90),
+                ("remove", "a1", "pager"),
+                ("change_key", "rotation", "reload"),
+                ("wait", 90),
+            ],
+        ),
+        set(),
+    ),
+    "the key is rotated by quick restarts": (
+        History("a1 a2", [*[("change_key", "rotation", "restart")] * 3, ("crash", "a2")]),
+        {"down"},
+    ),
+    "the only copy of the configuration is damaged": (
+        History("a1", [("stop", "a1"), ("damage", "a1", "store-config.json"), ("start", "a1")]),
+        set(),
+    ),
+    "two laptops sleep and then a job fails": (
+        History(
+            "a1 laptop1 laptop2",
+            [
+                ("suspend", "laptop1"),
+                ("suspend", "laptop2"),
+                ("wait", 90),
+                ("backup", "a1", "failure"),
+                ("settle",),
+            ],
+        ),
+        {"heartbeat_failed"},
+    ),
+    "a laptop wakes up away from home": (
+        History(
+            "a1 laptop1",
+            [
+                ("suspend", "laptop1"),
+                ("isolate", "laptop1"),
+                ("wait", 30),
+                ("start", "laptop1"),
+                ("wait", 180),
+            ],
+        ),
+        set(),
+    ),
+    "incidents begin and end during an outage of the uplink": (
+        History(
+            "a1 a2 a3",
+            [
+                *[("break", channel, "refuses") for channel in CHANNELS],
+                ("crash", "a3"),
+                ("shop", "fails"),
+                ("backup", "a1", "failure"),
+                ("wait", 180),
+                ("start", "a3"),
+                ("shop", "works"),
+                ("backup", "a1", "success"),
+                ("wait", 150),
+            ],
+        ),
+        {"down", "check_down", "heartbeat_failed"},
+    ),
+    "the link between two sites drops again and again": (
+        History(
+            "a1 a2 b1",
+            [("isolate", "b1"), ("wait", 70), ("heal",), ("wait", 25)] * 2
+            + [("isolate", "b1"), ("wait", 200)],
+        ),
+        {"down", "cut-off"},
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_history(name):
+    history, rules = CASES[name]
+    judge = play(history)
+    assert not list(map(str, judge.violations))
+    assert rules <= judge.alerts.keys()
