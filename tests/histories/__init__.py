@@ -1,7 +1,7 @@
 """A black-box property test of alerting: real agents live through random, overlapping faults.
 
-    python -m tests.histories --seeds 1..50        run many histories, and shrink the failures
-    python -m tests.histories --seeds 7 --timeline  print the steps, messages and logs of one
+    python -m tests.histories --seeds 1..50 --shrink  play many histories, and shrink the failures
+    python -m tests.histories --seeds 7 --timeline    print the steps, messages and logs of one
 
 history     the steps of a history, and their generation from a seed
 truth       the true state of machines, networks and channels, and which agent knows what

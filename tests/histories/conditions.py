@@ -69,6 +69,8 @@ def find_conditions(truth):
         Incident("dns_failing", "", "local"): Condition(bool(truth.without_dns), True, lag=90),
         Incident("heartbeat_failed", "", "backup"): _job_failed(truth),
         Incident("heartbeat_late", "", "cron"): _job_late(truth, majority),
+        Incident("dns_failing", "", "a"): _dns_failing(truth),
+        Incident("dns_failing", "", "b"): _dns_failing(truth),
         UNREACHABLE: _unreachable(truth, majority),
     }
     for name, machine in truth.machines.items():
@@ -238,9 +240,19 @@ def _check_down(truth, majority):
 
 def _check_in_doubt(truth):
     """Return the condition of `check_unknown`, which may hold while any machine cannot vote."""
-    is_whole = [len(group) for group in truth.groups] == [len(truth.machines)]
-    in_doubt = bool(truth.without_dns) or not is_whole
+    in_doubt = not _all_can_vote(truth)
     return Condition(in_doubt, True, False, set() if in_doubt else truth.configured, wait=240)
+
+
+def _dns_failing(truth):
+    """Return the condition of a location's `dns_failing`, which depends on its probing machines."""
+    observers = truth.configured if _all_can_vote(truth) else set()
+    return Condition(bool(truth.without_dns), True, False, observers)
+
+
+def _all_can_vote(truth):
+    is_whole = [len(group) for group in truth.groups] == [len(truth.machines)]
+    return is_whole and not truth.without_dns
 
 
 def _down(truth, majority, machine):
@@ -291,7 +303,8 @@ def find_unreachable(truth, machine):
 def _apply_removals(truth, incident, condition):
     """Return the condition of an incident whose rule, check, job or machine may be gone."""
     machine = truth.machines.get(incident.node)
-    removals = [truth.removed[name] for name in incident if name in truth.removed]
+    names = ("shop",) if incident.rule == "dns_failing" else incident
+    removals = [truth.removed[name] for name in names if name in truth.removed]
     if machine is not None and machine.is_guest:
         if machine.departure is not None:
             removals.append(machine.departure)
