@@ -5,6 +5,7 @@ import gc
 import sys
 import time
 from collections import Counter, defaultdict
+from contextlib import suppress
 from pathlib import Path
 
 from tests.histories.history import History, generate
@@ -39,20 +40,21 @@ def main():
     gc.freeze()  # searching the imported modules for garbage would take much of the time
     failures = defaultdict(list)
     alerts = Counter()
-    for label, history in histories.items():
-        if arguments.timeline:
-            print(f"{label}: {history.machines}")
-        judge = play(history, sys.stdout if arguments.timeline else None)
-        alerts += judge.alerts
-        first_of_kind = {each.kind: each for each in reversed(judge.violations)}
-        for kind, violation in reversed(first_of_kind.items()):
-            failures[kind].append(label)
-            print(f"{label} ({history.machines}): {violation}", flush=True)
+    played = 0
+    with suppress(KeyboardInterrupt):  # Ctrl-C ends a long run with the results so far
+        for label, history in histories.items():
+            if arguments.timeline:
+                print(f"{label}: {history.machines}")
+            judge = play(history, sys.stdout if arguments.timeline else None)
+            played += 1
+            alerts += judge.alerts
+            first_of_kind = {each.kind: each for each in reversed(judge.violations)}
+            for kind, violation in reversed(first_of_kind.items()):
+                failures[kind].append(label)
+                print(f"{label} ({history.machines}): {violation}", flush=True)
 
     failed = {label for labels in failures.values() for label in labels}
-    print(
-        f"{len(failed)} of {len(histories)} histories fail; {time.process_time():.0f} s of CPU time"
-    )
+    print(f"{len(failed)} of {played} histories fail; {time.process_time():.0f} s of CPU time")
     print("Alerts:", ", ".join(f"{count} {rule}" for rule, count in alerts.most_common()) or "none")
     for kind, labels in failures.items():
         print(f"{kind}: {', '.join(labels)}")
