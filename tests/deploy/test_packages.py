@@ -70,6 +70,16 @@ def test_wheel_contains_every_package_file() -> None:
     assert set(files) - set(ZipFile(package(".whl")).namelist()) == set()
 
 
+def test_only_root_can_change_the_files_of_the_debian_package(tmp_path: Path) -> None:
+    """Otherwise `priomon up --service --inspect` refuses the installation."""
+    listing = run("dpkg-deb", "--contents", package("_amd64.deb"), folder=tmp_path).splitlines()
+    assert len(listing) > 100
+    for line in listing:
+        mode, owner, *_ = line.split()
+        assert owner == "root/root", line
+        assert mode.startswith("l") or "w" not in mode[4:], line
+
+
 def test_distributions_pass_twine_check(tmp_path: Path) -> None:
     run(
         UV,
