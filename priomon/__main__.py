@@ -7,7 +7,9 @@ def main() -> None:
     """Run the `priomon` command."""
     with quiet_interrupt():
         from priomon.command import main as command
-    command(prog_name="priomon")
+        from priomon_node.platform.exit_status import prevent_futile_restart
+    with prevent_futile_restart():
+        command(prog_name="priomon")
 
 
 def sim() -> None:

@@ -25,6 +25,7 @@ from priomon_node.cli.systemd import (
     require_key_file,
     require_permanent_installation,
 )
+from priomon_node.platform.exit_status import NO_RESTART_VARIABLE
 from priomon_node.platform.processes import is_root, user_name
 
 LABEL = "local.priomon"
@@ -35,6 +36,7 @@ PRIVATE_FOLDERS = ("Desktop", "Documents", "Downloads")  # macOS hides these fro
 INHERITED_VARIABLES = ("PATH", "XDG_CONFIG_HOME", "XDG_STATE_HOME")
 STOP_TIMEOUT_SECONDS = 45  # launchd then kills the agent, whose final save may take 30 s
 POLL_SECONDS = 0.2
+STILL_STOPPING = 36  # the exit code of `launchctl bootout` while the agent shuts down (EINPROGRESS)
 
 START_SECONDS = 30.0  # unlike systemd, launchd does not wait until a service is ready
 LOG_COMMAND = f"tail -f ~/{LOG_FILE}"
@@ -81,7 +83,7 @@ def stop_service() -> None:
     """Unload the service if it is loaded, and wait until launchd has done so."""
     if not _describe_service():
         return
-    _run_as_root("launchctl", "bootout", TARGET)
+    _run_as_root("launchctl", "bootout", TARGET, tolerated=STILL_STOPPING)
     deadline = time.monotonic() + STOP_TIMEOUT_SECONDS
     while _describe_service() and time.monotonic() < deadline:
         time.sleep(POLL_SECONDS)
@@ -99,6 +101,7 @@ def render_plist(key_file: Path, arguments: Sequence[str]) -> bytes:
     environment["HOME"] = str(Path.home())
     environment["PRIOMON_KEY_FILE"] = str(key_file.absolute())
     environment["PYTHONUNBUFFERED"] = "1"
+    environment[NO_RESTART_VARIABLE] = "2"  # invalid settings, which a restart would not fix
     if not IMPORT_ROOT.is_relative_to(sys.prefix):
         environment["PYTHONPATH"] = str(IMPORT_ROOT)
     log_file = str(Path.home() / LOG_FILE)
@@ -134,8 +137,8 @@ def _describe_service() -> str:
     return result.stdout if result.returncode == 0 else ""
 
 
-def _run_as_root(*command: str) -> None:
+def _run_as_root(*command: str, tolerated: int = 0) -> None:
     if not is_root():
         command = ("sudo", *command)
-    if subprocess.run(command, check=False).returncode:
+    if subprocess.run(command, check=False).returncode not in (0, tolerated):
         raise click.ClickException(f"cannot change the service: `{shlex.join(command)}` failed")

@@ -16,8 +16,10 @@ from typing import Protocol
 
 import click
 
+from priomon_core.identity import Address
 from priomon_node.cli import systemd
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
+from priomon_node.settings.values import is_loopback
 
 # Priority 4 is that of ordinary programs. At the default of 7, the agent would get too little CPU
 # time on a busy machine, and its peers could declare it dead.
@@ -32,11 +34,14 @@ boot, run this in PowerShell as an administrator:
     -AllowStartIfOnBatteries -DontStopIfGoingOnBatteries -Priority 4
   Register-ScheduledTask PrioMon -Action $action -Trigger $trigger `
     -Principal $user -Settings $settings
-  New-NetFirewallRule -DisplayName PrioMon -Protocol UDP -LocalPort {port} -Action Allow
+  {firewall_rules}
   Start-ScheduledTask PrioMon
 
 To undo this, run `priomon down`, `Unregister-ScheduledTask PrioMon` and
 `Remove-NetFirewallRule -DisplayName PrioMon`."""
+FIREWALL_RULE = (
+    "  New-NetFirewallRule -DisplayName PrioMon -Protocol {} -LocalPort {} -Action Allow"
+)
 
 
 class Service(Protocol):
@@ -88,8 +93,16 @@ def require_service_support(channels: object = ()) -> None:
         local_service().require_service_support()
 
 
-def describe_scheduled_task(arguments: Sequence[str], gossip_port: int) -> str:
-    """Return the instructions for running `up` with these arguments when Windows boots."""
+def describe_scheduled_task(
+    arguments: Sequence[str], gossip_port: int, http: Address | None = None
+) -> str:
+    """Return the instructions for running `up` with these arguments when Windows boots.
+
+    `http` is the address of the agent's web page, if it serves one.
+    """
+    rules = [FIREWALL_RULE.format("UDP", gossip_port)]
+    if http is not None and not is_loopback(http.host):
+        rules.append(FIREWALL_RULE.format("TCP", http.port))
     domain = os.environ.get("USERDOMAIN", ".")
     return SCHEDULED_TASK.format(
         program=_quote_for_powershell(sys.executable),
@@ -97,7 +110,7 @@ def describe_scheduled_task(arguments: Sequence[str], gossip_port: int) -> str:
             subprocess.list2cmdline(["-m", "priomon", "up", *arguments])
         ),
         user=_quote_for_powershell(f"{domain}\\{os.environ.get('USERNAME', '')}"),
-        port=gossip_port,
+        firewall_rules="\n  ".join(rules),
     )
 
 

@@ -137,7 +137,7 @@ def _start_service(
     if IS_WINDOWS:
         # The task does not inherit PRIOMON_KEY_FILE or PRIOMON_KEY, and would create a new key.
         arguments.append(f"--key-file={systemd.require_key_file(settings.key_file)}")
-        click.echo(describe_scheduled_task(arguments, settings.bind.port))
+        click.echo(describe_scheduled_task(arguments, settings.bind.port, settings.http))
         return
     service = local_service()
     service.install_service(settings.key_file, arguments, cast(Sequence[str], flags["notify"]))

@@ -3,6 +3,7 @@
 import os
 import plistlib
 import pwd
+import subprocess
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -11,6 +12,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
+from priomon_core.identity import Address
 from priomon_node.cli import launchd, main, services, systemd, up
 from priomon_node.network.keys import Key
 from tests.support.ports import free_port
@@ -23,7 +25,7 @@ cd "$HOME"
 case $1 in
   print) [ -e loaded ] && echo "state = running" ;;
   bootstrap) [ ! -e loaded ] && [ ! -e broken ] && touch loaded ;;
-  bootout) rm loaded ;;
+  bootout) rm loaded; [ ! -e slow ] || exit 36 ;;
 esac
 """
 
@@ -106,6 +108,22 @@ def test_launchd_service_is_replaced_by_up_and_removed_by_down(macos):
     assert not launchd.PLIST_FILE.exists()
 
 
+def test_launchd_service_is_removed_although_it_was_still_stopping(macos):
+    assert run("up", "--service").exit_code == 0
+    (macos / "slow").touch()
+    assert run("down").exit_code == 0
+    assert not launchd.PLIST_FILE.exists()
+
+
+def test_launchd_does_not_restart_an_agent_with_invalid_settings(macos):
+    plist = plistlib.loads(launchd.render_plist(macos / "key", ["--period=often"]))
+    assert plist["KeepAlive"] == {"SuccessfulExit": False}
+    environment = os.environ | plist["EnvironmentVariables"]
+    agent = subprocess.run(plist["ProgramArguments"], env=environment, capture_output=True)
+    assert agent.returncode == 0
+    assert b"often" in agent.stderr
+
+
 def test_failing_launchctl_is_reported(macos):
     (macos / "broken").touch()
     result = run("up", "--service")
@@ -137,6 +155,13 @@ def test_service_on_windows_prints_a_scheduled_task(windows):
     assert result.exit_code == 0, result.output
     assert """-Argument '-m priomon up "--cluster=Ada''s lab" --key-file=""" in result.output
     assert f"-LocalPort {os.environ['PRIOMON_BIND'].partition(':')[2]} " in result.output
+
+
+@pytest.mark.parametrize(("host", "is_opened"), [("0.0.0.0", True), ("127.0.0.1", False)])
+def test_firewall_is_opened_for_a_page_that_other_machines_may_use(host, is_opened):
+    text = services.describe_scheduled_task([], 7946, Address(host, 7947))
+    assert "-Protocol UDP -LocalPort 7946 " in text
+    assert ("-Protocol TCP -LocalPort 7947 " in text) == is_opened
 
 
 def test_scheduled_task_uses_the_key_file_from_the_environment(windows, monkeypatch):
