@@ -157,14 +157,14 @@ def _summarize_kind(noun: str, counts: Counts) -> str:
         return f"{noun}s not checked"
     labels = {"failing": counts.failing, "with a warning": counts.warning, "unknown": unknown}
     details = [f"{count:,} {label}" for label, count in labels.items() if count]
-    if counts.stopped:
-        details.insert(0, f"{counts.running:,} running, {counts.stopped:,} stopped")
-    elif counts.running:
-        details.insert(0, f"{counts.running:,} running")
     if counts.is_partial:
         details.append("there may be more")
+    activity = f"{counts.running:,} running" if counts.running or counts.stopped else ""
+    if counts.stopped:
+        activity += f", {counts.stopped:,} stopped"
+    remark = "; ".join(filter(None, [activity, ", ".join(details)]))
     text = f"1 {noun}" if total == 1 else f"{total:,} {noun}s"
-    return f"{text} ({', '.join(details)})" if details else text
+    return f"{text} ({remark})" if remark else text
 
 
 def describe_busiest(busiest: Busiest, note: str = "") -> Json:

@@ -20,7 +20,7 @@ from priomon_core.config import SECOND
 from priomon_core.shared.health import Counts, Health, HealthItem, ItemKey, State
 from priomon_node.inspection import containers, systemd
 from priomon_node.inspection.items import Activity, Item
-from priomon_node.inspection.runner import SERVICE_KINDS as SERVICE_KINDS
+from priomon_node.inspection.runner import SERVICE_KINDS
 
 # The limit for problems, which leaves room in the status store for the file systems. As many items
 # whose problem has ended can be listed in addition, so that every alert can be resolved.

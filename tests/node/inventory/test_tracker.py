@@ -242,3 +242,6 @@ def test_summary_counts_running_and_stopped_containers(machine):
     described = describe_health(machine.health, lambda _: False)
     assert described["summary"] == "3 containers (1 running, 2 stopped)"
     assert described["containers"] == {"running": 1, "stopped": 2}
+    machine.see(UNHEALTHY._replace(activity=Activity.RUNNING))
+    summary = describe_health(machine.health, lambda _: False)["summary"]
+    assert summary == "1 container (1 running; 1 failing)"
