@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core.cluster.incidents import CLUSTER, CUT_OFF, MACHINES
-from priomon_core.cluster.receipts import Receipt
+from priomon_core.cluster.receipts import UNCONFIRMED, Receipt
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.store import Change
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
@@ -32,7 +32,7 @@ def read_record(entry: Entry) -> tuple[str, str, Receipt | None]:
     if incident == CUT_OFF:  # its key named no machine
         incident = f"{CUT_OFF} {node}".rstrip()
     if state not in _SENT_STATES:
-        severity = ""  # it may not have arrived, so the channel is owed it again
+        severity = UNCONFIRMED
     return scope, incident, Receipt(1, severity, int(since) if since.isdecimal() else 0)
 
 

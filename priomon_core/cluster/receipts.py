@@ -11,6 +11,9 @@ from typing import NamedTuple
 
 from priomon_core.cluster.episodes import Episode, severity_rank
 
+# The severity of a receipt whose message may not have arrived. Every real severity is higher.
+UNCONFIRMED = "unconfirmed"
+
 
 class Receipt(NamedTuple):
     """The phase, severity and start time (Unix seconds) of the episode that a channel was sent."""
@@ -49,7 +52,8 @@ class Kind(Enum):
 def owed(episode: Episode, receipt: Receipt) -> Kind | None:
     """Return the kind of notification that a channel with this receipt is owed, if any."""
     if episode.is_firing:
-        is_worse = severity_rank(episode.severity) > severity_rank(receipt.severity)
+        told = receipt.severity or episode.severity  # release 0.1.0 did not record it
+        is_worse = severity_rank(episode.severity) > severity_rank(told)
         return Kind.FIRING if receipt.phase != episode.phase or is_worse else None
     if receipt.is_firing:
         return Kind.RESOLVED

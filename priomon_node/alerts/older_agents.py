@@ -14,7 +14,7 @@ from hashlib import blake2b
 from priomon_core.cluster.compat import expire_records
 from priomon_core.cluster.freshness import Standing
 from priomon_core.cluster.incidents import CUT_OFF
-from priomon_core.cluster.receipts import Receipt
+from priomon_core.cluster.receipts import UNCONFIRMED, Receipt
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_quantity
 from priomon_node.agent import Agent
@@ -48,9 +48,11 @@ class Upgrade:
         ledger, now = self._evaluator.ledger, self._agent.now_ns()
         for channel, sender in self._dispatcher.senders.items() if self.backlogs else ():
             # With this receipt, the channel is owed the incident's current state.
-            missed = dict.fromkeys(self.backlogs.pop(_fingerprint(channel), ()), Receipt(1))
+            missed = dict.fromkeys(
+                self.backlogs.pop(_fingerprint(channel), ()), Receipt(1, UNCONFIRMED)
+            )
             if missed.pop(CUT_OFF, None):  # its key named no machine
-                missed[f"{CUT_OFF} {self._agent.identity.name}"] = Receipt(1)
+                missed[f"{CUT_OFF} {self._agent.identity.name}"] = Receipt(1, UNCONFIRMED)
             ledger.put_receipts(sender.outbox.channel, missed, now)
 
         inputs = ledger.store.changes, self._agent.replica.roster

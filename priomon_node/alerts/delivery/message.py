@@ -126,7 +126,7 @@ def describe(item: Notification, unix_now: float) -> Part:
         "rule": rule,
         "node": subject.node,
         "subject": subject_json(subject),
-        "severity": told.severity or episode.severity or "warning",
+        "severity": next(filter(severity_rank, (told.severity, episode.severity)), "warning"),
         "state": "firing" if episode.is_firing else "resolved",
         "reason": episode.reason or default_reason.value,
         "title": title,

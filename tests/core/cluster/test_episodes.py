@@ -61,6 +61,7 @@ def test_resolve_delay_doubles_with_each_recurrence_until_a_quiet_day():
     [
         (OPEN, Receipt(), Kind.FIRING),
         (OPEN, Receipt(1, "warning"), None),
+        (OPEN, Receipt(1), None),
         (OPEN._replace(severity="critical"), Receipt(1, "warning"), Kind.FIRING),
         (OPEN._replace(phase=3), Receipt(1, "warning"), Kind.FIRING),
         (OPEN, Receipt(2, "warning"), Kind.FIRING),  # the other side of a partition resolved it

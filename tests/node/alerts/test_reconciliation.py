@@ -16,7 +16,7 @@ from priomon_core.cluster.incidents import (
     Incident,
     Subject,
 )
-from priomon_core.cluster.receipts import Receipt
+from priomon_core.cluster.receipts import UNCONFIRMED, Receipt
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
@@ -506,7 +506,9 @@ def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
     site.cut = lambda source, target: address in (source, target)
     site.wait(30)
     own = site.alerting["n1"].evaluator.ledger
-    own.put_receipts(channel, {"memory_full n1": Receipt(1)}, site.agents["n1"].now_ns())
+    own.put_receipts(
+        channel, {"memory_full n1": Receipt(1, UNCONFIRMED)}, site.agents["n1"].now_ns()
+    )
     phone.failing_senders = set()
     site.wait(30)
     assert FULL in [part["title"] for part in phone.last_alerts] and phone.senders[-1] == "n1"
