@@ -40,9 +40,11 @@ cdef class LeanDriver:
     cdef unsigned long long _trace, _state, _draws
     cdef Links _links
     cdef LongRow _sent
-    cdef list _nodes
+    cdef list _nodes, _spare_packets
     @cython.locals(node=LeanNode)
-    cdef LeanNode _start_node(self, int index, bint together)
+    cdef _start_node(self, int index, long long delay, long long interval)
+    @cython.locals(packet=Packet)
+    cdef Packet _direct_packet(self, int source, int target, object content, long long size)
     cdef long long draw(self, long long limit) except -1
     @cython.locals(now=cython.longlong, delay=cython.longlong)
     cdef send(self, int source, long long target, object content, long long size)

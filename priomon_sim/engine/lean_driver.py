@@ -111,9 +111,9 @@ class LeanNode(Scheduled):
         self.protocol.now = self.local_time(now)
         self.protocol.received(source, content)
 
-    def send(self, peer: int, content: Any, size: int) -> None:
+    def send(self, peer: int, message: Any, size: int) -> None:
         """Send a datagram with a payload of `size` bytes."""
-        self.driver.send(self.index, peer, content, size)
+        self.driver.send(self.index, peer, message, size)
 
     def call_later(self, delay: int, callback: Callable[[int], None]) -> None:
         """Call `callback` after `delay` ns on the node's clock, unless the node stops first."""
@@ -188,23 +188,31 @@ class LeanDriver:
         self._random = Random(f"{seed} protocol")
         self._state = Random(f"{seed} rounds").getrandbits(63)
         self._draws = 0
-        self._nodes: list[LeanNode] = []
-        for index in range(len(peers)):
-            self._nodes.append(self._start_node(index, together))
+        self._spare_packets: list[Packet] = []
+        self._nodes: list[Any] = [None] * len(peers)
+        intervals = [self.period if together else self._draw_interval() for _ in range(len(peers))]
+        # Nodes that are created in the order of their rounds lie next to each other in memory.
+        for index in sorted(range(len(peers)), key=intervals.__getitem__):
+            self._start_node(index, self.period if together else 0, intervals[index])
 
-    def _start_node(self, index: int, together: bool) -> LeanNode:
-        """Create a node with an empty state, and schedule its first round."""
+    def _draw_interval(self) -> int:
+        """Return the time between a node's first two rounds, which is drawn as in `GossipNode`."""
+        return self.period // 2 + self.draw(self.period)
+
+    def _start_node(self, index: int, delay: int, interval: int) -> None:
+        """Create a node whose first round is after `delay` ns, and its second `interval` later."""
         protocol = self._protocol_class(None, self._settings)
         node = LeanNode(self, index, protocol, self._peers[index])
         host = Host(node.call_later, self.measures, node.send)
         protocol.attach_to_simulator(
             host, index, node.neighbours, self._random, NO_SLOTS, node.measured
         )
-        # As in `GossipNode`, the first interval gives the node its own phase.
-        node.round_due = self.queue.now + (self.period if together else 0)
-        node.interval = self.period if together else self.period // 2 + self.draw(self.period)
+        if getattr(protocol.send, "__func__", None) is Protocol.send:
+            protocol.send = host.send  # type: ignore[assignment, method-assign]  # saves a call
+        node.round_due = self.queue.now + delay
+        node.interval = interval
         self.queue.put(node, node.global_time(node.round_due))
-        return node
+        self._nodes[index] = node
 
     def draw(self, limit: int) -> int:
         """Return a random integer from 0 to `limit` - 1."""
@@ -225,10 +233,21 @@ class LeanDriver:
             # Any unique number will do here, and a counter for each link takes much memory.
             delay = self._links.simple_delay(source, target, self.datagrams_sent)
             if delay >= 0:
-                self.queue.put(Packet(self, source, target, content, size, 0, target), now + delay)
+                self.queue.put(self._direct_packet(source, target, content, size), now + delay)
         else:
             sequence = self._links.next_number(source, target)
             self.cross(Packet(self, source, target, content, size, sequence, source), now)
+
+    def _direct_packet(self, source: int, target: int, content: Any, size: int) -> Packet:
+        """Return a datagram that arrives when it fires. Reusing an object saves an allocation."""
+        if not self._spare_packets:
+            return Packet(self, source, target, content, size, 0, target)
+        packet = self._spare_packets.pop()
+        packet.source = source
+        packet.target = packet.position = target
+        packet.content = content
+        packet.size = size
+        return packet
 
     def cross(self, packet: Packet, now: int) -> None:
         """Schedule the next step of a datagram: none if it is lost, and two if it is duplicated."""
@@ -240,12 +259,15 @@ class LeanDriver:
     def deliver(self, packet: Packet, now: int) -> None:
         """Pass a datagram to its target. A paused node buffers it, and a stopped node drops it."""
         self._trace = child_state(child_state(self._trace, now), packet.target)
-        node = self._nodes[packet.target]
+        node: LeanNode = self._nodes[packet.target]
         if node.is_awake:
             node.receive(packet.source, packet.content, now)
         elif node.backlog is not None:
             message = ProtocolMessage(0, packet.size - self._overhead, packet.content)
             node.backlog.receive(message, packet.source, now)
+        packet.content = None
+        if self._links.is_simple:
+            self._spare_packets.append(packet)
 
     def apply(self, action: Action) -> None:
         """Apply a fault action now."""
@@ -272,7 +294,7 @@ class LeanDriver:
 
     def _restart(self, index: int) -> None:
         self.clocks.resync(index, self.queue.now)
-        self._nodes[index] = self._start_node(index, False)
+        self._start_node(index, 0, self._draw_interval())
         self._asleep -= 1
         self.running[index] = True
 
