@@ -23,6 +23,7 @@ from priomon_results.measure.catalog import (
     common_entries,
     measures_in,
     metric_measures,
+    metrics_of,
     warmup_mismatch_warning,
 )
 from priomon_results.measure.overload import overload_reason
@@ -125,8 +126,8 @@ def compare_summaries(a: Sequence[Summary], b: Sequence[Summary]) -> list[Compar
     """Compare two groups of run summaries on every measure that all of the runs have."""
     summaries = [*a, *b]
     measures = measures_in(common_entries(summaries))
-    for metric in a[0]["published"]:
-        if all(metric in summary["published"] for summary in summaries):
+    for metric in metrics_of(a[0]):
+        if all(metric in metrics_of(summary) for summary in summaries):
             measures += metric_measures(metric)
     return [_compare_measure(measure, a, b) for measure in measures]
 

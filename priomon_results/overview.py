@@ -174,8 +174,15 @@ def _network_conditions(network: Mapping[str, Any]) -> list[str]:
     elif typical := latency.get("value") or latency.get("median") or latency.get("mean"):
         conditions.append(f"{typical} of latency")
     if isinstance(bandwidth, str) and bandwidth != "none":
-        conditions.append(f"{bandwidth} links")
+        conditions.append(f"{_in_bits(bandwidth)} links")
     return conditions
+
+
+def _in_bits(rate: str) -> str:
+    """Convert a setting such as "2 kB/s" to "16 kbit/s", as links are usually described."""
+    number, _, unit = rate.partition(" ")
+    factor = {"B/s": 8, "kB/s": 8e3, "MB/s": 8e6, "GB/s": 8e9}.get(unit)
+    return rate if factor is None else format_bit_rate(float(number) * factor)
 
 
 def _traffic_sentence(run: Run) -> str:
@@ -362,7 +369,7 @@ def _accuracy_rows(summary: Summary) -> list[OverviewRow]:
         errors["max"] or 0.0 for errors in summary["settled_error_in_bounds"].values()
     )
     if accuracy["share"] < 1 and largest_settled <= 1:
-        meaning += "; the bound holds once an update has arrived"
+        meaning += "; the rest are late because of latency, and not because of the filter"
     return [OverviewRow("Accuracy", format_percent(accuracy["share"]), meaning)]
 
 

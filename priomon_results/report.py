@@ -80,6 +80,8 @@ def write_report(
     entries = reported_entries([run.summary]) if run.summary else []
     saving = run_saving_findings(run, store)
     main = MAIN_PLOTS if spreads_metrics(run.summary) else ("custom",)
+    if (run.summary.get("bottleneck") or {}).get("saturated"):
+        plots.sort(key=lambda plot: plot["name"] != "priorities")  # what got through matters most
     html = render_template(
         "report.html",
         run=run,

@@ -15,6 +15,7 @@ class instead of its name: `gossip={"strategy": MyStrategy}`.
 from __future__ import annotations
 
 import sys
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from html import escape
@@ -49,6 +50,7 @@ from priomon_sim.runner.processes import Process, Processes
 from priomon_sim.runner.progress import run_progress
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario, validate_source, warn_about_units
+from priomon_sim.scenario.errors import ScenarioWarning
 from priomon_sim.scenario.yaml_source import Location, Source, read_yaml
 from priomon_sim.sweeps.plan import make_plan
 from priomon_sim.sweeps.run import FailedRunsError, describe_failures, run_plan
@@ -304,6 +306,8 @@ def sweep(
         file, settings | {"sweep": {"grid": yaml_grid, "seeds": seeds}}
     )
     plan = make_plan(source, base_folder)
+    for note in plan.notes():
+        warnings.warn(note, ScenarioWarning, stacklevel=2)
     with _open_store(folder, f"{plan.scenario.name}-sweep.db") as store:
         on = "processes" if jobs > 1 else "serial"
         sweep_id, counts = run_plan(plan, store, on, jobs, quiet=quiet)

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import fields
 from inspect import cleandoc
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, get_type_hints
 
@@ -28,6 +29,7 @@ from priomon_node.cli.run import setting_options as agent_flags
 from priomon_node.settings import deprecated
 from priomon_node.settings.agent import FILE_ONLY, PREFIX, AgentSettings
 from priomon_results.schema import TABLES, VIEWS
+from priomon_results.store import Store
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import Scenario, schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
@@ -123,8 +125,12 @@ def generated_files() -> dict[Path, str]:
 
 
 def _contents_table(kind: str, descriptions: dict[str, str]) -> str:
-    rows = [(_code(name), text) for name, text in descriptions.items()]
-    return _table((kind, "Contents"), rows)
+    with TemporaryDirectory() as folder, Store(Path(folder) / "empty.db") as store:
+        rows = [
+            (_code(name), text, ", ".join(_code(column.name) for column in store.db[name].columns))
+            for name, text in descriptions.items()
+        ]
+    return _table((kind, "Contents", "Columns"), rows)
 
 
 def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

@@ -95,6 +95,8 @@ class Observer:
         self.converged_at: int | None = None
         self.publications: Publications | None = None
         self.coverage = 0.0
+        self.coverage_curve: list[list[float]] = []
+        """The [seconds, coverage] pairs from `record_coverage`."""
         self.windows = windows or Windows(len(metrics))
         origins = np.linspace(0, nodes - 1, min(nodes, followed)).round().astype(int)
         self.dissemination = DisseminationTracker(origins.tolist(), nodes)
@@ -136,6 +138,13 @@ class Observer:
         )
         if self.converged_at is None and self._has_converged(snapshot):
             self.converged_at = snapshot.now
+
+    def record_coverage(self, now: int, coverage: float) -> None:
+        """Add a point to the coverage curve. Of a flat stretch, only the two ends are kept."""
+        point = [now / 1e9, round(coverage, 4)]
+        if [value for _, value in self.coverage_curve[-2:]] == [point[1]] * 2:
+            self.coverage_curve.pop()
+        self.coverage_curve.append(point)
 
     def _has_converged(self, snapshot: ClusterSnapshot) -> bool:
         """Return whether all live nodes know each other."""

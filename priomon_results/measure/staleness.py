@@ -247,9 +247,9 @@ def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.floa
 def _to_values(metric: Metric, levels: NDArray[np.int64]) -> NDArray[np.float64]:
     """Convert quantized values back to the metric's unit, like a vectorized `Metric.value`.
 
-    On a log scale, the quantized value 0 maps to the metric's floor.
+    On a log scale, the quantized value 0 maps to 0.
     """
     positions = levels / STEPS_PER_BOUND
     if metric.scale == "log":
-        return np.asarray(metric.floor * metric.bound**positions)
+        return np.where(levels > 0, metric.floor * metric.bound**positions, 0.0)
     return np.asarray(positions * metric.bound)

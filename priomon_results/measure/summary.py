@@ -109,6 +109,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "convergence_seconds": None if converged is None else converged / 1e9,
         "convergence_rounds": None if converged is None else converged / facts.period,
         "coverage_final": observer.coverage,
+        "coverage_curve": observer.coverage_curve,
         "bytes_per_node_per_second": finite_or_none(sum(traffic.bytes_sent) * per_node_second),
         "busiest_node_bytes_per_second": busiest / seconds if seconds else None,
         "messages_per_node_per_second": finite_or_none(traffic.messages_sent * per_node_second),

@@ -118,8 +118,7 @@ PLOTS = (
         "convergence",
         (
             "Coverage is the share of node pairs in which one node has a value from the other. "
-            "The dot marks the convergence time, when coverage reaches 100%. "
-            "Before the first probe, the curve is estimated from a sample of the updates."
+            "The dot marks the convergence time, when coverage reaches 100%."
         ),
         lambda runs: plot_convergence(group_by_scenario(runs)),
         has_cold_start,

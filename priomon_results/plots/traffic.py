@@ -209,27 +209,38 @@ def plot_published_over_time(run: RunRows) -> Chart:
 def _coverage_curve(run: RunRows) -> Curve:
     """Return the coverage (the share of node pairs that know each other) over time.
 
-    The curve has a point at each measurement and at the convergence time. Before the first
-    measurement, the coverage is estimated from how fast the first updates of a sample of nodes
-    spread.
+    The curve has a point at each probe and at the convergence time. A simulation records further
+    points until then.
     """
     sample = run.rows("sample")
-    updates = run.rows("update_spread")
-    # [shares, origins]: when each origin's first update reached 50%, 99% and all of the nodes.
-    reached = updates["published_t"] + [updates[column] for column in SHARE_LABELS]
-    reached = reached[:, updates["version"] == 1]
-    early_times = np.unique(np.append(0.0, reached))
-    early_times = early_times[early_times < sample["t"][0]]
-    origins_reached = (reached[..., None] <= early_times).sum(axis=1)
-    early_coverage = np.diff(SHARES, prepend=0.0) @ origins_reached / max(reached.shape[1], 1)
-
-    points = dict(zip(early_times.tolist(), early_coverage.tolist(), strict=True))
+    points = dict(run.run.summary.get("coverage_curve") or _estimate_early_coverage(run))
+    points.setdefault(0.0, 0.0)
     points.update(zip(sample["t"].tolist(), sample["coverage"].tolist(), strict=True))
     converged = run.run.summary.get("convergence_seconds")
     if converged is not None:
         points[converged] = 1.0
     times, coverage = np.array(sorted(points.items())).T
     return times, coverage
+
+
+def _estimate_early_coverage(run: RunRows) -> list[tuple[float, float]]:
+    """Estimate the coverage before the first probe, from the first updates of a sample of nodes.
+
+    This is for live runs and older results. It counts an update only from when half of the nodes
+    have it, so there is no estimate unless all updates got that far before the first probe.
+    """
+    updates = run.rows("update_spread")
+    # [shares, origins]: when each origin's first update reached 50%, 99% and all of the nodes.
+    reached = updates["published_t"] + [updates[column] for column in SHARE_LABELS]
+    reached = reached[:, updates["version"] == 1]
+    first_probe = run.rows("sample")["t"][0]
+    if not (reached[0] < first_probe).all():
+        return []
+    times = np.unique(np.append(0.0, reached))
+    times = times[times < first_probe]
+    origins_reached = (reached[..., None] <= times).sum(axis=1)
+    coverage = np.diff(SHARES, prepend=0.0) @ origins_reached / max(reached.shape[1], 1)
+    return list(zip(times.tolist(), coverage.tolist(), strict=True))
 
 
 def _traffic_curve(run: RunRows) -> Curve:

@@ -172,6 +172,7 @@ def _run_and_report(
 
         table = read_table(store, sweep_id)
         findings, charts = _analyse(subcommand, plan, store, table)
+        findings = findings._replace(sentences=[*findings.sentences, *plan.notes()])
         failures = planned_points(store, sweep_id, ["failed"])
         write_sweep_report(store, table, report, current_command(), findings, charts)
 
@@ -220,7 +221,8 @@ def _analyse(
             caption = f"{scenario.name} · {scenario.nodes:,} nodes · seed {scenario.seed}"
             charts["saving"] = saving_chart(breakdown, caption)
         return saving_findings(scenario.gossip.strategy, runs) or NO_FINDINGS, charts
-    if subcommand == "tournament" or len(table.levels(STRATEGY_PATH)) > 1:
+    has_lag = bool(table.rows_of("lag p99"))  # protocols that spread no metrics cannot be ranked
+    if subcommand == "tournament" or (has_lag and len(table.levels(STRATEGY_PATH)) > 1):
         ranking = rank_strategies(table, plan.goals)
         return ranking.findings(), tournament_charts(ranking)
     return NO_FINDINGS, {}

@@ -10,6 +10,7 @@ compared probe by probe.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Generator
 from dataclasses import replace
 from typing import Any, TypeVar
@@ -34,6 +35,8 @@ from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.scenario.document import Scenario
 
 MILLISECOND = 1_000_000  # ns
+COVERAGE_RESOLUTION = 10  # the coverage is recorded whenever the time has grown by a tenth
+MAX_COVERAGE_OBSERVERS = 500
 
 ObserverT = TypeVar("ObserverT", bound=Observer)
 
@@ -137,11 +140,17 @@ class Prober:
         The polling interval is 1 ms or 0.1% of the elapsed time, whichever is longer. A snapshot is
         expensive, so this watches one node that has not converged, and takes the next snapshot only
         when that node knows all others.
+
+        Until then, this also records the coverage, which can change a lot between two probes.
         """
         driver = self._simulation.driver
         unknown = 0  # a node that the watched node did not know at the last poll
+        coverage_due = 0
         while self.observer.converged_at is None:
             yield driver.clock.timeout(max(MILLISECOND, driver.now // 1000))
+            if driver.now >= coverage_due:
+                self.observer.record_coverage(driver.now, _estimate_coverage(driver))
+                coverage_due = driver.now + driver.now // COVERAGE_RESOLUTION
             watched = driver.slots[self.observer.unconverged_node]
             if driver.is_awake(unknown) and not driver.versions[watched, driver.slots[unknown]]:
                 continue
@@ -151,6 +160,17 @@ class Prober:
                 unknown = int(still_unknown[-1])
             else:
                 self._track_updates()
+
+
+def _estimate_coverage(driver: Driver) -> float:
+    """Return the share of pairs of live nodes that know each other, from a sample of observers."""
+    live = np.array(driver.slots)[driver.awake_mask()]
+    if len(live) < 2:
+        return 0.0
+    observers = live[:: math.ceil(len(live) / MAX_COVERAGE_OBSERVERS)]
+    known = np.count_nonzero((driver.versions[observers] > 0)[:, live])
+    known -= np.count_nonzero(driver.versions[observers, observers])
+    return float(known / (len(observers) * (len(live) - 1)))
 
 
 def write_ending(simulation: Simulation, observer: Observer) -> list[tuple[float, float]]:

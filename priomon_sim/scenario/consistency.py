@@ -112,10 +112,20 @@ def _check_hop_latency(scenario: Scenario) -> Iterator[Conflict]:
         yield ("topology", "hop_latency"), message
 
 
-@check("network")
+@check("network", "topology")
 def _check_queue(scenario: Scenario) -> Iterator[Conflict]:
-    if "queue" in scenario.network.model_fields_set and scenario.network.bandwidth is None:
+    if "queue" in scenario.network.model_fields_set and not _has_bandwidth(scenario):
         yield ("network", "queue"), QUEUE_NEEDS_BANDWIDTH
+
+
+def _has_bandwidth(scenario: Scenario) -> bool:
+    """Return whether the network, one of its links or an edge of the graph has a bandwidth."""
+    if any(link.bandwidth is not None for link in (scenario.network, *scenario.network.links)):
+        return True
+    if scenario.topology.kind not in ("file", "graph"):
+        return False
+    graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
+    return any("bandwidth" in conditions for conditions in graph.conditions.values())
 
 
 @check("network", "nodes", "topology")

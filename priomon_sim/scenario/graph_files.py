@@ -2,30 +2,21 @@
 
 from __future__ import annotations
 
-import ast
 import gzip
 import re
 import zlib
 from collections.abc import Mapping
 from io import BytesIO
 from pathlib import Path
-from typing import Any
 from xml.etree.ElementTree import ParseError
 
 import networkx as nx
 
 from priomon_sim.network.topology import Graph, TopologyError
+from priomon_sim.scenario.edge_list import parse_edge_list
 from priomon_sim.scenario.graph_import import import_graph
 
 MAX_FILE_BYTES = 50_000_000
-# The first two cells of a header in an edge list.
-COLUMN_NAMES = {
-    ("source", "target"),
-    ("from", "to"),
-    ("src", "dst"),
-    ("fromnodeid", "tonodeid"),
-    ("node_1", "node_2"),
-}
 GENERATED_ID = re.compile(r"n?\d+")
 
 
@@ -45,7 +36,7 @@ def read_graph_file(path: Path) -> nx.Graph:
         return _apply_labels(_parse_graphml(path, content))
     if name.endswith(".gml"):
         return _apply_labels(_parse_gml(path, content))
-    return _parse_edge_list(path, _decode(path, content))
+    return parse_edge_list(path, _decode(path, content))
 
 
 def _read_bytes(path: Path) -> bytes:
@@ -111,48 +102,4 @@ def _apply_labels(graph: nx.Graph) -> nx.Graph:
         # networkx writes a numbered vertex with its number as the label and a separate id.
         return nx.relabel_nodes(graph, labels)
     graph.graph["display_names"] = labels
-    return graph
-
-
-def _parse_edge_list(path: Path, text: str) -> nx.Graph:
-    """Parse an edge list, with two node names per line.
-
-    The names can be followed by a dict of attributes, a weight, or further columns that a header
-    line names.
-    """
-    is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
-    graph = nx.DiGraph() if is_directed else nx.Graph()
-    lines = []
-    for number, raw_line in enumerate(text.splitlines(), 1):
-        line = raw_line.partition("#")[0].strip()
-        if line.strip(",; \t") and not line.startswith(("%", "sep=")):
-            lines.append((number, line))
-    # The separator is a character that every line has before its attributes, or else whitespace.
-    heads = [line.partition("{")[0] for _, line in lines]
-    separator = next((mark for mark in ";,\t" if all(mark in head for head in heads)), None)
-    columns = ["weight"]
-    for number, line in lines:
-        plain, brace, rest = line.partition("{")
-        cells = [cell.strip().strip('"') for cell in plain.strip(",; \t").split(separator)]
-        if len(cells) < 2 or not all(cells[:2]):
-            raise TopologyError(f"{path}:{number}: expected the names of two nodes, or a # comment")
-        if not graph and (cells[0].lower(), cells[1].lower()) in COLUMN_NAMES:
-            columns = [cell.lower() for cell in cells[2:]]
-            continue
-        if len(cells) > 2 and columns == ["weight"] and not re.match(r"[-+.]?\d", cells[2]):
-            raise TopologyError(
-                f"{path}:{number}: found {len(cells)} words, expected the names of two nodes and "
-                "at most a weight"
-            )
-        attributes: dict[str, Any] = {
-            name: cell for name, cell in zip(columns, cells[2:], strict=False) if cell
-        }
-        if brace:
-            try:
-                attributes.update(ast.literal_eval(brace + rest))
-            except (ValueError, SyntaxError, TypeError):
-                raise TopologyError(
-                    f"{path}:{number}: expected edge attributes such as {{'latency': '20 ms'}}"
-                ) from None
-        graph.add_edges_from([(cells[0], cells[1], attributes)])
     return graph

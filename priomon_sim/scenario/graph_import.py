@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 QUANTITIES = {"latency": DURATION, "loss": SHARE, "bandwidth": RATE}
 DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
+MAX_LISTED_NAMES = 6
 
 
 def import_graph(
@@ -37,9 +38,10 @@ def import_graph(
         vertices.sort(key=int)
     positions = _read_positions(source, vertices, where)
     if len(source) != nodes:
+        examples = ", ".join(repr(str(vertex)[:40]) for vertex in vertices[:MAX_LISTED_NAMES])
         raise TopologyError(
-            f"{where}: found {len(source)} nodes, expected {nodes}; "
-            "set the scenario's nodes to match"
+            f"{where}: found {len(source)} nodes, expected {nodes}; their names start with "
+            f"{examples or 'nothing'}; if these are right, set the scenario's nodes to match"
         )
     numbers = {vertex: number for number, vertex in enumerate(vertices)}
     edges = [(numbers[a], numbers[b], data) for a, b, data in source.edges(data=True) if a != b]

@@ -272,9 +272,12 @@ class Conditions(Settings):
     def _omit_unused_queue(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
         # A queue without a bandwidth has no effect, so it is left out of dumps and the hash.
         values: dict[str, Any] = handler(self)
-        if self.bandwidth is None:
+        if not self._uses_queue():
             del values["queue"]
         return values
+
+    def _uses_queue(self) -> bool:
+        return self.bandwidth is not None
 
     def model(
         self, locate: Locate, hop: Latency | None = None, names: Sequence[str] = ()
@@ -322,6 +325,10 @@ class Network(Conditions):
 
     Default: none.
     """
+
+    def _uses_queue(self) -> bool:
+        # Links and graph edges that have a bandwidth inherit this queue.
+        return super()._uses_queue() or self.queue != Conditions().queue
 
     def nat_groups(self, names: Sequence[str], seed: int) -> list[int] | None:
         """Return the number of each node's router (0 for none), or None if there are no routers.

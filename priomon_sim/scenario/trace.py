@@ -42,7 +42,8 @@ class ExportColumns(NamedTuple):
     present are summed and multiplied by `scale`, unless the cells have their own unit. With
     `total`, the sum is divided by the sum of the `total` columns. With `rest`, the sum is divided
     by itself plus the `rest` columns. `combine` merges rows with the same time, such as one row per
-    network interface or file system.
+    network interface or file system. If the sum and the `idle` columns add up to 1 instead of 100,
+    the row has fractions, which are converted to percent.
     """
 
     columns: Set[str]
@@ -50,6 +51,7 @@ class ExportColumns(NamedTuple):
     combine: Any = max
     rest: Set[str] = frozenset()
     total: Set[str] = frozenset()
+    idle: Set[str] = frozenset()
 
 
 TIME_COLUMNS = ("time_s", "time", "timestamp", "date", "datetime", "date_time", "unix_time")
@@ -70,10 +72,13 @@ EXPORT_COLUMNS = {
                 "guest",
                 "gnice",
                 "guest_nice",
-            }
+            },
+            idle={"idle", "iowait"},
         ),
         # Grafana's dashboard Node Exporter Full. I/O wait counts as idle time.
-        ExportColumns({"busy_system", "busy_user", "busy_irqs", "busy_other"}),
+        ExportColumns(
+            {"busy_system", "busy_user", "busy_irqs", "busy_other"}, idle={"idle", "busy_iowait"}
+        ),
     ),
     "memory": (
         ExportColumns({"memused"}),
@@ -273,6 +278,7 @@ class _Formula(NamedTuple):
     is_signed: bool = True
     rest: Sequence[_Column] = ()
     total: Sequence[_Column] = ()
+    idle: Sequence[_Column] = ()
 
     def __str__(self) -> str:
         text = _format_sum(self.columns)
@@ -294,6 +300,8 @@ class _Formula(NamedTuple):
             value /= sum(read(self.total)) or math.nan
         elif self.rest:
             value /= value + sum(read(self.rest)) or math.nan
+        elif self.idle and math.isclose(value + sum(read(self.idle)), 1, rel_tol=0.05):
+            value *= 100
         return self.scale * value
 
 
@@ -426,7 +434,8 @@ def _find_formula(table: CsvTable, metric: str, columns: Columns | None) -> _For
             return _Formula(present, export.scale, is_signed=False, rest=rest, total=total)
         if not export.rest and not export.total:
             has_unit = export.scale != 1 and any(table.has_unit(index) for index, _ in present)
-            return _Formula(present, 1.0 if has_unit else export.scale, is_signed=False)
+            idle = _select_columns(keys, export.idle) if "idle" in keys else []
+            return _Formula(present, 1.0 if has_unit else export.scale, is_signed=False, idle=idle)
     return None
 
 

@@ -22,6 +22,7 @@ from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import Values, to_plain_value
+from priomon_sim.scenario.workload import Trace
 from priomon_sim.scenario.yaml_source import Location, Source
 from priomon_sim.sweeps.conditions import compile_condition
 from priomon_sim.sweeps.goals import available_measures, parse_goals
@@ -110,6 +111,17 @@ class Plan:
     def count_runs(self) -> int:
         """Return the total number of runs."""
         return sum(1 for _ in self.runs())
+
+    def notes(self) -> list[str]:
+        """Return warnings about settings that change along with the varied ones."""
+        workload = self.scenario.workload
+        follows_period = isinstance(workload, Trace) and workload.every is None
+        if follows_period and "gossip.period" in self.paths and "workload.every" not in self.paths:
+            return [
+                "The recording plays one row per gossip period, so a shorter period also has "
+                "values that change faster. To keep the workload the same, set workload.every."
+            ]
+        return []
 
     def units(self) -> dict[str, str]:
         """Return the unit in which tables show each varied setting: "s", "B/s", "B" or ""."""

@@ -70,6 +70,14 @@ def test_third_party_export_is_converted_correctly_and_the_columns_used_are_repo
 
 
 @pytest.mark.parametrize(
+    ("row", "percent"), [("0.06,0.20,0.01,0.73", 26), ("0.06,0.20,0.01,99.73", 0.26)]
+)
+def test_cpu_modes_that_add_up_to_one_are_fractions(tmp_path, row, percent):
+    trace = read(tmp_path, "cpu", grafana("Busy System,Busy User,Busy Iowait,Idle", row))
+    assert trace.series[0].ravel().tolist() == pytest.approx([percent] * 3)
+
+
+@pytest.mark.parametrize(
     ("metric", "text", "cause"),
     [
         ("memory", grafana("Used", "1.04 GiB"), "not a percentage"),

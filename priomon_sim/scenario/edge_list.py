@@ -1,0 +1,177 @@
+"""Parses edge lists: CSV files, and lines of words as networkx and SNAP write them.
+
+Each line has the names of two nodes. They can be followed by a weight, by a dict of attributes, or
+by further columns that a header names. A header can also put the two names into any columns.
+"""
+
+from __future__ import annotations
+
+import ast
+import csv
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import networkx as nx
+
+from priomon_sim.network.topology import TopologyError
+
+# The names of the two node columns in a header, without case and punctuation.
+COLUMN_NAMES = (
+    ("source", "target"),
+    ("source", "destination"),
+    ("from", "to"),
+    ("src", "dst"),
+    ("src", "dest"),
+    ("fromnodeid", "tonodeid"),
+    ("node1", "node2"),
+    ("nodea", "nodeb"),
+    ("id1", "id2"),
+    ("u", "v"),
+)
+WORDS = " "  # stands for any whitespace, as a delimiter
+WORD = re.compile(r'"[^"]*"|\(.*?\)(?!\S)|\S+')  # networkx writes a vertex such as (0, 1) unquoted
+NUMBER = re.compile(r"[-+.]?\d")
+ATTRIBUTES = re.compile(r'((?:[^"{]|"[^"]*")*)(\{.*)')  # a brace outside of quotes
+CSV_COMMENT = re.compile(r'\s+#(?:\s[^"]*)?$')  # the space after it tells it from "Room #1"
+MAX_TITLE_LINES = 5
+
+
+class Line(NamedTuple):
+    """A line of the file. `attributes` is the dict at its end as text, or "" if it has none."""
+
+    number: int
+    text: str
+    attributes: str
+
+
+def parse_edge_list(path: Path, text: str) -> nx.Graph:
+    """Parse the `text` of an edge list. Raises `TopologyError`."""
+    is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
+    graph = nx.DiGraph() if is_directed else nx.Graph()
+    lines = _drop_title(_read_lines(text))
+    try:
+        rows = _split_lines(lines)
+    except csv.Error as error:
+        raise TopologyError(f"{path}: not an edge list: {error}") from None
+
+    ends = _find_header(rows)
+    header = rows[0] if ends else None
+    source, target = ends or (0, 1)
+    columns = [name.lower() for name in header or ("", "", "weight")]
+    for line, cells in zip(lines, rows, strict=True):
+        if cells == header:
+            continue
+        where = f"{path}:{line.number}"
+        if len(cells) <= max(source, target) or not cells[source] or not cells[target]:
+            raise TopologyError(f"{where}: expected the names of two nodes, or a # comment")
+        if header is None and any(cells[2:]) and not NUMBER.match(cells[2]):
+            raise TopologyError(
+                f"{where}: found {len(cells)} words, expected the names of two nodes and at most "
+                "a weight; name other columns in a header such as source,target,latency"
+            )
+        attributes: dict[str, Any] = {
+            name: cell
+            for column, (name, cell) in enumerate(zip(columns, cells, strict=False))
+            if name and cell and column not in (source, target)
+        }
+        if line.attributes:
+            try:
+                attributes.update(ast.literal_eval(line.attributes))
+            except (ValueError, SyntaxError, TypeError):
+                raise TopologyError(
+                    f"{where}: expected edge attributes such as {{'latency': '20 ms'}}"
+                ) from None
+        graph.add_edges_from([(cells[source], cells[target], attributes)])
+    return graph
+
+
+def _read_lines(text: str) -> list[Line]:
+    """Return the lines that are neither empty nor comments."""
+    lines = []
+    for number, line in enumerate(text.splitlines(), 1):
+        content = line.lstrip(',; \t"')
+        if content and not line.lstrip().startswith(("#", "%", "sep=")):
+            line = CSV_COMMENT.sub("", line)
+            match = ATTRIBUTES.fullmatch(line) if "{" in line else None
+            lines.append(Line(number, *match.groups()) if match else Line(number, line, ""))
+    return lines
+
+
+def _drop_title(lines: list[Line]) -> list[Line]:
+    """Remove the lines of one cell that a spreadsheet has above its header."""
+    for delimiter in "\t;,":
+        for count, line in enumerate(lines[: MAX_TITLE_LINES + 1]):
+            cells = [cell for cell in line.text.split(delimiter) if cell]
+            if len(cells) > 1:
+                if _find_node_columns(cells):
+                    return lines[count:]
+                break
+    return lines
+
+
+def _split_lines(lines: Sequence[Line]) -> list[list[str]]:
+    """Split each line into cells, at the delimiter that most lines have."""
+    texts = [line.text for line in lines]
+    delimiter = _find_delimiter(texts)
+    if delimiter == WORDS:
+        return [_split_words(text) for text in texts]
+    if delimiter == "\t" and any(re.match(r"\t*[^\t]+\t\t+\S", text) for text in texts):
+        texts = [re.sub(r"\t+", "\t", text.strip()) for text in texts]  # aligned columns
+    # One reader per line keeps a stray quote from swallowing the following lines.
+    readers = (csv.reader([text], delimiter=delimiter, skipinitialspace=True) for text in texts)
+    return [[cell.strip() for cell in next(reader, [])] for reader in readers]
+
+
+def _find_delimiter(texts: Sequence[str]) -> str:
+    unquoted = [re.sub(r'"[^"]*"', "name", text).strip() for text in texts]
+
+    def is_common(pattern: str) -> bool:
+        return 2 * sum(bool(re.search(pattern, text)) for text in unquoted) > len(texts)
+
+    if is_common(r"^[^\t]*[^\t,;]\t"):
+        return "\t"
+    if all(_is_pair_of_words(_split_words(text)) for text in unquoted):
+        return WORDS
+    return next((mark for mark in ";," if is_common(mark)), WORDS)
+
+
+def _split_words(text: str) -> list[str]:
+    """Split a line at whitespace. A # after the two names starts a comment."""
+    words = WORD.findall(text)
+    for index, word in enumerate(words):
+        if index and "#" in word and not word.startswith('"'):
+            words[index:] = filter(None, [word.partition("#")[0]])
+            break
+    return [word.strip('"') for word in words]
+
+
+def _is_pair_of_words(words: Sequence[str]) -> bool:
+    """Return whether any commas are part of two names, as in `0,0 0,1` but not in `a, b`."""
+    if len(words) < 2 or not all(map(NUMBER.match, words[2:])):
+        return False
+    a, b = words[:2]
+    return all(a.count(mark) == b.count(mark) and not a.endswith(mark) for mark in ",;")
+
+
+def _find_node_columns(cells: Sequence[str]) -> tuple[int, int] | None:
+    """Return the columns of the two nodes, if the cells could be a header."""
+    keys = [re.sub(r"[^a-z0-9]", "", cell.lower()) for cell in cells]
+    for source, target in COLUMN_NAMES:
+        if source in keys and target in keys:
+            return keys.index(source), keys.index(target)
+    return None
+
+
+def _find_header(rows: Sequence[Sequence[str]]) -> tuple[int, int] | None:
+    """Return the columns of the two nodes if the first row is a header, and otherwise None.
+
+    A row such as `node1,node2` is an edge if its names occur in other edges too.
+    """
+    ends = _find_node_columns(rows[0]) if len(rows) > 1 else None
+    if ends is None:
+        return None
+    names = {rows[0][column] for column in ends}
+    is_edge = any(row != rows[0] and not names.isdisjoint(row[:2]) for row in rows)
+    return None if is_edge and names != {"source", "target"} else ends

@@ -1,0 +1,53 @@
+"""Edge lists as common programs write them."""
+
+from pathlib import Path
+
+import networkx as nx
+import pytest
+
+from priomon_sim.network.topology import TopologyError
+from priomon_sim.scenario.edge_list import parse_edge_list
+from priomon_sim.scenario.graph_files import read_graph
+
+PATH = ["a|b", "b|c"]
+CASES = {
+    "pandas": (",source,target\n0,a,b\n1,b,c\n", PATH),
+    "pandas with tabs": ("\tsource\ttarget\n0\ta\tb\n1\tb\tc\n", PATH),
+    "other order": ("Id;Target;Source\n7;b;a\n8;c;b\n", PATH),
+    "title": ("Our network,\n,\nFrom,To\na,b\nb,c\n", PATH),
+    "header node1": ("node1,node2\na,b\nb,c\n", PATH),
+    "header u v": ("u v\na b\nb c\n", PATH),
+    "edge node1": ("node1,node2\nnode2,node3\n", ["node1|node2", "node2|node3"]),
+    "spaces after commas": ("a, b\nb, c  # last\n", PATH),
+    "weights": ("a b 0.5\nb c 2 #slow\n", PATH),
+    "decimal commas": ("a;b;0,5\nb;c;1,5\n", PATH),
+    "aligned": ("a\tb\nb\t\tc\n", PATH),
+    "quoted": ('a,"Portland, ME"\na,"Portland, OR"\n', ["a|Portland, ME", "a|Portland, OR"]),
+    "spaces in names": ("New York,a\nLos Angeles,a\n", ["New York|a", "Los Angeles|a"]),
+    "number signs": ("a,Room #1\na,Room #2\n", ["a|Room #1", "a|Room #2"]),
+    "coordinates": ("0,0 0,1\n0,1 1,1\n", ["0,0|0,1", "0,1|1,1"]),
+    "tuples": ("(0, 0) (0, 1) {}\n(0, 1) (1, 1) {}\n", ["(0, 0)|(0, 1)", "(0, 1)|(1, 1)"]),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_edges_are_read(case):
+    text, edges = CASES[case]
+    expected = nx.Graph([edge.split("|") for edge in edges])
+    assert nx.utils.edges_equal(parse_edge_list(Path("edges"), text).edges, expected.edges)
+
+
+def test_header_names_the_attributes_but_not_the_row_number():
+    graph = parse_edge_list(Path("edges"), ",latency,source,target\n0,20 ms,a,b\n1,,b,c\n")
+    assert [*graph.edges(data=True)] == [("a", "b", {"latency": "20 ms"}), ("b", "c", {})]
+
+
+def test_line_with_one_name_is_refused():
+    with pytest.raises(TopologyError, match="edges:3: expected the names of two nodes"):
+        parse_edge_list(Path("edges"), "a,b\nb,c\nc\n")
+
+
+def test_wrong_number_of_nodes_shows_the_names_that_were_read(tmp_path):
+    (tmp_path / "edges.csv").write_text("left,right\na,b\n")
+    with pytest.raises(TopologyError, match=r"found 4 nodes, expected 2; .*'left', 'right', 'a'"):
+        read_graph(tmp_path / "edges.csv", 2)
