@@ -39,11 +39,11 @@ class Cluster:
             for agent in agents:
                 self.stores[agent].merge(entry, self.now)
 
-    def ping(self, event, rid="", agent=0, machine="db", after=0):
+    def ping(self, event, rid="", agent=0, machine="db", after=0, seconds=None):
         self.wait(after)
         self.count += 1
         run_id = client_run_id(rid) if rid else f"{ANONYMOUS}{self.count}"
-        run = Run(run_id, event, None, machine, f"n{agent}")
+        run = Run(run_id, event, seconds, machine, f"n{agent}")
         self.logs[agent].record(JOB.id, run, GRACE, MAX_RUNS, self.now)
 
     def ping_old_agent(self, event, after=0):
@@ -120,10 +120,10 @@ def test_retried_start_is_one_run(cluster, rid):
 
 
 def test_start_that_a_frozen_agent_handles_after_the_end_opens_no_run(cluster):
-    cluster.ping("ok", "1", agent=1)
+    cluster.ping("ok", "1", agent=1, seconds=2.5)
     cluster.ping("start", "1", agent=0, after=60)
     cluster.sync()
-    assert [outcome for outcome, _ in cluster.runs()] == ["ok"]
+    assert cluster.runs() == [("ok", 2.5)]
 
 
 def test_start_right_after_an_end_is_a_new_run(cluster):
