@@ -14,7 +14,7 @@ easier to reach. Of two voters, both must fail. A single voter decides alone, bu
 failed probe.
 
 Each node computes the verdict by itself. No consensus is needed, because a vote has only one
-writer, and notifier.py makes sure that only one node reports the result.
+writer, and the delivery receipts of an alert keep several nodes from reporting the same result.
 """
 
 from __future__ import annotations

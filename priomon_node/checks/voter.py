@@ -18,7 +18,7 @@ from priomon_node.probes.result import Cause, ProbeResult
 MEDIAN_PROBES = 9  # the response time is the median of this many probes, which ignores outliers
 REMEMBERED_PROBES = 30
 # A response time that differs from the median by both this factor and this time is an outlier.
-OUTLIER_FACTOR = 2.0
+OUTLIER_FACTOR = 2.5  # ordinary noise rarely reaches this, so a steady check causes no gossip
 OUTLIER_SECONDS = 0.1
 # A target fails intermittently if this many of the last `FLAKY_WINDOW_PROBES` probes have failed.
 FLAKY_FAILURES = 3
