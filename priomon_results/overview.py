@@ -28,6 +28,7 @@ from priomon_results.measure.catalog import (
     describe_warmup,
     spreads_metrics,
 )
+from priomon_results.measure.delivery import comparable_priorities
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import BASELINE_DESCRIPTION, Saving, find_saving, variants_of
 from priomon_results.schema import Run
@@ -72,6 +73,8 @@ def sentences(run: Run) -> list[str]:
         )
     if summary[BYTES_KEY] is not None:
         result.append(_traffic_sentence(run))
+    if detection := summary.get("detection"):
+        result.append(_false_deaths_sentence(detection))
     result += _bottleneck_sentences(summary)
     timers = summary.get("timers") or {}
     if skipped := timers.get("skipped_snapshots"):
@@ -95,7 +98,7 @@ def overview_rows(run: Run) -> list[OverviewRow]:
         return [*_traffic_rows(summary), *_message_rows(summary), *_custom_rows(summary)]
     return [
         *_speed_rows(summary),
-        *_priority_rows(summary),
+        *_priority_rows(run),
         *_traffic_rows(summary),
         *_saving_rows(summary, find_saving(run.strategy, variants_of(run))),
         *_accuracy_rows(summary),
@@ -200,6 +203,15 @@ def _traffic_sentence(run: Run) -> str:
     return f"{text}."
 
 
+def _false_deaths_sentence(detection: Mapping[str, Any]) -> str:
+    if not any(detection["false_deaths"].values()):
+        return "No running, reachable node was declared dead."
+    nodes = detection.get("accused", {}).get("death")  # older releases did not count the nodes
+    if nodes == 1:
+        return "1 running, reachable node was declared dead."
+    return f"{f'{nodes:,} running' if nodes else 'Running'}, reachable nodes were declared dead."
+
+
 def _bottleneck_sentences(summary: Summary) -> list[str]:
     link = summary.get("bottleneck")
     if not link or not link["saturated"]:
@@ -271,17 +283,15 @@ def _speed_rows(summary: Summary) -> list[OverviewRow]:
     return result
 
 
-def _priority_rows(summary: Summary) -> list[OverviewRow]:
+def _priority_rows(run: Run) -> list[OverviewRow]:
     result = []
-    for name, latencies in (summary.get("delivery") or {}).get("by_priority", {}).items():
-        if latencies["count"]:
-            meaning = (
-                f"median time for a {name}-priority update to reach a node; p99: "
-                f"{_format_latency(latencies, 'p99')}"
-            )
-            result.append(
-                OverviewRow(f"Latency, {name}", _format_latency(latencies, "p50"), meaning)
-            )
+    for name in comparable_priorities([run]):
+        latencies = run.summary["delivery"]["by_priority"][name]
+        meaning = (
+            f"median time for a {name}-priority update to reach a node; p99: "
+            f"{_format_latency(latencies, 'p99')}"
+        )
+        result.append(OverviewRow(f"Latency, {name}", _format_latency(latencies, "p50"), meaning))
     return result
 
 

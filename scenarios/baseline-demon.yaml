@@ -28,3 +28,6 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+
+measure:
+  spread_origins: 128     # follow the updates of enough nodes to see some rare, critical ones

@@ -8,6 +8,11 @@ duration: 60 s
 # Publish a sample only if it differs from the last published value by more than the error bound (cpu: 5 points).
 filter: bounded
 
+# An update that crosses an alarm threshold is critical. The recorded machine uses at most 11% of its
+# memory, and only briefly more than 5%, so about two of the nodes cross this threshold per second.
+metrics:
+  memory: {alarm: 5}
+
 # The agents' defaults: updates travel up and down a tree once per period, and SWIM detects failures.
 gossip:
   strategy: tree          # scuttlebutt would compare versions with random peers instead
@@ -31,3 +36,6 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+
+measure:
+  spread_origins: 128     # follow the updates of enough nodes to see some rare, critical ones

@@ -8,6 +8,7 @@ kinds into a latency distribution.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -16,11 +17,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric, Priority
-from priomon_results.measure.dissemination import Arrivals
+from priomon_results.measure.dissemination import Arrivals, Integers, priorities_of_updates
 from priomon_results.measure.latency import Latencies, LatenciesByPriority
 from priomon_results.measure.staleness import Publications, Versions
+from priomon_results.schema import Run
 
-Integers = NDArray[np.int64]
+MIN_UPDATES_PER_PRIORITY = 10  # with fewer, the overview and the plot leave the priority out
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,14 +47,11 @@ class Batch:
 
 
 class DeliveryTracker:
-    """Records how long each update from the nodes in `origins` takes to reach each other node.
-
-    An update has the priority of its most urgent changed metric.
-    """
+    """Records how long each update from the nodes in `origins` takes to reach each other node."""
 
     def __init__(self, origins: Sequence[int], nodes: int, metrics: Sequence[Metric]) -> None:
         self._origins: Integers = np.array(origins, np.int64)
-        self._priorities = np.array([metric.priority for metric in metrics], np.int64)
+        self._metrics = metrics
         # [nodes, origins]: the newest version that needs no delivery, because the node has it or
         # was down when it was published.
         self._accounted_for: Integers = np.zeros((nodes, len(origins)), np.int64)
@@ -157,10 +156,19 @@ class DeliveryTracker:
         versions = np.repeat(after - counts.cumsum(), counts) + np.arange(1, counts.sum() + 1)
         origins = np.repeat(origins, counts)
         published = self._publications.times[origins, versions]
-        priority = np.full(len(versions), Priority.LOW, np.int64)
-        for index, metric_priority in enumerate(self._priorities.tolist()):
-            if metric_priority < Priority.LOW:
-                changed = self._publications.last_change[origins, versions, index] == versions
-                priority[changed & (priority > metric_priority)] = metric_priority
+        priority = priorities_of_updates(self._publications, self._metrics, origins, versions)
         seconds = np.maximum(np.repeat(times, counts) - published, 0) / 1e9
         return Batch(published, priority, seconds, complete)
+
+
+def comparable_priorities(runs: Sequence[Run]) -> list[str]:
+    """Return the priorities whose latency rests on enough updates, in all of the runs together.
+
+    The deliveries of one update share their delays near its origin, so a thousand deliveries of one
+    update still count as one observation.
+    """
+    updates: dict[str, float] = defaultdict(float)
+    for run in runs:
+        for name, latencies in (run.summary.get("delivery") or {}).get("by_priority", {}).items():
+            updates[name] += latencies["count"] / max(run.nodes - 1, 1)
+    return [name for name, count in updates.items() if count >= MIN_UPDATES_PER_PRIORITY]

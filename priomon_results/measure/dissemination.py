@@ -25,6 +25,7 @@ from priomon_results.stats.quantiles import (
 
 SHARES = (0.5, 0.99, 1.0)
 
+Integers = NDArray[np.int64]
 Arrivals = NDArray[np.int64]
 """Rows of (time in ns, observer, origin, old version, new version), in time order."""
 
@@ -299,30 +300,46 @@ def _nodes_needed(others: int | NDArray[np.int64]) -> NDArray[np.int64]:
 
 
 def priorities_of(metrics: Sequence[Metric]) -> list[Priority]:
-    """Return the distinct priorities of some metrics, most urgent first."""
-    return sorted({metric.priority for metric in metrics})
+    """Return the priorities that updates of some metrics can have, most urgent first."""
+    priorities = {metric.priority for metric in metrics}
+    if any(metric.alarm is not None for metric in metrics):
+        priorities.add(Priority.CRITICAL)
+    return sorted(priorities)
+
+
+def priorities_of_updates(
+    publications: Publications, metrics: Sequence[Metric], origins: Integers, versions: Integers
+) -> Integers:
+    """Return the priority of each update, given its origin and version.
+
+    An update has the priority of its most urgent changed metric, or is critical if it crosses an
+    alarm threshold.
+    """
+    priorities = np.full(len(versions), Priority.LOW, np.int64)
+    for index, metric in enumerate(metrics):
+        if metric.priority < Priority.LOW:
+            changed = publications.last_change[origins, versions, index] == versions
+            priorities[changed & (priorities > metric.priority)] = metric.priority
+    priorities[_crosses_alarm(publications, metrics, origins, versions)] = Priority.CRITICAL
+    return priorities
 
 
 def dissemination_by_priority(
     tracked: Iterable[TrackedUpdate], publications: Publications, metrics: Sequence[Metric]
 ) -> dict[str, dict[str, float | None]]:
-    """Return the median dissemination times, in seconds, for each priority.
-
-    An update has the priority of its most urgent changed metric.
-    """
-    times: dict[Priority, list[list[float]]] = {priority: [] for priority in priorities_of(metrics)}
-    for update in tracked:
-        changed = publications.last_change[update.origin, update.version] == update.version
-        priority = min(
-            (
-                metric.priority
-                for metric, is_changed in zip(metrics, changed, strict=True)
-                if is_changed
-            ),
-            default=None,
-        )
-        if priority is not None:
-            times[priority].append(update.reached)
+    """Return the median dissemination times, in seconds, for each priority."""
+    updates = list(tracked)
+    origins = np.array([update.origin for update in updates], np.int64)
+    versions = np.array([update.version for update in updates], np.int64)
+    priorities = priorities_of_updates(publications, metrics, origins, versions).tolist()
+    times = {
+        wanted: [
+            update.reached
+            for update, priority in zip(updates, priorities, strict=True)
+            if priority == wanted
+        ]
+        for wanted in priorities_of(metrics)
+    }
     return {
         priority.name.lower(): {
             f"t{share * 100:g}": finite_or_none(
@@ -368,10 +385,25 @@ def alarm_crossings(publications: Publications, metrics: Sequence[Metric]) -> ND
 
     The result is a boolean matrix with a row per publishing node and a column per version.
     """
-    crossed = np.zeros(publications.levels.shape[:2], np.bool_)
+    origins, versions = np.indices(publications.levels.shape[:2])
+    return _crosses_alarm(publications, metrics, origins, versions)
+
+
+def _crosses_alarm(
+    publications: Publications, metrics: Sequence[Metric], origins: Integers, versions: Integers
+) -> NDArray[np.bool_]:
+    """Return whether each update crossed an alarm threshold, given its origin and version."""
+    crossed = np.zeros(versions.shape, np.bool_)
     for index, metric in enumerate(metrics):
-        levels = publications.levels[:, :, index]
-        above = levels >= metric.alarm_level
-        measured = (publications.last_change[:, :, index] > 0) & (levels < ABSENT)
-        crossed[:, 2:] |= (above[:, 2:] != above[:, 1:-1]) & measured[:, 2:] & measured[:, 1:-1]
+        if metric.alarm is None:
+            continue
+        levels, last_change = (
+            publications.levels[:, :, index],
+            publications.last_change[:, :, index],
+        )
+        old, new = levels[origins, versions - 1], levels[origins, versions]
+        was_measured = (versions > 1) & (last_change[origins, versions - 1] > 0) & (old < ABSENT)
+        is_measured = (last_change[origins, versions] > 0) & (new < ABSENT)
+        differs = (old >= metric.alarm_level) != (new >= metric.alarm_level)
+        crossed |= differs & was_measured & is_measured
     return crossed

@@ -9,6 +9,7 @@ import numpy as np
 
 from priomon_core.metrics import Priority
 from priomon_results.formatting import format_percent, format_seconds
+from priomon_results.measure.delivery import comparable_priorities
 from priomon_results.measure.latency import delivery_curve, series_name
 from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, format_percent_tick
 from priomon_results.plots.groups import Curve, Groups, draw_bands, make_chart
@@ -41,9 +42,9 @@ def plot_priorities(runs: Sequence[RunRows]) -> Chart:
     """Plot one delivery curve per priority, for runs that differ only in their seed."""
     title = "Latency by priority: the share of updates that have reached a node"
     curves = {}
-    for priority in Priority:
-        if priority_curves := _curves(runs, [priority]):
-            curves[priority.name.lower()] = priority_curves
+    for name in comparable_priorities([run.run for run in runs]):
+        if priority_curves := _curves(runs, [Priority[name.upper()]]):
+            curves[name] = priority_curves
     if not curves:
         return make_chart(title, {"": runs}, reason=NO_DATA)
     return make_chart(title, {"": runs}, [_panel(curves, runs)])
@@ -55,9 +56,8 @@ def has_deliveries(runs: Iterable[RunRows]) -> bool:
 
 
 def has_several_priorities(run: RunRows) -> bool:
-    """Return whether a run delivered updates of more than one priority."""
-    by_priority = run.run.summary.get("delivery", {}).get("by_priority", {})
-    return sum(1 for latencies in by_priority.values() if latencies["count"]) > 1
+    """Return whether a run delivered enough updates of more than one priority."""
+    return len(comparable_priorities([run.run])) > 1
 
 
 def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority]) -> list[Curve]:

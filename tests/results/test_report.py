@@ -279,3 +279,29 @@ def test_a_report_that_cannot_be_written_leaves_nothing(make_run: MakeRun, tmp_p
                 store, [run], tmp_path / "missing" / "report.html", pictures=[], command=COMMAND
             )
     assert not list(tmp_path.glob(".*"))
+
+
+@pytest.mark.parametrize(
+    ("detection", "sentence"),
+    [
+        ({"false_deaths": {"healthy": 0}}, "No running, reachable node was declared dead."),
+        ({"accused": {"death": 1}}, "1 running, reachable node was declared dead."),
+        ({"accused": {"death": 50}}, "50 running, reachable nodes were declared dead."),
+        ({}, "Running, reachable nodes were declared dead."),
+    ],
+)
+def test_summary_always_mentions_false_deaths(make_run: MakeRun, detection, sentence) -> None:
+    run = make_run().run
+    summary = {**run.summary, "detection": DETECTION | detection}
+    assert sentence in sentences(replace(run, summary=summary))
+
+
+def test_overview_leaves_out_a_priority_with_too_few_updates(make_run: MakeRun) -> None:
+    run = make_run().run
+    by_priority = {
+        name: {"count": updates * (run.nodes - 1), "p50": 0.5, "p99": 1.0}
+        for name, updates in (("critical", 10), ("low", 9))
+    }
+    summary = {**run.summary, "delivery": {"count": 0, "by_priority": by_priority}}
+    names = [row.name for row in overview_rows(replace(run, summary=summary))]
+    assert "Latency, critical" in names and "Latency, low" not in names

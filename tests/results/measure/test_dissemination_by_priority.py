@@ -11,6 +11,7 @@ from priomon_results.measure.dissemination import (
     alarm_delays,
     dissemination_by_priority,
     priorities_of,
+    priorities_of_updates,
 )
 from priomon_results.measure.staleness import Publications, measure_staleness
 
@@ -100,3 +101,14 @@ def test_lag_by_priority_counts_only_updates_of_that_priority() -> None:
     measured = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
     assert measured.lag_by_priority[Priority.LOW].maximum == 0
     assert measured.lag_by_priority[Priority.CRITICAL].maximum == measured.lag.maximum == 7
+
+
+def test_update_that_crosses_an_alarm_threshold_is_critical():
+    metrics = [Metric("disk", "%", 1.0, Priority.LOW, alarm=90.0)]
+    threshold = metrics[0].alarm_level
+    levels = np.array([[[0], [threshold], [threshold + 1], [threshold - 1], [threshold - 2]]])
+    versions = np.arange(5)
+    table = Publications(np.array([4]), versions[None], versions[None, :, None], levels)
+    found = priorities_of_updates(table, metrics, np.zeros(4, np.int64), versions[1:])
+    assert found.tolist() == [Priority.LOW, Priority.LOW, Priority.CRITICAL, Priority.LOW]
+    assert priorities_of(metrics) == [Priority.CRITICAL, Priority.LOW]
