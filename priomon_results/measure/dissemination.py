@@ -385,7 +385,8 @@ def alarm_crossings(publications: Publications, metrics: Sequence[Metric]) -> ND
 
     The result is a boolean matrix with a row per publishing node and a column per version.
     """
-    origins, versions = np.indices(publications.levels.shape[:2])
+    nodes, depth = publications.levels.shape[:2]
+    origins, versions = np.mgrid[:nodes, :depth]
     return _crosses_alarm(publications, metrics, origins, versions)
 
 

@@ -222,10 +222,10 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
         "prototype_bytes_per_node_per_second": 90_000.0,
         "prototype_in_our_codec_bytes_per_node_per_second": 3_000.0,
         "delivery": {
-            **{"deadline": 5.0, "count": 100, "rate": 0.9, "p50": 1.0, "p99": 7.0, "longest": 7.0},
+            **{"deadline": 5.0, "count": 4000, "rate": 0.9, "p50": 1.0, "p99": 7.0, "longest": 7.0},
             "by_priority": {
-                "high": {"count": 90, "rate": 1.0, "p50": 1.0, "p99": 1.0, "longest": 1.0},
-                "low": {"count": 10, "rate": 0.0, "p50": 7.0, "p99": 7.0, "longest": 7.0},
+                "high": {"count": 3600, "rate": 1.0, "p50": 1.0, "p99": 1.0, "longest": 1.0},
+                "low": {"count": 400, "rate": 0.0, "p50": 7.0, "p99": 7.0, "longest": 7.0},
             },
         },
         "busiest_node_bytes_per_second": 3 * bytes_per_second,
