@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable
+from functools import lru_cache
 from hashlib import blake2b
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar, cast
 
 MAX_KEY_BYTES = 255
 # The limit for key and text together, so that an entry fits in a datagram of the default size.
@@ -12,6 +14,8 @@ MAX_COUNTER = (1 << 35) - 1
 MAX_LIFE_SECONDS = 366 * 24 * 3600
 FOREVER = 1 << 40  # the life of a permanent entry
 MAX_AGE_SECONDS = (1 << 32) - 1
+
+Value = TypeVar("Value", bound=Hashable)
 
 
 class Entry(NamedTuple):
@@ -47,6 +51,16 @@ class Entry(NamedTuple):
         if self.life != FOREVER:
             life = min(self.life - seconds, MAX_LIFE_SECONDS)
         return self._replace(life=life, age=max(0, self.age + seconds))
+
+
+def deduplicate(value: Value) -> Value:
+    """Return an equal object that was seen recently, or else `value`, so that copies are freed."""
+    return cast(Value, _first_seen(value))
+
+
+@lru_cache(maxsize=4096, typed=True)
+def _first_seen(value: Hashable) -> Hashable:
+    return value
 
 
 def validation_error(entry: Entry) -> str | None:

@@ -12,7 +12,8 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 from priomon_core.identity import truncate_utf8
-from priomon_core.shared.status import StatusItem, StatusStore, deduplicate
+from priomon_core.shared.entry import deduplicate
+from priomon_core.shared.status import StatusItem, StatusStore
 
 TOPIC = "fs"
 ERROR_BOUND = 0.5  # percentage points

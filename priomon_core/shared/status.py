@@ -12,15 +12,14 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Callable, Collection, Hashable, Mapping, Set
-from functools import lru_cache
+from collections.abc import Callable, Collection, Mapping, Set
 from types import MappingProxyType
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import escape_terminal
 from priomon_core.identity import truncate_utf8
-from priomon_core.shared.entry import FOREVER, Entry, validation_error
+from priomon_core.shared.entry import FOREVER, Entry, deduplicate, validation_error
 from priomon_core.shared.store import Change, Store, Writer
 
 MAX_ITEMS = 100  # per machine
@@ -41,7 +40,6 @@ DECODE_ERRORS = (ValueError, TypeError, LookupError, AttributeError, OverflowErr
 """The exceptions that decoding a malformed JSON text from another machine can raise."""
 
 Parsed = TypeVar("Parsed")
-Value = TypeVar("Value", bound=Hashable)
 
 
 class StatusItem(NamedTuple):
@@ -52,16 +50,6 @@ class StatusItem(NamedTuple):
 
     text: str
     importance: float = 0.0
-
-
-def deduplicate(value: Value) -> Value:
-    """Return an equal object that was seen recently, or else `value`, so that copies are freed."""
-    return cast(Value, _first_seen(value))
-
-
-@lru_cache(maxsize=4096, typed=True)
-def _first_seen(value: Hashable) -> Hashable:
-    return value
 
 
 def machine_of(key: str) -> str:

@@ -33,6 +33,7 @@ from priomon_core.shared.entry import (
     MAX_COUNTER,
     MAX_LIFE_SECONDS,
     Entry,
+    deduplicate,
     validation_error,
 )
 from priomon_core.shared.ranges import RangeIndex
@@ -411,7 +412,7 @@ class Store:
         else:
             self.pinned += 1
         record = self._records[entry.key] = _Record(
-            entry, expires, now - entry.age * SECOND, entry.fingerprint
+            entry, expires, deduplicate(now - entry.age * SECOND), entry.fingerprint
         )
         insort(self._sorted_keys, entry.key)
         self.index.add(record.fingerprint, entry.key)
