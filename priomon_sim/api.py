@@ -35,7 +35,7 @@ from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_custom_measures
 from priomon_results.plots.groups import group_by_scenario
 from priomon_results.plots.render import render_svg, save_chart, save_chart_as
-from priomon_results.plots.run import available_plots
+from priomon_results.plots.run import PLOTS, available_plots
 from priomon_results.recording import render_player, write_player
 from priomon_results.report import sentences
 from priomon_results.schema import TABLES, VIEWS, RunRows
@@ -156,7 +156,8 @@ class Run:
         The runs in `others` are included for comparison. Raises `SettingError` for an unknown name.
         """
         runs = [self._rows, *(run._rows for run in others)]
-        plots = {plot.name: plot for plot in available_plots(runs)}
+        have_replicas = all(run.run.summary.get("published") for run in runs)
+        plots = {plot.name: plot for plot in (PLOTS if have_replicas else available_plots(runs))}
         custom = self.summary.get("custom_measures", {})
         if name in custom:
             return Figure(plot_custom_measures(group_by_scenario(runs), only=name))

@@ -51,6 +51,11 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
     is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
     graph = nx.DiGraph() if is_directed else nx.Graph()
     lines = _drop_title(_read_lines(text))
+    for line in lines:
+        if line.text.count('"') % 2:
+            raise TopologyError(
+                f"{path}:{line.number}: a quote is not closed; expected each edge on one line"
+            )
     try:
         rows = _split_lines(lines)
     except csv.Error as error:
@@ -58,6 +63,11 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
 
     ends = _find_header(rows)
     header = rows[0] if ends else None
+    if header is None and rows and _is_incomplete_header(rows):
+        raise TopologyError(
+            f"{path}:{lines[0].number}: expected a header that has both source and target, "
+            "followed by edges"
+        )
     source, target = ends or (0, 1)
     columns = [name.lower() for name in header or ("", "", "weight")]
     for line, cells in zip(lines, rows, strict=True):
@@ -162,6 +172,13 @@ def _find_node_columns(cells: Sequence[str]) -> tuple[int, int] | None:
         if source in keys and target in keys:
             return keys.index(source), keys.index(target)
     return None
+
+
+def _is_incomplete_header(rows: Sequence[Sequence[str]]) -> bool:
+    """Return whether the first row looks like a header, such as `source,latency`."""
+    names = {cell for cell in rows[0] if cell.lower() in ("source", "target")}
+    has_attribute = not {"latency", "loss", "bandwidth", "weight"}.isdisjoint(rows[0])
+    return bool(names) and has_attribute and all(map(names.isdisjoint, rows[1:]))
 
 
 def _find_header(rows: Sequence[Sequence[str]]) -> tuple[int, int] | None:

@@ -42,9 +42,17 @@ def test_header_names_the_attributes_but_not_the_row_number():
     assert [*graph.edges(data=True)] == [("a", "b", {"latency": "20 ms"}), ("b", "c", {})]
 
 
-def test_line_with_one_name_is_refused():
-    with pytest.raises(TopologyError, match="edges:3: expected the names of two nodes"):
-        parse_edge_list(Path("edges"), "a,b\nb,c\nc\n")
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("a,b\nb,c\nc\n", "edges:3: expected the names of two nodes"),
+        ('a,b\nb,"c\nd"\n', "edges:2: a quote is not closed"),
+        ("source,latency\na,5 ms\n", "edges:1: expected a header that has both"),
+    ],
+)
+def test_incomplete_file_is_refused(text, message):
+    with pytest.raises(TopologyError, match=message):
+        parse_edge_list(Path("edges"), text)
 
 
 def test_wrong_number_of_nodes_shows_the_names_that_were_read(tmp_path):
