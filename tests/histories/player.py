@@ -1,6 +1,6 @@
 """Takes real agents through a history, keeps the truth up to date, and asks the judge."""
 
-from tests.histories.conditions import CRON_INTERVAL_SECONDS
+from tests.histories.conditions import CLOCK_ERROR_SECONDS, CRON_INTERVAL_SECONDS
 from tests.histories.harness import simulated_cluster
 from tests.histories.judge import Judge
 from tests.histories.truth import SYNC_SECONDS, Truth
@@ -40,7 +40,7 @@ class Player:
         self._timeline = timeline
         self._origin = None  # the event loop's time at the first step
         self._last_sender = None
-        self._ping_due = self._inspection_due = 0.0
+        self._ping_due = self._inspection_due = self._next_backup = 0.0
 
     @property
     def now(self):
@@ -129,6 +129,9 @@ class Player:
                 record(step)
                 cluster.hosts[name].refresh()
             case "backup", name, outcome:
+                # Only their clocks can tell two machines which of them got the later report.
+                self._wait(self._next_backup - self.now)
+                self._next_backup = self.now + CLOCK_ERROR_SECONDS
                 if cluster.ping(name, "backup", outcome):
                     record(step)
             case "silence" | "add" | "remove", *_:
