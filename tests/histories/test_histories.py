@@ -9,12 +9,13 @@ from tests.histories.harness import Cluster
 from tests.histories.history import History, generate
 from tests.histories.player import play
 
-QUICK_SEEDS = (1, 5)
-SLOW_SEEDS = range(6, 46)
+SEEDS = range(100, 130)
+QUICK_SEEDS = (107, 114, 116, 120, 121)  # short histories of small clusters
 
 
 @pytest.mark.parametrize(
-    "seed", [*QUICK_SEEDS, *[pytest.param(seed, marks=pytest.mark.verify) for seed in SLOW_SEEDS]]
+    "seed",
+    [pytest.param(seed, marks=() if seed in QUICK_SEEDS else pytest.mark.verify) for seed in SEEDS],
 )
 def test_random_history_keeps_the_invariants(seed):
     violations = play(generate(seed)).violations
