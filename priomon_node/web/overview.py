@@ -26,6 +26,7 @@ CheckKey = tuple[str, str | None]  # the name, and the machine for one of its ow
 
 STATE_ORDER = ("down", "warning", "unknown", "up", "paused")
 CHECK_SUBJECTS = ("check", "heartbeat")
+HOUR_SECONDS = 3600
 UPTIME_STEPS = 10_000  # uptime is shown in hundredths of a percent
 
 
@@ -104,9 +105,14 @@ def _sorted(checks: Sequence[CheckView]) -> list[CheckView]:
 def _round_uptime(check: CheckView) -> Json:
     """Round uptimes down to the displayed precision, so that rows do not change every second."""
     uptime = {period: _round_down(value) for period, value in check["uptime"].items()}
-    observed = {period: float(f"{each:.2g}") for period, each in check["observed_seconds"].items()}
+    observed = {period: _round_time(each) for period, each in check["observed_seconds"].items()}
     days = [*map(_round_down, check["days"])]
     return {**check, "uptime": uptime, "observed_seconds": observed, "days": days}
+
+
+def _round_time(seconds: int) -> int:
+    """Round a duration to whole hours once it has reached one."""
+    return seconds if seconds < HOUR_SECONDS else round(seconds / HOUR_SECONDS) * HOUR_SECONDS
 
 
 @lru_cache(maxsize=1024)  # most days have the same uptime, and past days never change
