@@ -94,7 +94,6 @@ class _Record(NamedTuple):
     entry: Entry
     expires: int
     written: int
-    fingerprint: int
 
 
 class Store:
@@ -411,11 +410,9 @@ class Store:
             heappush(self._evictable, (entry.version, entry.key))
         else:
             self.pinned += 1
-        record = self._records[entry.key] = _Record(
-            entry, expires, deduplicate(now - entry.age * SECOND), entry.fingerprint
-        )
+        self._records[entry.key] = _Record(entry, expires, deduplicate(now - entry.age * SECOND))
         insort(self._sorted_keys, entry.key)
-        self.index.add(record.fingerprint, entry.key)
+        self.index.add(entry.fingerprint, entry.key)
         self._highest_counter = max(self._highest_counter, entry.counter)
         self.changes += 1
         self._compact_heaps()
@@ -423,7 +420,7 @@ class Store:
     def _drop(self, key: str) -> None:
         record = self._records.pop(key)
         del self._sorted_keys[bisect_left(self._sorted_keys, key)]
-        self.index.remove(record.fingerprint)
+        self.index.remove(record.entry.fingerprint)
         self._restored_keys.discard(key)
         if not self.can_evict(record.entry):
             self.pinned -= 1

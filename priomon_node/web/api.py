@@ -82,7 +82,7 @@ MAX_QUERY_SECONDS = 60.0
 MAX_HISTORY_SECONDS = 100 * 365 * DAY_SECONDS
 MAX_POINTS = 2000
 MAX_PORT = 65_535
-NODES_PER_BATCH = 25
+NODES_PER_BATCH = 10
 
 # Exceptions whose message is meant for the client, and the HTTP status of each.
 ERROR_STATUSES: dict[type[Exception], int] = {
