@@ -112,6 +112,20 @@ CASES = {
         ),
         {"down", "check_down", "heartbeat_failed"},
     ),
+    "a disk is freed just before a power cut": (
+        History(
+            "a1",
+            [
+                ("wait", 15),
+                ("disk", "a1", "/var", 99),
+                ("wait", 40),
+                ("disk", "a1", "/var", 40),
+                ("crash", "a1"),
+                ("start", "a1"),
+            ],
+        ),
+        {"disk_full"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",

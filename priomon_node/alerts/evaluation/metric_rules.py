@@ -161,7 +161,8 @@ class MetricRules:
         if isinstance(observation, Unknown):
             return observation
         version = self._status.version(machine.name, filesystems.TOPIC, filesystem.mount)
-        return observation._replace(evidence=Evidence(version=version))
+        # A crash can restore an older entry, which is not published again if it is still accurate.
+        return observation._replace(evidence=Evidence(machine.generation, version))
 
     def _observe_storage(self, rule: Rule, key: str, machine: Machine, view: View) -> Observation:
         """Observe a machine's fullest disk, which stands in for file systems that are unknown."""
