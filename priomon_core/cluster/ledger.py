@@ -1,13 +1,12 @@
-"""The ledger: a node's parsed copy of all episodes and receipts.
+"""The ledger: reads and writes the episodes and receipts, which are entries of the incident store.
 
-They are entries of the incident store:
+    episode:INCIDENT           an `Episode`
+    sent:INCIDENT<tab>CHANNEL  a `Receipt`
 
-    episode:INCIDENT        an `Episode`
-    sent:CHANNEL:INCIDENT   a `Receipt`
-
-The ledger reads only the entries that have changed, so resolved incidents cost no time. Episodes
-and receipts can arrive in either order. A receipt that is ahead of its episode proves that the
-episode has advanced, so the ledger then reports the receipt's phase.
+The ledger follows the store's changes, and keeps only the open episodes parsed, so resolved
+incidents cost no time and no further memory. Episodes and receipts can arrive in either order. A
+receipt that is ahead of its episode proves that the episode has advanced, so the ledger then
+reports the receipt's phase.
 """
 
 from __future__ import annotations
@@ -40,6 +39,13 @@ def _stamp(entry: Entry, now: int) -> Stamp:
     return Stamp(entry.counter, entry.writer, now - entry.age * SECOND)
 
 
+def _incident_of(key: str) -> str:
+    """Return the incident in the key of an episode or a receipt, or "" for any other key."""
+    if key.startswith(RECEIPT):
+        return key.removeprefix(RECEIPT).rpartition("\t")[0]
+    return key.removeprefix(EPISODE) if key.startswith(EPISODE) else ""
+
+
 class Ledger:
     """The episodes and receipts in `store`, by incident key. Call `refresh` before reading."""
 
@@ -48,14 +54,15 @@ class Ledger:
         self.firing: dict[str, Episode] = {}
         """The open episodes."""
         self._changed_keys = store.watch()
-        self._episodes: dict[str, tuple[Episode, Stamp]] = {}
-        self._receipts: dict[str, dict[str, tuple[Receipt, Stamp]]] = {}  # then by channel
-        self._receipt_keys: dict[str, tuple[str, str]] = {}  # each one's incident and channel
+        self._now = 0  # of the last refresh
         self._watchers: list[set[str]] = []
+        # The open records of releases before 0.4.0: their incidents by key, and the reverse.
+        self._old_incidents: dict[str, str] = {}
+        self._old_keys: dict[str, set[str]] = {}
 
     def watch(self) -> set[str]:
         """Return a set of all incidents, to which the ledger adds every one that changes."""
-        self._watchers.append({*self._episodes, *self._receipts})
+        self._watchers.append({*map(_incident_of, self.store.all_keys()), *self._old_keys} - {""})
         return self._watchers[-1]
 
     def unwatch(self, changed: set[str]) -> None:
@@ -64,13 +71,11 @@ class Ledger:
 
     def refresh(self, now: int) -> None:
         """Read the entries that have changed."""
+        self._now = now
         incidents = set()
         for key in self._changed_keys:
-            entry = self.store.get(key, now)
-            if key.startswith(EPISODE):
-                incidents.add(self._read_episode(key, entry, now))
-            else:
-                incidents.update((self._forget_receipt(key), self._read_receipt(key, entry, now)))
+            incident = _incident_of(key)
+            incidents.update([incident] if incident else self._read_old_record(key))
         incidents.discard("")
         self._changed_keys.clear()
         for incident in sorted(incidents):
@@ -82,64 +87,61 @@ class Ledger:
         for watcher in self._watchers:
             watcher |= incidents
 
-    def _read_episode(self, key: str, entry: Entry | None, now: int) -> str:
-        """Store the episode in an entry, and return its incident."""
-        incident = key.removeprefix(EPISODE)
-        self._episodes.pop(incident, None)
-        if entry is not None and (episode := Episode.from_text(entry.text)) is not None:
-            self._episodes[incident] = episode, _stamp(entry, now)
-        return incident
+    def _read_old_record(self, key: str) -> list[str]:
+        """Index an entry if it is an open record, and return its incidents before and after."""
+        if before := self._old_incidents.pop(key, ""):
+            self._old_keys[before].remove(key)
+            if not self._old_keys[before]:
+                del self._old_keys[before]
+        entry = self.store.get(key, self._now)
+        _, incident, receipt = ("", "", None) if entry is None else read_record(entry)
+        if incident and receipt is not None:
+            self._old_incidents[key] = incident
+            self._old_keys.setdefault(incident, set()).add(key)
+        return [before, incident]
 
-    def _forget_receipt(self, key: str) -> str:
-        """Drop the receipt that was read from a key, and return its incident, or "" if none was."""
-        incident, channel = self._receipt_keys.pop(key, ("", ""))
-        if incident:
-            self._receipts[incident].pop(channel, None)
-            if not self._receipts[incident]:
-                del self._receipts[incident]
-        return incident
-
-    def _read_receipt(self, key: str, entry: Entry | None, now: int) -> str:
-        """Store the receipt in an entry, and return its incident, or "" if it has no receipt."""
-        if entry is None:
-            return ""
-        if key.startswith(RECEIPT):
-            _, channel, incident = [*key.split(":", 2), ""][:3]
-            receipt = Receipt.from_text(entry.text)
-        else:
-            channel, incident, receipt = read_record(entry)
-        if receipt is None or not incident or channel in self._receipts.get(incident, ()):
-            return ""
-        self._receipts.setdefault(incident, {})[channel] = receipt, _stamp(entry, now)
-        self._receipt_keys[key] = incident, channel
-        return incident
+    def _receipts(self, incident: str) -> dict[str, tuple[Receipt, Stamp]]:
+        """Return an incident's receipts, by channel or, for an old record, by scope."""
+        now, receipts = self._now, {}
+        for entry in self.store.find(f"{RECEIPT}{incident}\t", now):
+            if receipt := Receipt.from_text(entry.text):
+                receipts[entry.key.rpartition("\t")[2]] = receipt, _stamp(entry, now)
+        for key in sorted(self._old_keys.get(incident, ())):
+            if record := self.store.get(key, now):
+                scope, _, receipt = read_record(record)
+                if receipt is not None:
+                    receipts[scope] = receipt, _stamp(record, now)
+        return receipts
 
     def episode(self, incident: str) -> Episode:
         """Return an incident's episode. Its phase is 0 if the incident has not fired recently."""
-        episode, stamp = self._episodes.get(incident) or (Episode(), Stamp())
-        for receipt, receipt_stamp in self._receipts.get(incident, {}).values():
-            if receipt.phase > episode.phase and receipt_stamp.counter > stamp.counter:
+        entry = self.store.get(EPISODE + incident, self._now)
+        episode = (entry and Episode.from_text(entry.text)) or Episode()
+        counter = 0 if entry is None else entry.counter
+        for receipt, stamp in self._receipts(incident).values():
+            if receipt.phase > episode.phase and stamp.counter > counter:
                 episode = Episode(receipt.phase, receipt.severity, receipt.since)
         return episode
 
     def episode_stamp(self, incident: str) -> Stamp:
         """Return the stamp of an incident's episode, or an empty one if it has not arrived."""
-        return self._episodes[incident][1] if incident in self._episodes else Stamp()
+        entry = self.store.get(EPISODE + incident, self._now)
+        return Stamp() if entry is None else _stamp(entry, self._now)
 
     def receipt(self, incident: str, channel: str, scope: str) -> tuple[Receipt, Stamp]:
         """Return what a channel was last told about an incident.
 
         Releases before 0.4.0 kept one record for all channels of a `scope`.
         """
-        receipts = self._receipts.get(incident, {})
+        receipts = self._receipts(incident)
         return receipts.get(channel) or receipts.get(scope) or (Receipt(), Stamp())
 
     def last_notification(self, incident: str) -> Stamp | None:
         """Return the stamp of the latest receipt for an open episode, if a channel was told."""
-        phase = self.episode(incident).phase
-        receipts = self._receipts.get(incident, {}).values()
-        stamps = [stamp for receipt, stamp in receipts if receipt.phase == phase]
-        return max(stamps) if stamps and incident in self.firing else None
+        if incident not in self.firing:
+            return None
+        phase, receipts = self.firing[incident].phase, self._receipts(incident).values()
+        return max((stamp for receipt, stamp in receipts if receipt.phase == phase), default=None)
 
     def put_episodes(self, episodes: Mapping[str, Episode], now: int) -> None:
         """Write episodes, by incident. Raises `SettingError` or its subclass `StoreFullError`."""
@@ -157,7 +159,7 @@ class Ledger:
         for incident, receipt in receipts.items():
             # Even an open receipt expires, so that a removed channel leaves nothing behind.
             life = MAX_LIFE_SECONDS if receipt.is_firing else MAX_INCIDENT_DOWNTIME_SECONDS
-            changes.append(Change(f"{RECEIPT}{channel}:{incident}", receipt.to_text(), life))
+            changes.append(Change(f"{RECEIPT}{incident}\t{channel}", receipt.to_text(), life))
         self.store.write(changes, now)
         self.refresh(now)
 

@@ -25,7 +25,7 @@ from priomon_core.cluster.freshness import Freshness, Standing
 from priomon_core.cluster.incidents import CLUSTER, live_keys, rank_of, turn_delay
 from priomon_core.cluster.ledger import Ledger
 from priomon_core.cluster.receipts import Kind, Receipt, owed
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.store import StoreFullError
@@ -57,7 +57,7 @@ class Reminders(NamedTuple):
 class Outbox:
     """The messages that `node` sends to one channel.
 
-    `channel` identifies the channel on all nodes, and has no colon. `scope` is `CLUSTER` or
+    `channel` identifies the channel on all nodes. `scope` is `CLUSTER` or
     `MACHINES`.
     """
 
@@ -80,6 +80,7 @@ class Outbox:
         self._changed = ledger.watch()
         self._owed: dict[str, Notification] = {}
         self._sent_alone: dict[str, Receipt] = {}  # what this node sent without a majority
+        self._oldest_receipt_at = NEVER  # no open incident was sent before this time
         self._is_sending = False
         self._retry_at = 0
         self._waiting_since: int | None = None
@@ -97,7 +98,9 @@ class Outbox:
         added_at = self._added_at(now)
         for incident in sorted(self._changed):
             episode = self._ledger.episode(incident)
-            receipt, _ = self._ledger.receipt(incident, self.channel, self._scope)
+            receipt, stamp = self._ledger.receipt(incident, self.channel, self._scope)
+            if receipt.is_firing:
+                self._oldest_receipt_at = min(self._oldest_receipt_at, stamp.at)
             kind = owed(episode, receipt)
             if kind == Kind.MISSED and self._ledger.episode_stamp(incident).at < added_at:
                 kind = None  # a new channel gets no history
@@ -121,14 +124,17 @@ class Outbox:
         self, may_send: Callable[[Notification], bool], reminders: Reminders, now: int
     ) -> list[Notification]:
         """Return the open incidents that the channel knows, if it is time to repeat them."""
-        if not self._ledger.firing or self._has_been_reminded(now):
+        first_due = self._oldest_receipt_at + reminders.interval
+        if not self._ledger.firing or now < first_due or self._has_been_reminded(now):
             return []
+        self._oldest_receipt_at = now
         items = []
         overdue = []
         for incident, episode in self._ledger.firing.items():
             receipt, stamp = self._ledger.receipt(incident, self.channel, self._scope)
             if receipt.phase == episode.phase:
                 items.append(Notification(Kind.REMINDER, incident, episode, receipt))
+                self._oldest_receipt_at = min(self._oldest_receipt_at, stamp.at)
                 if now - stamp.at >= reminders.interval:
                     overdue.append(items[-1])
         return list(filter(may_send, items)) if any(map(may_send, overdue)) else []

@@ -82,6 +82,10 @@ class IncidentStore(Store):
         """Open incidents are never evicted."""
         return entry.life <= MAX_INCIDENT_DOWNTIME_SECONDS
 
+    def all_keys(self) -> list[str]:
+        """Return the keys of all entries, tombstones included."""
+        return list(self._records)
+
     def watch(self) -> set[str]:
         """Return a set of all keys, to which the store adds every key that changes from now on."""
         self._watchers.append(set(self._records))

@@ -103,7 +103,8 @@ class Observer:
         is_current = self._freshness.standing(view.now) == Standing.CURRENT and view.has_majority
         # After a start, the episode may have arrived before its subject.
         knows_subjects = not self._agent.registry.others_may_be_booting(view.now)
-        if subject.node and subject.node not in view.members:
+        needs_machine = subject.node or not (subject.has_source or incident.rule == CUT_OFF)
+        if needs_machine and subject.node not in view.members:
             is_removed = knows_subjects or self._agent.registry.is_removed(subject.node, view.now)
             return Clear(Reason.REMOVED) if is_removed and view.has_majority else NO_MAJORITY
 
