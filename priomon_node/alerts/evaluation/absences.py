@@ -1,19 +1,19 @@
 """The source of the alerts `down`, `away` and `cut-off`, and this machine's part in the majority.
 
 A machine is *permanent* unless it is a guest or its `down` rule is off. Only permanent machines
-count towards the majority and report others as down. If none of them is left, all machines do.
+count towards the majority and report others as down. If there are none, all machines do.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from priomon_core.cluster.freshness import Freshness
 from priomon_core.cluster.incidents import CUT_OFF, DOWN, Incident, Subject
 from priomon_core.cluster.members import GUEST_TAG, RETURN_TIMEOUT_SECONDS
 from priomon_core.cluster.outages import Outages
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
 from priomon_core.identity import origin_key
 from priomon_core.messages import State
 from priomon_node.agent import Agent
@@ -53,7 +53,7 @@ class Absences:
         """Whether this machine counts towards the majority."""
         return self._agent.identity.key not in self.outages.transient
 
-    def update(self, by_key: Machines, by_name: Mapping[str, Machine], now: int) -> None:
+    def update(self, by_key: Machines, now: int) -> None:
         """Decide whether this agent sees a majority of these machines."""
         inputs = self._rulebook.changes, list(by_key)
         if inputs != self._inputs:
@@ -64,8 +64,7 @@ class Absences:
                     self._transient_keys.add(origin_key(machine.name, machine.generation))
                 else:
                     self._permanent.add(machine.name)
-        has_permanent = any(by_name[name].state != State.LEFT for name in self._permanent)
-        self.outages.transient = self._transient_keys if has_permanent else frozenset()
+        self.outages.transient = self._transient_keys if self._permanent else frozenset()
         self.is_cut_off = self.outages.evaluate(now).get(CUT_OFF, False)
         self._freshness.set_majority(not self.outages.lacks_majority, now)
         address = self._agent.identity.address
@@ -124,13 +123,14 @@ class Absences:
     def _describe_cut_off(self, incident: Incident, view: View) -> Holds:
         agent = self._agent
         own_name = agent.identity.name
-        peers = [
+        counted = [
             machine
             for machine in view.members.values()
             if machine.name != own_name
-            and machine.state != State.LEFT
             and (machine.name in self._permanent or not self.outages.transient)
         ]
+        running = [machine for machine in counted if machine.state != State.LEFT]
+        peers = running or counted
         unreachable = sorted(peer.name for peer in peers if peer.state != State.ALIVE)
         causes = (
             problem.likely
@@ -145,7 +145,18 @@ class Absences:
         if not view.is_permanent:
             may_report &= len(unreachable) == len(peers) and not self._has_moved()
         rule = Rule(CUT_OFF, "critical")
-        return Holds(statement, since=agent.last_heard, rule=rule, may_report=may_report)
+        holds = Holds(statement, since=agent.last_heard, rule=rule, may_report=may_report)
+        return holds if running else holds._replace(not_before=self._return_deadline(counted))
+
+    def _return_deadline(self, stopped: Iterable[Machine]) -> int:
+        """Return when the rule `away` fires for the first of these machines (ns), if ever."""
+        rules = ((machine, self._rulebook.of_machine(machine).get(AWAY)) for machine in stopped)
+        deadlines = (
+            (machine.state_since_ns or 0) + round(rule.wait * SECOND)
+            for machine, rule in rules
+            if rule is not None
+        )
+        return min(deadlines, default=NEVER)
 
     def subjects(self) -> list[Subject]:
         """Return nothing, because silences know the machines anyway."""

@@ -156,7 +156,7 @@ class AlertEvaluator:
         self.rulebook.set_metrics(cluster_metrics(agent))
         self.rulebook.publish(now)
         self.ledger.refresh(now)
-        self._absences.update(self._machines_by_key, self.machines, now)
+        self._absences.update(self._machines_by_key, now)
         has_majority = self._absences.is_cut_off is False
         own_name = agent.identity.name
         current = {

@@ -108,3 +108,15 @@ def test_minority_reports_a_failing_check_as_its_own_view_after_ten_minutes(clus
     assert rules_sent(cluster, servers) == ["check_down", "cut-off"]
     (alert,) = cluster.channel.last_alerts
     assert alert["is_own_view"] and "This is only the view of n" in alert["text"]
+
+
+@pytest.mark.verify
+def test_guests_give_a_server_that_was_stopped_time_to_come_back(cluster):
+    site, _, guests = start(cluster, 1, 2)
+    cluster.run(cluster.leave("n0"))
+    cluster.crash("n0")
+    site.failure = Cause.STATUS
+    cluster.wait(590)
+    assert rules_sent(cluster, guests) == []
+    cluster.wait(40)
+    assert cluster.channel.titles in (["n1 cannot reach n0"], ["n2 cannot reach n0"])
