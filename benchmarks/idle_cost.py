@@ -121,7 +121,7 @@ def status_entries(member: Identity, filesystems: int, containers: int) -> Itera
 
 
 def add_resolved_incidents(program: run.Program, member: Identity, count: int) -> None:
-    """Record incidents that a channel was told about, and that have ended."""
+    """Record incidents that a channel was notified of, and that have ended."""
     ended, now = int(time.time()) - 3600, program.agent.now_ns()
     episode = Episode(2, "warning", ended - 600, ended, 1, reason="recovered")
     episodes = {

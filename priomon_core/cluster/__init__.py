@@ -6,7 +6,7 @@ freshness.py      decides whether this node's data is current
 
 incidents.py      names the things that alerts are about
 episodes.py       what is true about an incident; recorder.py writes it
-receipts.py       what each channel was told; outbox.py decides who sends the rest
+receipts.py       what each channel was sent; outbox.py decides who sends the rest
 ledger.py         stores both
 outage_alerts.py  connects these parts for the simulator
 

@@ -1,6 +1,6 @@
 """Names incidents. An *incident* is a rule and a subject, such as disk_full on /srv of db-1.
 
-episodes.py records whether an incident fires, and receipts.py what each channel was told about it.
+episodes.py records whether an incident fires, and receipts.py what each channel was sent about it.
 """
 
 from __future__ import annotations

@@ -129,7 +129,7 @@ class Ledger:
         return Stamp() if entry is None else _stamp(entry, self._now)
 
     def receipt(self, incident: str, channel: str, scope: str) -> tuple[Receipt, Stamp]:
-        """Return what a channel was last told about an incident.
+        """Return what a channel was last sent about an incident.
 
         Releases before 0.4.0 kept one record for all channels of a `scope`.
         """
@@ -137,7 +137,7 @@ class Ledger:
         return receipts.get(channel) or receipts.get(scope) or (Receipt(), Stamp())
 
     def last_notification(self, incident: str) -> Stamp | None:
-        """Return the stamp of the latest receipt for an open episode, if a channel was told."""
+        """Return the stamp of the latest receipt for an open episode, if a channel was notified."""
         if incident not in self.firing:
             return None
         phase, receipts = self.firing[incident].phase, self._receipts(incident).values()

@@ -36,7 +36,7 @@ BACKOFF_NS = (10 * SECOND, 30 * SECOND, 60 * SECOND, 120 * SECOND, 300 * SECOND)
 
 
 class Notification(NamedTuple):
-    """One item of a message: an incident, its episode, and what the channel was told before."""
+    """One item of a message: an incident, its episode, and what the channel was sent before."""
 
     kind: Kind
     incident: str
@@ -45,7 +45,7 @@ class Notification(NamedTuple):
 
 
 class Reminders(NamedTuple):
-    """How often (ns) a channel is reminded of open incidents.
+    """The interval (ns) at which a channel is reminded of open incidents.
 
     With `is_keep_alive`, the channel forgets an incident that is not repeated that often.
     """

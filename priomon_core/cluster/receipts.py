@@ -1,4 +1,4 @@
-"""Receipts: what each channel was last told about an incident.
+"""Receipts: what each channel was last sent about an incident.
 
 A channel is *owed* a message while its receipt differs from the incident's episode. The latest
 receipt wins, because the latest message is the one that the channel's readers believe.
@@ -45,15 +45,15 @@ class Kind(Enum):
 
     FIRING = auto()  # the incident has begun, or has become more severe
     RESOLVED = auto()
-    MISSED = auto()  # it began and ended before the channel could be told
+    MISSED = auto()  # it began and ended before the channel could be notified
     REMINDER = auto()  # it is still firing
 
 
 def owed(episode: Episode, receipt: Receipt) -> Kind | None:
     """Return the kind of notification that a channel with this receipt is owed, if any."""
     if episode.is_firing:
-        told = receipt.severity or episode.severity  # release 0.1.0 did not record it
-        is_worse = severity_rank(episode.severity) > severity_rank(told)
+        sent = receipt.severity or episode.severity  # release 0.1.0 did not record it
+        is_worse = severity_rank(episode.severity) > severity_rank(sent)
         return Kind.FIRING if receipt.phase != episode.phase or is_worse else None
     if receipt.is_firing:
         return Kind.RESOLVED

@@ -49,7 +49,7 @@ TOMBSTONE_SECONDS = 600  # short, because every run leaves two
 
 
 class PingDetails(NamedTuple):
-    """What is known about a ping besides its event."""
+    """The details of a ping besides its event."""
 
     run_id: str = ""  # chosen by the client
     seconds: float | None = None  # the run's duration

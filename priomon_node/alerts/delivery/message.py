@@ -112,9 +112,9 @@ def describe(item: Notification, unix_now: float) -> Part:
     """Return the part of a message for one notification."""
     kind, incident, episode, receipt = item
     rule, subject = Incident.parse(incident)
-    # Receivers identify an alert by its severity too, so a resolution repeats what they were told.
-    told = receipt if kind == Kind.RESOLVED else episode
-    since = min(max(told.since or episode.since, 0) or int(unix_now), MAX_UNIX_SECONDS)
+    # Receivers identify an alert by its severity too, so a resolution repeats what they were sent.
+    sent = receipt if kind == Kind.RESOLVED else episode
+    since = min(max(sent.since or episode.since, 0) or int(unix_now), MAX_UNIX_SECONDS)
     if episode.is_firing:
         title = episode.problem or f"The alert {rule} is firing on {subject.node or subject.name}"
         sentences = [episode.details, f"Since {_format_time(since, unix_now)}."]
@@ -126,7 +126,7 @@ def describe(item: Notification, unix_now: float) -> Part:
         "rule": rule,
         "node": subject.node,
         "subject": subject_json(subject),
-        "severity": next(filter(severity_rank, (told.severity, episode.severity)), "warning"),
+        "severity": next(filter(severity_rank, (sent.severity, episode.severity)), "warning"),
         "state": "firing" if episode.is_firing else "resolved",
         "reason": episode.reason or default_reason.value,
         "title": title,

@@ -14,7 +14,7 @@ from priomon_node.alerts.silences import active_silences
 
 
 class SendPolicy:
-    """What this agent may send at the moment of this object's creation."""
+    """A filter for notifications, based on the silences and the majority at its creation."""
 
     def __init__(self, agent: Agent, evaluator: AlertEvaluator) -> None:
         self._evaluator = evaluator

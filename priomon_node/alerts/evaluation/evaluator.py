@@ -68,7 +68,7 @@ class AlertEvaluator:
         self.exempt: Collection[str] = ()
         """The machines that are offline but trigger no alert, such as a sleeping laptop."""
         self.verdicts: Observations = {}
-        """What the last evaluation passed on to the episodes, by incident."""
+        """The observations that the last evaluation passed on to the episodes, by incident."""
         self.problem_sources: list[Callable[[], Iterable[str]]] = [self._problems]
         """Callbacks through which this agent's components describe their current problems."""
         self.ledger = Ledger(stores.incidents)

@@ -65,7 +65,7 @@ Observation = Holds | Clear | Unknown
 
 
 class View(NamedTuple):
-    """What an agent knows about the cluster in one evaluation."""
+    """An agent's knowledge of the cluster in one evaluation."""
 
     now: int  # ns
     machines: Mapping[str, Machine]
