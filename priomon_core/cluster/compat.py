@@ -16,6 +16,7 @@ from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.store import Change
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 
+OLDER_RULE_VERSION = "older"  # older agents do not publish which rules they have changed
 _SENT_STATES = ("firing", "handed-on")
 
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from priomon_core.cluster.compat import read_record
+from priomon_core.cluster.compat import OLDER_RULE_VERSION, read_record
 from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import CLUSTER, MACHINES
 from priomon_core.cluster.receipts import Receipt
@@ -55,19 +55,25 @@ class Ledger:
         """The open episodes."""
         self._changed_keys = store.watch()
         self._now = 0  # of the last refresh
-        self._watchers: list[set[str]] = []
+        self._channels: dict[str, set[str]] = {}  # the result of `watch`, by channel
         # The open records of releases before 0.4.0: their incidents by key, and the reverse.
         self._old_incidents: dict[str, str] = {}
         self._old_keys: dict[str, set[str]] = {}
 
-    def watch(self) -> set[str]:
-        """Return a set of all incidents, to which the ledger adds every one that changes."""
-        self._watchers.append({*map(_incident_of, self.store.all_keys()), *self._old_keys} - {""})
-        return self._watchers[-1]
+    def watch(self, channel: str) -> set[str]:
+        """Return a set of all incidents, to which the ledger adds every one that changes.
+
+        `channel` is the channel that needs it. Call `unwatch` when that channel is removed.
+        """
+        incidents = {*map(_incident_of, self.store.all_keys()), *self._old_keys} - {""}
+        self._channels[channel] = incidents
+        return incidents
 
     def unwatch(self, changed: set[str]) -> None:
         """Stop adding to a set that `watch` has returned."""
-        self._watchers = [watcher for watcher in self._watchers if watcher is not changed]
+        self._channels = {
+            name: each for name, each in self._channels.items() if each is not changed
+        }
 
     def refresh(self, now: int) -> None:
         """Read the entries that have changed."""
@@ -84,7 +90,7 @@ class Ledger:
                 self.firing[incident] = episode
             else:
                 self.firing.pop(incident, None)
-        for watcher in self._watchers:
+        for watcher in self._channels.values():
             watcher |= incidents
 
     def _read_old_record(self, key: str) -> list[str]:
@@ -118,8 +124,15 @@ class Ledger:
         entry = self.store.get(EPISODE + incident, self._now)
         episode = (entry and Episode.from_text(entry.text)) or Episode()
         counter = 0 if entry is None else entry.counter
-        for receipt, stamp in self._receipts(incident).values():
-            if receipt.phase > episode.phase and stamp.counter > counter:
+        for channel, (receipt, stamp) in self._receipts(incident).items():
+            if receipt.phase <= episode.phase or stamp.counter <= counter:
+                continue
+            if channel in (CLUSTER, MACHINES):
+                episode = Episode(
+                    receipt.phase, receipt.severity, receipt.since, rule_version=OLDER_RULE_VERSION
+                )
+            # The receipt of a removed channel stays open after its episode has expired.
+            elif channel in self._channels or self._now - stamp.at < RESOLVED_TTL_NS // 2:
                 episode = Episode(receipt.phase, receipt.severity, receipt.since)
         return episode
 

@@ -77,7 +77,7 @@ class Outbox:
         self._freshness = freshness
         self._scope = scope
         self._lease_key = f"sending {channel}"
-        self._changed = ledger.watch()
+        self._changed = ledger.watch(channel)
         self._owed: dict[str, Notification] = {}
         self._sent_alone: dict[str, Receipt] = {}  # what this node sent without a majority
         self._oldest_receipt_at = NEVER  # no open incident was sent before this time
@@ -125,7 +125,7 @@ class Outbox:
     ) -> list[Notification]:
         """Return the open incidents that the channel knows, if it is time to repeat them."""
         first_due = self._oldest_receipt_at + reminders.interval
-        if not self._ledger.firing or now < first_due or self._has_been_reminded(now):
+        if not self._ledger.firing or now < first_due or self._was_reminded(reminders, now):
             return []
         self._oldest_receipt_at = now
         items = []
@@ -139,9 +139,10 @@ class Outbox:
                     overdue.append(items[-1])
         return list(filter(may_send, items)) if any(map(may_send, overdue)) else []
 
-    def _has_been_reminded(self, now: int) -> bool:
+    def _was_reminded(self, reminders: Reminders, now: int) -> bool:
         stores, key = self._node.stores, f"reminded:{self.channel}"
-        return bool(stores.incidents.get(key, now) or stores.leases.get(key, now))
+        entry = stores.incidents.get(key, now) or stores.leases.get(key, now)
+        return entry is not None and entry.age * SECOND < reminders.interval
 
     def _correct_receipts(self, now: int) -> None:
         """Restore the receipts of messages that this node sent while it had no majority.

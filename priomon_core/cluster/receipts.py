@@ -52,6 +52,8 @@ class Kind(Enum):
 def owed(episode: Episode, receipt: Receipt) -> Kind | None:
     """Return the kind of notification that a channel with this receipt is owed, if any."""
     if episode.is_firing:
+        if not episode.problem:
+            return None  # it is known only from a receipt, and no node has described it
         sent = receipt.severity or episode.severity  # release 0.1.0 did not record it
         is_worse = severity_rank(episode.severity) > severity_rank(sent)
         return Kind.FIRING if receipt.phase != episode.phase or is_worse else None

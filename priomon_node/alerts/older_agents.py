@@ -20,14 +20,14 @@ from priomon_core.formatting import format_quantity
 from priomon_node.agent import Agent
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.rulebook import runs_older_release
 from priomon_node.concurrency import Worker
-from priomon_node.machines import Json, Machine, describe_capacity
+from priomon_node.machines import Json, describe_capacity
 from priomon_node.measure.samples import Machine as LocalMachine
 from priomon_node.network.peers import PeerClient
 from priomon_node.settings.channels import Channel
 
 QUERY_TIMEOUT_SECONDS = 3.0  # short, because a notification waits for the response
-OLDER_RELEASES = ("0.1.", "0.2.", "0.3.")
 
 Backlogs = dict[str, list[str]]
 
@@ -58,13 +58,9 @@ class Upgrade:
         inputs = ledger.store.changes, self._agent.replica.roster
         if inputs != self._checked and self._evaluator.freshness.standing(now) == Standing.CURRENT:
             self._checked = inputs
-            if not any(map(_is_older_agent, self._evaluator.machines.values())):
+            if not any(map(runs_older_release, self._evaluator.machines.values())):
                 ledger.refresh(now)
                 expire_records(ledger.store, ledger.firing, now)
-
-
-def _is_older_agent(machine: Machine) -> bool:
-    return bool(machine.version) and (machine.release or "0.1.").startswith(OLDER_RELEASES)
 
 
 def _fingerprint(channel: Channel) -> str:

@@ -61,11 +61,12 @@ class HeartbeatAlerts:
         return self._observe_lateness(heartbeat, incident, view)
 
     def _observe_failure(self, heartbeat: Heartbeat) -> Observation:
-        """Observe a job's latest result. The job has reported it, so it needs no majority."""
+        """Observe a job's latest result. The side that received it needs no majority."""
         name, pings = heartbeat.name, self._service.pings(heartbeat)
         if failure := self._service.status(heartbeat).failure:
             details = self._service.describe_failure(heartbeat)
-            return Holds(Statement(name, failure, details), is_first_hand=True)
+            is_first_hand = self._service.was_pinged_on_this_side(heartbeat)
+            return Holds(Statement(name, failure, details), is_first_hand=is_first_hand)
         if pings.is_new:  # an earlier heartbeat with this name failed
             return Clear(Reason.DELETED, Statement(name, "was removed"))
         if pings.outcome == RESUMED:

@@ -145,8 +145,7 @@ class Dispatcher:
             )
 
         is_repeat = items[0].kind == Kind.REMINDER and _is_repeating(sender.channel)
-        # A repeat is worded like the first notification.
-        worded = [item._replace(kind=Kind.FIRING) for item in items] if is_repeat else items
+        worded = [_as_repeat(item) for item in items] if is_repeat else items
         try:
             await evaluator.query_disks()
             await sender.send(self._describe(worded), is_current, is_repeat)
@@ -221,6 +220,12 @@ class Dispatcher:
 
 def _is_repeating(channel: Channel) -> bool:
     return channel.name in REPEATING_CHANNELS
+
+
+def _as_repeat(item: Notification) -> Notification:
+    """Return a reminder as a copy of the last notification, whose labels it must keep."""
+    episode = item.episode._replace(severity=item.receipt.severity or item.episode.severity)
+    return item._replace(kind=Kind.FIRING, episode=episode)
 
 
 def _short_hash(text: str) -> str:

@@ -243,22 +243,22 @@ class AlertEvaluator:
             problem=alert.title,
             details=self.details(alert),
         )
-        opened = self.ledger.firing.get(key, episode).rule_version
-        adopts_rule = opened != version and not self.rulebook.is_used(
+        opened = self.ledger.firing.get(key, episode)
+        adopts_rule = opened.rule_version != version and not self.rulebook.is_used(
             incident, opened, view.members
         )
         return Firing(episode, needs_majority and view.has_majority, adopts_rule)
 
     def _as_cleared(self, key: str, seen: Clear, view: View) -> Cleared | None:
         incident = Incident.parse(key)
-        opened = self.ledger.firing[key].rule_version
+        opened = self.ledger.firing[key]
         has_threshold = not incident.subject.has_source and incident.rule not in (DOWN, CUT_OFF)
         depends_on_rule = seen.reason == Reason.RULE_OFF or (
             has_threshold and seen.reason == Reason.RECOVERED
         )
         if (
             depends_on_rule
-            and opened != self.rulebook.version(incident)
+            and opened.rule_version != self.rulebook.version(incident)
             and self.rulebook.is_used(incident, opened, view.members)
         ):
             return None  # the machines that have the episode's version of the rule decide
@@ -270,7 +270,7 @@ class AlertEvaluator:
             statement.title(incident.subject.node),
             statement.details,
             # The end of a rule or of a subject does not come from newer data.
-            seen.evidence if seen.reason == Reason.RECOVERED else self.ledger.firing[key].evidence,
+            seen.evidence if seen.reason == Reason.RECOVERED else opened.evidence,
             max((at for at in held_at if at is not None), default=None),
             view.has_majority and _needs_majority(incident, seen),
         )

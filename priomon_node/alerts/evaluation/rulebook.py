@@ -11,6 +11,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 
+from priomon_core.cluster.compat import OLDER_RULE_VERSION
+from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import DOWN, Incident
 from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
@@ -29,6 +31,7 @@ from priomon_node.settings.rules import (
 
 TOPIC = "rules"
 IMPORTANCE = 100
+OLDER_RELEASES = ("0.1.", "0.2.", "0.3.")
 MAX_CACHED_MACHINES = 4096  # in the cache of rules by machine
 
 
@@ -129,19 +132,26 @@ class Rulebook:
         """Return this machine's version of an incident's rule, or "" if that is unchanged."""
         return _version_of(incident.rule, self._versions)
 
-    def is_used(self, incident: Incident, version: str, members: Mapping[str, Machine]) -> bool:
-        """Return whether any member applies this version of its rule to an incident."""
-        if self._is_shared(incident, members.get(incident.subject.node) or _NoMachine()):
+    def is_used(self, incident: Incident, episode: Episode, members: Mapping[str, Machine]) -> bool:
+        """Return whether any member applies the version of a rule that has opened an episode."""
+        machine = members.get(incident.subject.node) or _NoMachine()
+        if self._is_shared(episode.rule or incident.rule, machine, incident.subject.name):
             return False
-        return any(
-            _version_of(incident.rule, self._status.get(name, TOPIC)) == version for name in members
-        )
+        if episode.rule_version == OLDER_RULE_VERSION:
+            return any(map(runs_older_release, members.values()))
+        versions = (_version_of(incident.rule, self._status.get(name, TOPIC)) for name in members)
+        return episode.rule_version in versions
 
-    def _is_shared(self, incident: Incident, machine: HasLabels) -> bool:
-        """Return whether a rule of the cluster, which takes precedence, covers an incident."""
-        names = _setting_names(incident.rule)
+    def _is_shared(self, name: str, machine: HasLabels, part: str) -> bool:
+        """Return whether a rule of the cluster, which takes precedence, covers a subject."""
+        names = (DOWN,) if name == DOWN else _setting_names(name)
         rules = [replace(rule, severity="warning") for rule in self._shared if rule.name in names]
-        return rule_for(machine, rules, incident.subject.name) is not None
+        return rule_for(machine, rules, part) is not None
+
+
+def runs_older_release(machine: Machine) -> bool:
+    """Return whether a machine is known to run a release before 0.4.0."""
+    return bool(machine.version) and (machine.release or "0.1.").startswith(OLDER_RELEASES)
 
 
 def _setting_names(rule: str) -> Collection[str]:

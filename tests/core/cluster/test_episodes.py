@@ -62,6 +62,7 @@ def test_resolve_delay_doubles_with_each_recurrence_until_a_quiet_day():
         (OPEN, Receipt(), Kind.FIRING),
         (OPEN, Receipt(1, "warning"), None),
         (OPEN, Receipt(1), None),
+        (Episode(1, "warning"), Receipt(), None),  # inferred from another channel's receipt
         (OPEN._replace(severity="critical"), Receipt(1, "warning"), Kind.FIRING),
         (OPEN._replace(phase=3), Receipt(1, "warning"), Kind.FIRING),
         (OPEN, Receipt(2, "warning"), Kind.FIRING),  # the other side of a partition resolved it
@@ -93,13 +94,17 @@ def test_receipt_that_arrives_before_its_episode_advances_the_phase(ledger):
     assert ledger.firing == {"disk n1": OPEN}
 
 
-def test_incident_is_observed_again_if_its_resolution_expired_before_it_was_sent(ledger):
+@pytest.mark.parametrize(("channel", "firing"), [("phone", ["disk n1"]), ("replacement", [])])
+def test_expired_incident_is_observed_again_only_if_a_channel_lacks_its_end(
+    ledger, channel, firing
+):
+    ledger.watch(channel)
     ledger.put_receipts("phone", {"disk n1": Receipt(1, "warning", NOON)}, 0)
     ledger.put_episodes({"disk n1": ENDED}, 0)
     assert ledger.firing == {}
     ledger.store.expire(RESOLVED_TTL_NS)
     ledger.refresh(RESOLVED_TTL_NS)
-    assert list(ledger.firing) == ["disk n1"]
+    assert list(ledger.firing) == firing
 
 
 @pytest.mark.parametrize(("state", "kind"), [("firing", None), ("unsure", Kind.FIRING)])

@@ -17,6 +17,7 @@ from priomon_core.cluster.incidents import (
     Subject,
 )
 from priomon_core.cluster.receipts import UNCONFIRMED, Receipt
+from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
@@ -522,3 +523,37 @@ def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
     site.wait(60)
     parts = [part for message in phone.messages for part in message["alerts"]]
     assert [part["state"] for part in parts if part["rule"] == "memory_full"][-1] == "resolved"
+
+
+def test_incident_of_an_older_agents_own_rule_is_left_to_that_agent(site):
+    site.start("n3", release=THIS_RELEASE._replace(version="0.3.0"))
+    site.wait(5)
+    for task in site._tasks["n3"]:  # it only gossips
+        task.cancel()
+    agent = site.agents["n3"]
+    record = {"told memory_full n1": "firing 1 warning 1800000000"}
+    agent.node.stores.incidents.put(record, agent.now_ns(), None)
+    agent.flush()
+    site.wait(90)
+    assert site.titles == []
+
+
+def test_machines_that_disagree_on_the_rule_down_do_not_flap_beside_a_shared_rule_away(site):
+    for name, alerting in site.alerting.items():
+        alerting.evaluator.set_shared_rules(read_rules(raw_value({"away": {"for": "30m"}}))[:1])
+        if name == "n1":
+            off = {"down": {"nodes": "n2", "severity": "off"}}
+            alerting.evaluator.set_local_rules(read_rules(raw_value(off)))
+    site.crash("n2")
+    site.wait(120)
+    assert site.titles == ["n2 is down"]
+
+
+def test_shortened_reminder_interval_applies_at_once(site):
+    site.use_rules(QUICK | {"reminder": {"for": "4d"}})
+    site.set_memory(99)
+    site.wait(20)
+    skip_hours(site, 97)
+    site.use_rules(QUICK | {"reminder": {"for": "12h"}})
+    skip_hours(site, 13)
+    assert site.titles == [FULL, f"Reminder: {FULL}", f"Reminder: {FULL}"]

@@ -13,6 +13,7 @@ from priomon_node.alerts.evaluation.sources import Clear, Holds, Unknown
 from priomon_node.alerts.silences import Silence, start_silence
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import read_rule
+from tests.support.alerting import FakeChannel
 from tests.support.alerting_site import NAMES, Site, raw_value
 
 RULE = "heartbeat_failed"  # any rule of a source that fires at once will do
@@ -211,3 +212,16 @@ def test_rule_for_cluster_subjects_refuses_nodes():
 def test_custom_rule_may_have_the_name_of_a_source_rule():
     rule = read_rule(RULE, raw_value({"metric": "queue", "above": "1", "nodes": "db-*"}))
     assert (rule.has_source, rule.severity) == (False, "warning")
+
+
+def test_repeats_to_alertmanager_do_not_escalate_a_silenced_alert(site):
+    site.channels[:] = [manager := FakeChannel("alertmanager")]
+    site.restart_all()
+    site.states[ARRAY] = "warning"
+    site.wait(25)
+    agent = site.agents["n0"]
+    start_silence(agent.node, "n1", 600, "", agent.now_ns())
+    site.wait(2)
+    site.states[ARRAY] = "critical"
+    site.wait(70)
+    assert [message["severity"] for message in manager.messages] == ["warning", "warning"]
