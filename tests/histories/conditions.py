@@ -268,6 +268,8 @@ def _down(truth, majority, machine):
     outside = {each for each in majority.observers if machine not in each.contacts}
     if not outside:
         condition.observers = majority.observers
+        if find_unreachable(truth, machine) and _permanent(machine.contacts) <= {machine}:
+            condition.observers = set()  # it cannot tell whether the others would reach it
     elif not (machine.is_laptop or is_away):
         condition.holds = True
         condition.observers = {each for each in outside if machine in each.members}

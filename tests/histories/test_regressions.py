@@ -126,6 +126,20 @@ CASES = {
         ),
         {"disk_full"},
     ),
+    "two machines lose each other again before their resolutions are due": (
+        History(
+            "a1 a2",
+            [
+                ("isolate", "a2"),
+                ("wait", 45),
+                ("heal",),
+                ("wait", 40),
+                ("isolate", "a2"),
+                ("settle",),
+            ],
+        ),
+        {"down"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",

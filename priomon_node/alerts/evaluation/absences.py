@@ -99,6 +99,8 @@ class Absences:
         machine = view.members.get(name)
         if machine is None:  # an old cut-off names no machine
             return Clear(Reason.RECOVERED)
+        if name == self._agent.identity.name and self._has_lost_all_peers(view):
+            return Unknown("no other machine can confirm that this one is reachable")
         if machine.state == State.ALIVE:
             # Until it last came back, the machine may have been cut off again.
             back_at = machine.state_since_ns if incident.rule == CUT_OFF else None
@@ -119,6 +121,12 @@ class Absences:
             # The whole cluster may have been shut down, so the machine gets time to boot.
             return holds._replace(not_before=started + RETURN_TIMEOUT_SECONDS * SECOND)
         return holds
+
+    def _has_lost_all_peers(self, view: View) -> bool:
+        """Return whether other permanent machines should be running, but none is alive."""
+        peers = self._permanent - {self._agent.identity.name}
+        states = {view.members[name].state for name in peers} - {State.LEFT}
+        return bool(states) and State.ALIVE not in states
 
     def _describe_cut_off(self, incident: Incident, view: View) -> Holds:
         agent = self._agent
