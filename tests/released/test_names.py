@@ -176,11 +176,17 @@ def observed(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Ite
     yield observe_agents(Here(newest, folder), free_ports(6), today["verbs"], asked, late)
 
 
+# The observed agent lacks these keys: it does not inspect the test machine's processes, and this
+# counter appears only if a peer's address had to be validated.
+UNOBSERVED_KEYS = ("busiest.cpu[].", "counters.path_validation_datagrams")
+
+
 @pytest.mark.verify
 def test_api_responses_keep_their_released_keys(names: offer.Json, observed: offer.Json) -> None:
     missing = {}
     for path, keys in names["answers"].items():
         place = path.partition(" ")[2]
+        keys = [key for key in keys if not key.startswith(UNOBSERVED_KEYS)]
         if not isinstance(deprecated.PATHS.get(place), deprecated.Removed) and (
             lost := lacking(keys, observed["answers"][path])
         ):
