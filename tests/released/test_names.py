@@ -166,7 +166,8 @@ def observed(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Ite
     """Return the API keys, events and series of a current agent."""
     folder, newest = tmp_path_factory.mktemp("agents"), RELEASES[-1]
     # This state has an invitation and a history, so those responses are not empty.
-    shutil.copytree(newest / "state", folder / "db-1")
+    # Without its saved alerts, the agent logs each alert as a new event.
+    shutil.copytree(newest / "state", folder / "db-1", ignore=shutil.ignore_patterns("alerts.json"))
     late = int(time.time()) - facts(newest)["made"]
     asked = {
         path
