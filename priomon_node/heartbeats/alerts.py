@@ -63,9 +63,9 @@ class HeartbeatAlerts:
     def _observe_failure(self, heartbeat: Heartbeat) -> Observation:
         """Observe a job's latest result. The side that received it needs no majority."""
         name, pings = heartbeat.name, self._service.pings(heartbeat)
+        is_first_hand = self._service.was_pinged_on_this_side(heartbeat)
         if failure := self._service.status(heartbeat).failure:
             details = self._service.describe_failure(heartbeat)
-            is_first_hand = self._service.was_pinged_on_this_side(heartbeat)
             return Holds(Statement(name, failure, details), is_first_hand=is_first_hand)
         if pings.is_new:  # an earlier heartbeat with this name failed
             return Clear(Reason.DELETED, Statement(name, "was removed"))
@@ -73,7 +73,7 @@ class HeartbeatAlerts:
             return Clear(Reason.PAUSED, Statement(name, "was paused"))
         if pings.outcome == SUCCESS:
             statement = Statement(name, "has run successfully")
-            return Clear(Reason.RECOVERED, statement, is_first_hand=True)
+            return Clear(Reason.RECOVERED, statement, is_first_hand=is_first_hand)
         return Unknown("the job's pings have not arrived")
 
     def _observe_lateness(

@@ -140,6 +140,21 @@ CASES = {
         ),
         {"down"},
     ),
+    "a job succeeds and fails again while one machine is cut off": (
+        History(
+            "a1 a2 a3",
+            [
+                ("backup", "a1", "failure"),
+                ("wait", 30),
+                ("backup", "a1", "success"),
+                ("wait", 5),
+                ("isolate", "a3"),
+                ("backup", "a2", "failure"),
+                ("settle",),
+            ],
+        ),
+        {"heartbeat_failed"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",
