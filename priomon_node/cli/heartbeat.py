@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -47,6 +48,7 @@ def heartbeat() -> None:
         "priomon heartbeat add backup --every 1d",
         "priomon heartbeat add report --cron '30 6 * * mon-fri' --timezone Europe/Berlin",
         "priomon heartbeat add scrub --cron @monthly --grace 12h",
+        "priomon heartbeat add sync --every 1h --depends-on nas",
     )
 )
 @click.argument("name")
@@ -70,11 +72,34 @@ def heartbeat() -> None:
     is_flag=True,
     help="Put the last lines of a failed run's output in its alert, where all users can read them.",
 )
+@click.option(
+    "--depends-on",
+    metavar="NAMES",
+    multiple=True,
+    help="The machines, checks or heartbeats that the job needs, separated by commas.",
+)
+@click.option(
+    "--ping-token",
+    "token",
+    metavar="TOKEN",
+    help=(
+        "The end of the ping URL: 32 hex digits or a UUID. Use - to read it from standard input.  "
+        "[default: random]"
+    ),
+)
 @agent_options
-def add(agent: Client, name: str, notify_output: bool, as_json: bool, **fields: str | None) -> None:
+def add(
+    agent: Client,
+    name: str,
+    notify_output: bool,
+    depends_on: Sequence[str],
+    as_json: bool,
+    **fields: str | None,
+) -> None:
     """Add a heartbeat, and print the URL that its job pings.
 
-    If NAME exists, this replaces all of these settings. The URL stays the same.
+    If NAME exists, this replaces all of these settings. The URL stays the same, unless you give
+    another --ping-token.
     """
     if (fields["every"] is None) == (fields["cron"] is None):
         raise click.UsageError(
@@ -83,7 +108,11 @@ def add(agent: Client, name: str, notify_output: bool, as_json: bool, **fields: 
     if fields["cron"] is not None:
         fields["cron"] = strip_command(fields["cron"])  # which may contain a password
         fields["timezone"] = fields["timezone"] or _local_timezone()
-    body = {"name": name, "notify_output": notify_output or None, **fields}
+    if fields["token"] == "-":
+        fields["token"] = sys.stdin.readline()
+    # Agents of release 0.3.0 accept keys that they do not know only if the value is None.
+    body = {"name": name, "notify_output": notify_output or None, "depends": depends_on or None}
+    body.update(fields)
     response = agent.request("POST", "/v1/heartbeats", "heartbeat", body, ADD_TIMEOUT_SECONDS)
     added = _with_url(agent, response["heartbeat"])
     summary = f"{'Added' if response['is_new'] else 'Updated'} {name}: {_describe_schedule(added)}"
@@ -111,7 +140,10 @@ def show(agent: Client, name: str, run_id: str | None, as_json: bool) -> None:
     response = agent.request("GET", f"{_path(name)}/runs", "runs")
     entry, runs = _with_url(agent, response["heartbeat"]), response["runs"]
     state = ": ".join(filter(None, (entry["state"], entry["reason"])))
-    lines = [f"{name} is {state}", f"Schedule: {_describe_schedule(entry)}", ""]
+    lines = [f"{name} is {state}", f"Schedule: {_describe_schedule(entry)}"]
+    if entry.get("depends"):
+        lines.append(f"Depends on: {', '.join(entry['depends'])}")
+    lines.append("")
     rows = [("time", "result", "duration", "machine", "output"), *map(_run_row, runs)]
     lines.append(format_columns(rows) if runs else "No run has reported yet.")
 

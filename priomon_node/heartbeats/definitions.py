@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -21,6 +22,7 @@ from priomon_node.heartbeats.schedule import (
 )
 from priomon_node.heartbeats.timezones import parse_timezone
 from priomon_node.settings.durations import read_duration
+from priomon_node.settings.values import RawValue, list_of
 
 KIND = "heartbeat"
 MAX_HEARTBEATS = 100
@@ -32,7 +34,8 @@ DEFAULT_GRACE_SHARE = 0.1
 MIN_DEFAULT_GRACE_SECONDS = 60
 MAX_DEFAULT_GRACE_SECONDS = 3600
 SYNC_TIMEOUT_SECONDS = 30  # how long adding a heartbeat waits for the agent to be in sync
-REQUEST_KEYS = ("name", "every", "cron", "timezone", "grace", "notify_output")
+REQUEST_KEYS = ("name", "every", "cron", "timezone", "grace", "notify_output", "depends", "token")
+TOKEN_PATTERN = r"[0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
 
 
 @dataclass(frozen=True)
@@ -43,14 +46,16 @@ class Heartbeat:
     schedule: Schedule
     grace_seconds: float
     token: str = field(repr=False)
-    """The secret in the ping URL. It is random, so it does not depend on the cluster's key."""
+    """The secret in the ping URL. It does not depend on the cluster's key."""
     paused: bool = False
     notify_output: bool = False
     """Whether the alert about a failed run includes the end of its output."""
+    depends: tuple[str, ...] = ()
+    """The names of the machines, checks and heartbeats that the job needs."""
 
     @cached_property
     def id(self) -> str:
-        """The key under which the job's pings are stored. A recreated heartbeat has a new key."""
+        """The key under which the job's pings are stored. It changes with the token."""
         return blake2b(self.token.encode(), digest_size=8).hexdigest()
 
     def to_stored(self) -> dict[str, Any]:
@@ -58,6 +63,8 @@ class Heartbeat:
         fields = {"grace": self.grace_seconds, "token": self.token, "paused": self.paused}
         if self.notify_output:
             fields["notify_output"] = True
+        if self.depends:
+            fields["depends"] = list(self.depends)
         if isinstance(self.schedule, Interval):
             return {"every": self.schedule.seconds, **fields}
         return {"cron": self.schedule.expression, "timezone": self.schedule.timezone, **fields}
@@ -72,13 +79,15 @@ class Heartbeat:
             schedule = Cron(str(fields["cron"]), str(fields["timezone"]))
         grace = float(fields["grace"])
         token, paused = str(fields["token"]), bool(fields["paused"])
-        return cls(name, schedule, grace, token, paused, bool(fields.get("notify_output")))
+        notify_output = bool(fields.get("notify_output"))
+        depends = tuple(map(str, fields.get("depends", ())))
+        return cls(name, schedule, grace, token, paused, notify_output, depends)
 
 
 def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
-    """Return a heartbeat with a new token for a user's request. Raises `SettingError`.
+    """Return the heartbeat for a user's request. Raises a `SettingError` that names the field.
 
-    A field that is None counts as missing.
+    A field that is None counts as missing. Without `token`, the heartbeat gets a random one.
     """
     given = {key: str(value) for key, value in fields.items() if value is not None}
     for key in given:
@@ -95,13 +104,27 @@ def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
     notify_output = fields.get("notify_output") or False
     if not isinstance(notify_output, bool):
         raise SettingError("notify_output: expected true or false")
-    token = secrets.token_hex(TOKEN_BYTES)
-    return Heartbeat(name, schedule, grace, token, notify_output=notify_output)
+    token = _parse_token(given["token"]) if "token" in given else secrets.token_hex(TOKEN_BYTES)
+    depends = _parse_depends(fields.get("depends"))
+    return Heartbeat(name, schedule, grace, token, notify_output=notify_output, depends=depends)
+
+
+def _parse_token(text: str) -> str:
+    if not re.fullmatch(TOKEN_PATTERN, text.strip()):  # the message must not repeat a secret
+        raise SettingError("token: expected 32 hex digits or a UUID, as at the end of a ping URL")
+    return text.strip().lower()
+
+
+def _parse_depends(value: object) -> tuple[str, ...]:
+    names = value if isinstance(value, list | tuple) else ["" if value is None else value]
+    if not all(isinstance(name, str) and name.isprintable() for name in names):
+        raise SettingError("depends: expected a list of names of machines, checks or heartbeats")
+    return list_of(str)(RawValue(",".join(map(str, names)), ""))
 
 
 def _parse_schedule(given: Mapping[str, str]) -> Schedule:
     if ("every" in given) == ("cron" in given):
-        raise SettingError("expected either every, such as 1d, or cron, such as '0 3 * * *'")
+        raise SettingError("every: expected either every, such as 1d, or cron, such as '0 3 * * *'")
     if "cron" in given:
         return Cron(strip_command(given["cron"]), parse_timezone(given.get("timezone", "UTC")))
     if "timezone" in given:

@@ -99,14 +99,14 @@ class HeartbeatService:
 
     def find_by_token(self, token: str) -> Heartbeat | None:
         """Return the heartbeat that has this token, or None."""
-        encoded = token.encode(errors="replace")
+        encoded = token.lower().encode(errors="replace")
         for heartbeat in self.heartbeats.values():
             if compare_digest(heartbeat.token.encode(), encoded):
                 return heartbeat
         return None
 
     def put(self, fields: Mapping[str, Any]) -> Heartbeat:
-        """Add a heartbeat, or change one while keeping its token. Raises `SettingError`.
+        """Add or change a heartbeat. It keeps its token unless given one. Raises `SettingError`.
 
         Wait for `is_in_sync` first. If this agent has not received an existing heartbeat yet, the
         new one replaces it, with another token.
@@ -120,16 +120,38 @@ class HeartbeatService:
                 f"`priomon heartbeat remove {heartbeat.name}` first to get a new URL"
             )
         if previous is not None:
-            heartbeat = replace(heartbeat, token=previous.token, paused=previous.paused)
-        if heartbeat != previous:
-            self._table.put(heartbeat.name, heartbeat.to_stored())
-        if previous is None:
-            self._log.add(heartbeat.id, self._agent.now_ns())
-            self._agent.flush()
-        elif previous.schedule != heartbeat.schedule:
-            self._log.reset(heartbeat.id, self._agent.now_ns())
-            self._agent.flush()
+            token = previous.token if fields.get("token") is None else heartbeat.token
+            heartbeat = replace(heartbeat, token=token, paused=previous.paused)
+        owner = self.find_by_token(heartbeat.token)
+        if owner is not None and owner.name != heartbeat.name:
+            raise SettingError(f"token: the heartbeat {owner.name} already has this token")
+        self.store(heartbeat)
         return heartbeat
+
+    def validate(self, heartbeat: Heartbeat) -> None:
+        """Raise `SettingError` if the cluster has no key, or if a heartbeat is too long."""
+        self._table.validate(heartbeat.name, heartbeat.to_stored())
+
+    def store(self, heartbeat: Heartbeat) -> None:
+        """Write a heartbeat, and restart its timer if that is needed. Raises `SettingError`.
+
+        Runs belong to a token, so a heartbeat that gets another token starts without runs.
+        """
+        previous = self.heartbeats.get(heartbeat.name)
+        if heartbeat == previous:
+            return
+        self._table.put(heartbeat.name, heartbeat.to_stored())
+        now = self._agent.now_ns()
+        if previous is None or previous.token != heartbeat.token:
+            if previous is not None and self.find_by_token(previous.token) is None:
+                self._log.remove(previous.id, now)
+            self._log.add(heartbeat.id, now)
+        elif previous.paused and not heartbeat.paused:
+            self._log.clear_problems(heartbeat.id, heartbeat.grace_seconds, now)
+            self._log.reset(heartbeat.id, now)
+        elif previous.schedule != heartbeat.schedule:
+            self._log.reset(heartbeat.id, now)
+        self._agent.flush()
 
     def remove(self, name: str) -> None:
         """Remove a heartbeat. Its URL stops working. Raises `UnknownHeartbeatError`."""
@@ -143,14 +165,7 @@ class HeartbeatService:
 
         After resuming, earlier failed or missed runs raise no alert.
         """
-        heartbeat = self.get(name)
-        if heartbeat.paused == paused:
-            return
-        if not paused:
-            now = self._agent.now_ns()
-            self._log.clear_problems(heartbeat.id, heartbeat.grace_seconds, now)
-            self._log.reset(heartbeat.id, now)
-        self._table.put(name, replace(heartbeat, paused=paused).to_stored())
+        self.store(replace(self.get(name), paused=paused))
 
     def poll(self) -> None:
         """Maintain the stored heartbeats. Call this about once a second."""

@@ -14,6 +14,7 @@ from priomon_node.heartbeats.output import MAX_OUTPUT_BYTES
 from priomon_node.heartbeats.output_exchange import ENCRYPTED_PATH, OutputError, OutputExchange
 from priomon_node.heartbeats.pings import PingDetails, parse_event
 from priomon_node.heartbeats.runs import START, SUCCESS, UNFINISHED, Run
+from priomon_node.heartbeats.schedule import Cron, Interval
 from priomon_node.heartbeats.service import PING_INTERVAL_SECONDS, TooManyPingsError
 from priomon_node.machines import Json
 from priomon_node.network.peers import PeerClient, live_peers
@@ -68,14 +69,15 @@ class HeartbeatsApi:
     async def put_heartbeat(self, request: Request) -> Json:
         """Add or change a heartbeat: {"name": "backup", "every": "1d"}.
 
-        "cron" and "timezone" can replace "every", and "grace" and "notify_output" are optional. The
-        request waits until the agent is in sync, so that an existing heartbeat keeps its token.
+        "cron" and "timezone" can replace "every". "grace", "notify_output", "depends" and "token"
+        are optional. The request waits until the agent is in sync, so that an existing heartbeat
+        keeps its token.
         """
         fields = await read_json_body(request)
         name = parse_heartbeat(fields, time.time()).name  # report mistakes without waiting
         await self._wait_until_in_sync()
         if name in self._program.checks.catalog.definitions:
-            raise HTTPException(409, f"a check is named {name}; give the heartbeat another name")
+            raise HTTPException(409, f"name: a check is named {name}; choose another name")
         is_new = name not in self._service.heartbeats
         added = self._describe(request, self._service.put(fields))
         return {"heartbeat": added, "is_new": is_new, "fallbacks": self._find_fallbacks()}
@@ -213,6 +215,7 @@ class HeartbeatsApi:
 
     def _describe(self, request: Request, heartbeat: Heartbeat) -> Json:
         row = self._service.row(heartbeat)
+        schedule = heartbeat.schedule
         path = url = None
         if request.auth is Permission.COMMAND:
             path = PING_PREFIX + heartbeat.token
@@ -221,8 +224,13 @@ class HeartbeatsApi:
         return {
             "name": heartbeat.name,
             "schedule": row["target"],
+            "every_seconds": schedule.seconds if isinstance(schedule, Interval) else None,
+            "cron": schedule.expression if isinstance(schedule, Cron) else None,
+            "timezone": schedule.timezone if isinstance(schedule, Cron) else None,
             "grace_seconds": heartbeat.grace_seconds,
             "notify_output": heartbeat.notify_output,
+            "depends": list(heartbeat.depends),
+            "paused": heartbeat.paused,
             "state": row["state"],
             "reason": row["reason"],
             "due_in_seconds": self._service.status(heartbeat).due_in_seconds,

@@ -288,6 +288,55 @@ def test_url_survives_a_new_schedule_and_a_key_rotation(site):
     assert [site.ping(node=name) for name in NAMES] == [200] * 3
 
 
+UUID = "5bf66975-d4c7-4bf5-bcc8-b8d8a82ea278"
+
+
+def post_job(site, **fields):
+    body = {"name": "job", "every": "1h", **fields}
+    return site.request("POST", "/v1/heartbeats", body, "admin")
+
+
+@pytest.mark.parametrize("token", [UUID, UUID.upper(), UUID.replace("-", "")])
+def test_given_token_replaces_the_url_and_survives_an_edit(site, token):
+    site.add()
+    assert post_job(site, token=token)[1]["heartbeat"]["ping_path"] == f"/ping/{token.lower()}"
+    assert post_job(site, every="2h")[0] == 200
+    site.wait(1)
+    assert site.services["n1"].rows()[0]["reason"] == "waiting for the first ping"
+    assert site.request("GET", f"/ping/{token}", node="n1")[0] == 200
+    assert site.ping() == 404
+
+
+def test_row_has_the_fields_for_editing_a_heartbeat(site):
+    post_job(site, every=None, cron="@daily", timezone="Asia/Tokyo", depends="n1, shop,n1")
+    site.wait(1)
+    [row] = site.request("GET", "/v1/heartbeats", token="reader", node="n1")[1]["heartbeats"]
+    fields = [row[key] for key in ("every_seconds", "cron", "timezone", "depends")]
+    assert fields == [None, "@daily", "Asia/Tokyo", ["n1", "shop"]]
+    assert post_job(site)[1]["heartbeat"]["depends"] == []
+
+
+@pytest.mark.parametrize(
+    ("fields", "key"),
+    [
+        ({"name": "a b"}, "name"),
+        ({"name": "shop"}, "name"),
+        ({"every": None}, "every"),
+        ({"every": None, "cron": "61 * * * *"}, "cron"),
+        ({"every": None, "cron": "@daily", "timezone": "Mars"}, "timezone"),
+        ({"grace": "soon"}, "grace"),
+        ({"depends": [["n1"]]}, "depends"),
+        ({"token": "secret"}, "token"),
+        ({"token": UUID}, "token"),
+    ],
+)
+def test_error_starts_with_the_field(site, fields, key):
+    post_job(site, name="other", token=UUID)
+    _, response = post_job(site, **fields)
+    assert response["error"].startswith(f"{key}: ")
+    assert list(site.services["n0"].heartbeats) == ["other"]
+
+
 def assert_adding_keeps_the_url(site, node):
     status, response = site.post(node)
     assert (status, response["is_new"]) == (200, False)
