@@ -9,6 +9,14 @@ class SettingError(PriomonError, ValueError):
     """A setting has an invalid value. Nothing was changed."""
 
 
+class FieldError(SettingError):
+    """One field of a definition is invalid. The message starts with its name."""
+
+    def __init__(self, field: str, problem: str) -> None:
+        super().__init__(f"{field}: {problem}")
+        self.field = field
+
+
 class SampleError(PriomonError, ValueError):
     """A sample was dropped, because it has the wrong number of values or one is out of range."""
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_node.agent import Agent
 from priomon_node.checks.definitions import MAX_CHECKS, READERS, CheckDefinition, parse_definition
 from priomon_node.encrypted_table import EncryptedTable
@@ -60,6 +60,15 @@ class CheckCatalog:
         self.apply([definition])
         return self.get(definition.name)
 
+    def edit(self, name: str, changes: Mapping[str, Any]) -> CheckDefinition:
+        """Change some fields of a check, and return it as stored.
+
+        None or "" resets a field to its default. Raises `DefinitionError` or `SettingError`.
+        """
+        fields = self.get(name).to_redacted_fields()
+        fields |= {key: None if value == "" else value for key, value in changes.items()}
+        return self.put(parse_definition(fields, name))
+
     def remove(self, name: str) -> None:
         """Remove a check. Raises `UnknownCheckError`."""
         self._table.remove(name if self.exists(name) else self.get(name).name)
@@ -86,13 +95,21 @@ class CheckCatalog:
         written = changes.added + changes.changed
         for name in written:
             # Leave room for pausing the check later.
-            self._table.validate(name, _stored_fields(replace(wanted[name], paused=True)))
+            self._table.validate(name, self._to_stored(replace(wanted[name], paused=True)))
         self._table.require_room(len(current) + len(changes.added) - len(changes.removed))
         if not dry_run:
             for name in changes.removed:
                 self._table.remove(name)
-            self._table.update({name: _stored_fields(wanted[name]) for name in written})
+            self._table.update({name: self._to_stored(wanted[name]) for name in written})
         return changes
+
+    def _to_stored(self, definition: CheckDefinition) -> dict[str, Any]:
+        """Return the fields to store, with a new revision unless the votes so far stay valid."""
+        stored = self.definitions.get(definition.name)
+        revision = secrets.token_hex(REVISION_BYTES)
+        if stored is not None and stored.probes_like(definition):
+            revision = stored.revision
+        return {**definition.to_fields(), "revision": revision}
 
     def _restore_password(self, definition: CheckDefinition) -> CheckDefinition:
         """Replace the placeholder in an exported URL with the stored password.
@@ -104,15 +121,12 @@ class CheckCatalog:
             return definition
         stored = self.definitions.get(definition.name)
         if stored is None or stored.target.without_password != definition.target.text:
-            raise SettingError(
-                f"{definition.name}: *** stands for a stored password, but the cluster has none "
-                "for this name and URL; write the password in its place"
+            raise FieldError(
+                "target",
+                f"*** stands for a stored password, but the cluster has none for {definition.name} "
+                "with this URL; write the password in its place",
             )
         return replace(definition, target=stored.target)
-
-
-def _stored_fields(definition: CheckDefinition) -> dict[str, Any]:
-    return {**definition.to_fields(), "revision": secrets.token_hex(REVISION_BYTES)}
 
 
 def _parse_stored(name: str, fields: dict[str, Any]) -> CheckDefinition:

@@ -13,12 +13,12 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, quote_target
 from priomon_node.settings.metrics import HTTP_READERS
 from priomon_node.settings.rules import KEY_READERS
@@ -38,10 +38,19 @@ MIN_INTERVAL_SECONDS = 10
 MAX_INTERVAL_SECONDS = 24 * 3600
 MAX_TIMEOUT_SECONDS = 60
 MAX_PROBES = 5
+MAX_LABEL_CHARACTERS = 60
 
 _NAME = re.compile(r"\w[\w.-]*")
 _UNIT_SECONDS = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
 _DEFAULT_OPTIONS = HttpOptions()
+
+
+class DefinitionError(SettingsError):
+    """A check's definition is invalid. `field` is the first key with a problem."""
+
+    def __init__(self, problems: Iterable[str], field: str) -> None:
+        super().__init__(problems)
+        self.field = field
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,8 +69,13 @@ class CheckDefinition:
     probes: int = 3
     """The number of machines that probe the target, if the cluster has that many."""
     paused: bool = False
+    depends: tuple[str, ...] = ()
+    """The names of the machines, checks and heartbeats that the target needs."""
+    public: str = ""
+    """The check's name on the public status page. Empty keeps the check off that page."""
+    group: str = ""
     revision: str = field(default="", compare=False)
-    """Changes whenever the stored definition does, and is the same on all machines."""
+    """Changes whenever earlier votes become invalid, and is the same on all machines."""
 
     @property
     def kind(self) -> str:
@@ -76,6 +90,14 @@ class CheckDefinition:
         }
         return {"target": self.target.text, **changed}
 
+    def to_redacted_fields(self) -> dict[str, Any]:
+        """Return the same as `to_fields`, with *** in place of each secret."""
+        return self.to_fields() | {"target": self.target.without_password}
+
+    def probes_like(self, other: CheckDefinition) -> bool:
+        """Return whether two definitions differ only in fields that have no effect on probes."""
+        return replace(self, depends=other.depends, public=other.public, group=other.group) == other
+
     def _all_fields(self) -> dict[str, Any]:
         return {
             "every": _format_time(self.every_seconds),
@@ -88,11 +110,14 @@ class CheckDefinition:
             "nodes": list(self.nodes),
             "probes": self.probes,
             "paused": self.paused,
+            "depends": list(self.depends),
+            "public": self.public,
+            "group": self.group,
         }
 
 
 def parse_definition(fields: Mapping[str, Any], name: str | None = None) -> CheckDefinition:
-    """Return the definition that JSON fields describe. Raises `SettingsError`.
+    """Return the definition that JSON fields describe. Raises `DefinitionError`.
 
     Without a `name`, the check is named after its target. A field that is None is left out.
     """
@@ -101,12 +126,12 @@ def parse_definition(fields: Mapping[str, Any], name: str | None = None) -> Chec
 
 
 def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
-    """Parse a check from its keys, or from a target alone. Raises `SettingsError`."""
+    """Parse a check from its keys, or from a target alone. Raises `DefinitionError`."""
     keys = entry.value if isinstance(entry.value, dict) else {"target": entry}
-    problems = []
+    problems: dict[str, str] = {}  # by key
 
-    def report(raw: RawValue, problem: str) -> None:
-        problems.append(f"{raw.location}: {name}: {problem}" if raw.location else problem)
+    def report(raw: RawValue, key: str, problem: str) -> None:
+        problems[key] = f"{raw.location}: {name}: {problem}" if raw.location else problem
 
     values = {}
     for key, raw in keys.items():
@@ -114,13 +139,13 @@ def read_definition(name: str | None, entry: RawValue) -> CheckDefinition:
             _require_printable(raw)
             values[key] = _find_reader(key)(raw)
         except SettingError as error:
-            report(raw, f"{key}: {error}")
+            report(raw, key, f"{key}: {error}")
     if not problems:
         try:
             return _build_definition(name, values)
-        except SettingError as error:
-            report(entry, str(error))
-    raise SettingsError(problems)
+        except FieldError as error:
+            report(entry, error.field, str(error))
+    raise DefinitionError(problems.values(), next(iter(problems)))
 
 
 def read_definitions_file(file: Path) -> list[CheckDefinition]:
@@ -148,18 +173,19 @@ def read_definitions_file(file: Path) -> list[CheckDefinition]:
 
 
 def validate_name(name: str) -> str:
-    """Return the name of a check or heartbeat, or raise `SettingError` if it is invalid."""
+    """Return the name of a check or heartbeat, or raise `FieldError` if it is invalid."""
     if not _NAME.fullmatch(name) or len(name.encode()) > MAX_NAME_BYTES:
-        raise SettingError(
-            f"name: expected up to {MAX_NAME_BYTES} bytes of letters, digits, dots, hyphens and "
-            f"underscores, such as shop or db-1, found {name!r}"
+        raise FieldError(
+            "name",
+            f"expected up to {MAX_NAME_BYTES} bytes of letters, digits, dots, hyphens and "
+            f"underscores, such as shop or db-1, found {name!r}",
         )
     return name
 
 
 def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefinition:
     if "target" not in values:
-        raise SettingError("expected a target, such as https://example.org/")
+        raise FieldError("target", "expected a target, such as https://example.org/")
     target: Target = values["target"]
     options = {key: values[key] for key in HTTP_READERS if key in values}
     target.reject_unused_options(options)
@@ -172,9 +198,9 @@ def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefin
     timeout = _format_time(definition.timeout_seconds)
     if definition.timeout_seconds > definition.every_seconds:
         interval = _format_time(definition.every_seconds)
-        raise SettingError(f"timeout: expected at most the interval of {interval}, found {timeout}")
+        raise FieldError("timeout", f"expected at most the interval of {interval}, found {timeout}")
     if (definition.slow_seconds or 0) >= definition.timeout_seconds:
-        raise SettingError(f"slow: expected less than the timeout of {timeout}")
+        raise FieldError("slow", f"expected less than the timeout of {timeout}")
     return definition
 
 
@@ -269,6 +295,32 @@ def _parse_probes(raw: RawValue) -> int:
     return int(text)
 
 
+def _parse_label(raw: RawValue) -> str:
+    text = parse_text(raw)
+    if len(text) > MAX_LABEL_CHARACTERS:
+        raise SettingError(f"expected at most {MAX_LABEL_CHARACTERS} characters, found {len(text)}")
+    return text
+
+
+def _parse_public_name(raw: RawValue) -> str:
+    text = _parse_label(raw)
+    if text.lower() in ("true", "false", "yes", "no"):  # `public: false` must not publish a check
+        raise SettingError(
+            f"expected the name to show on the status page, such as 'Web shop', found {text!r}; "
+            "leave it out to keep the check private"
+        )
+    return text
+
+
+def parse_dependencies(raw: RawValue) -> tuple[str, ...]:
+    """Parse a list of names, or names that are separated by commas."""
+    if isinstance(raw.value, dict):
+        raise SettingError("expected names of machines, checks or heartbeats, found a mapping")
+    items = raw.value if isinstance(raw.value, list) else [raw]
+    names = (name.strip() for item in items for name in parse_text(item).split(","))
+    return tuple(dict.fromkeys(filter(None, names)))
+
+
 READERS: dict[str, Callable[[RawValue], Any]] = {
     "target": _parse_shared_target,
     "every": _time_between(MIN_INTERVAL_SECONDS, MAX_INTERVAL_SECONDS),
@@ -278,6 +330,9 @@ READERS: dict[str, Callable[[RawValue], Any]] = {
     "nodes": KEY_READERS["nodes"],
     "probes": _parse_probes,
     "paused": parse_bool,
+    "depends": parse_dependencies,
+    "public": _parse_public_name,
+    "group": _parse_label,
 }
 # The attribute of `CheckDefinition` for each key that sets one directly.
 _ATTRIBUTES = {
@@ -287,4 +342,7 @@ _ATTRIBUTES = {
     "nodes": "nodes",
     "probes": "probes",
     "paused": "paused",
+    "depends": "depends",
+    "public": "public",
+    "group": "group",
 }

@@ -51,6 +51,9 @@ def shared_check_row(
     """Return a check's row, without its uptime and `since_seconds`."""
     row = check_view(check.name, check.kind, check.target.public_text, _state_of(verdict))
     row["every_seconds"] = check.every_seconds
+    row["depends"] = list(check.depends)
+    row["public"] = check.public or None
+    row["group"] = check.group or None
     if verdict is None:
         return row
     row["reason"] = wording.describe_verdict(check, verdict)

@@ -36,6 +36,11 @@ class CheckView(TypedDict):
     """The time since the check entered this state, or None if that is unknown."""
     every_seconds: float | None
     paused: bool
+    depends: list[str]
+    """The names of the machines, checks and heartbeats that this one was told to depend on."""
+    public: str | None
+    """The name on the public status page, or None if the check is not shown there."""
+    group: str | None
     response_seconds: float | None
     certificate_expires: float | None
     """The Unix time at which the target's certificate expires."""
@@ -62,6 +67,9 @@ def check_view(name: str, kind: str, target: str, state: CheckState, reason: str
         "since_seconds": None,
         "every_seconds": None,
         "paused": state == "paused",
+        "depends": [],
+        "public": None,
+        "group": None,
         "response_seconds": None,
         "certificate_expires": None,
         "results": [],

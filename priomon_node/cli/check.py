@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 from urllib.parse import quote, urlencode
 
 import click
@@ -42,6 +42,8 @@ Use the address at which other machines reach the service, or define the check u
 that machine's settings file."""
 PLANNED_CHANGES = {"added": "would add", "changed": "would change", "removed": "would remove"}
 
+Command = TypeVar("Command", bound=Callable[..., Any])
+
 
 class CheckGroup(DefaultListGroup):
     """The group `check`, which explains the likely mistake of leaving out `add`."""
@@ -70,6 +72,58 @@ def check() -> None:
     """
 
 
+DEFINITION_OPTIONS = (
+    click.option("--every", metavar="TIME", help="The interval, from 10s to 1d.  [default: 60s]"),
+    click.option("--timeout", metavar="TIME", help="The time limit, up to 60s.  [default: 10s]"),
+    click.option("--slow", metavar="TIME", help="Warn if a response takes longer, such as 500ms."),
+    click.option(
+        "--status",
+        metavar="CODE",
+        multiple=True,
+        help="The HTTP statuses to accept, such as 200,401.  [default: 200 to 299]",
+    ),
+    click.option(
+        "--contains", metavar="TEXT", help="Text that the page or a DNS record must have."
+    ),
+    click.option(
+        "--follow-redirects/--no-follow-redirects",
+        default=None,
+        help="Whether to follow HTTP redirects.  [default: follow]",
+    ),
+    click.option(
+        "--verify-tls/--no-verify-tls",
+        default=None,
+        help="Whether the certificate must be trusted.  [default: verify]",
+    ),
+    click.option(
+        "--nodes",
+        metavar="PATTERNS",
+        help="Probe only from machines such as 'web-*', or with a tag such as location=office.",
+    ),
+    click.option(
+        "--probes", metavar="COUNT", help="How many machines probe, up to 5.  [default: 3]"
+    ),
+    click.option(
+        "--depends-on",
+        "depends",
+        metavar="NAMES",
+        multiple=True,
+        help="The machines, checks or heartbeats that the target needs.",
+    ),
+    click.option(
+        "--public", metavar="NAME", help="Show the check on the status page under this name."
+    ),
+    click.option("--group", metavar="NAME", help="The heading under which the check is listed."),
+)
+
+
+def definition_options(command: Command) -> Command:
+    """Add an option for each key of a check's definition to a command."""
+    for option in reversed(DEFINITION_OPTIONS):
+        command = option(command)
+    return command
+
+
 @check.command(
     "add",
     epilog=examples(
@@ -82,32 +136,7 @@ def check() -> None:
 )
 @click.argument("target")
 @click.option("--name", help="The check's name.  [default: made from the host]")
-@click.option("--every", metavar="TIME", help="The interval, from 10s to 1d.  [default: 60s]")
-@click.option("--timeout", metavar="TIME", help="The time limit, up to 60s.  [default: 10s]")
-@click.option("--slow", metavar="TIME", help="Warn if a response takes longer, such as 500ms.")
-@click.option(
-    "--status",
-    metavar="CODE",
-    multiple=True,
-    help="The HTTP statuses to accept, such as 200,401.  [default: 200 to 299]",
-)
-@click.option("--contains", metavar="TEXT", help="Text that the page or a DNS record must have.")
-@click.option(
-    "--follow-redirects/--no-follow-redirects",
-    default=None,
-    help="Whether to follow HTTP redirects.  [default: follow]",
-)
-@click.option(
-    "--verify-tls/--no-verify-tls",
-    default=None,
-    help="Whether the certificate must be trusted.  [default: verify]",
-)
-@click.option(
-    "--nodes",
-    metavar="PATTERNS",
-    help="Probe only from machines such as 'web-*', or with a tag such as location=office.",
-)
-@click.option("--probes", metavar="COUNT", help="How many machines probe, up to 5.  [default: 3]")
+@definition_options
 @click.option("--replace", is_flag=True, help="Replace the check that has the same name.")
 @click.option("--yes", "-y", is_flag=True, help="Do not ask before saving a check that fails.")
 @agent_options
@@ -126,13 +155,7 @@ def add(agent: Client, target: str, yes: bool, as_json: bool, **fields: Any) -> 
     https://USER:PASSWORD@HOST/. Use - to read TARGET from standard input, which keeps it out of the
     shell's history.
     """
-    if target == "-":
-        target = sys.stdin.readline()
-    elif "@" in target or "?" in target:
-        from priomon_node.cli.run import hide_from_process_list
-
-        hide_from_process_list(target)
-    body = fields | {"target": target, "status": fields["status"] or None}
+    body = _read_options(fields | {"target": target})
     can_ask = _is_interactive() and not (yes or as_json)
     path = "/v1/checks?unless_failing=1" if can_ask else "/v1/checks"
     response = agent.request("POST", path, "check", body, ADD_TIMEOUT_SECONDS)
@@ -143,7 +166,7 @@ def add(agent: Client, target: str, yes: bool, as_json: bool, **fields: Any) -> 
         print_result(as_json, row, f"{outcome}\n{_format_check(row)}")
     else:
         click.echo(_format_check(row))
-    parsed = parse_target(target.strip())
+    parsed = parse_target(body["target"].strip())
     if row["state"] == "unknown" and parsed is not None and is_loopback(parsed.host):
         click.echo(LOOPBACK_NOTE, err=True)
     if not is_saved:
@@ -151,6 +174,30 @@ def add(agent: Client, target: str, yes: bool, as_json: bool, **fields: Any) -> 
             raise click.ClickException("the check was not saved")
         agent.request("POST", "/v1/checks", "check", body, ADD_TIMEOUT_SECONDS)
         click.echo(outcome)
+
+
+@check.command(
+    "set",
+    epilog=examples(
+        "priomon check set shop --every 30s --depends-on web-1,database",
+        "priomon check set shop --public 'Web shop' --group Sales",
+        "priomon check set shop --public ''",
+    ),
+)
+@click.argument("name")
+@click.option("--target", help="The new target, as for `priomon check add`.")
+@definition_options
+@agent_options
+def set_options(agent: Client, name: str, as_json: bool, **fields: Any) -> None:
+    """Change some options of a check, and keep the others.
+
+    An empty value, as in --slow '', resets an option to its default.
+    """
+    changes = _read_options(fields)
+    if not changes:
+        raise click.UsageError("expected an option to change, such as --every 30s")
+    row = agent.request("PATCH", _path_of(name), "check", changes, ADD_TIMEOUT_SECONDS)["check"]
+    print_result(as_json, row, f"changed {name}\n{_format_check(row)}")
 
 
 @check.command("list", epilog=examples("priomon check list --json | jq '.checks[].state'"))
@@ -245,6 +292,23 @@ def apply(agent: Client, file: Path, prune: bool, dry_run: bool, as_json: bool) 
     if unchanged := len(changes["unchanged"]):
         lines.append(f"{unchanged} unchanged")
     print_result(as_json, changes, "\n".join(lines) or f"{file} lists no checks")
+
+
+def _read_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that were given, as fields for the API."""
+    fields = {
+        key: "" if value == ("",) else value
+        for key, value in options.items()
+        if value not in (None, ())
+    }
+    target = fields.get("target", "")
+    if target == "-":
+        fields["target"] = sys.stdin.readline()
+    elif "@" in target or "?" in target:
+        from priomon_node.cli.run import hide_from_process_list
+
+        hide_from_process_list(target)
+    return fields
 
 
 def _is_interactive() -> bool:

@@ -187,7 +187,8 @@ def natural_detail_width(check: Json) -> int:
     names = [check_title(check), *map(_describe_source, check["results"])]
     states = [describe_state(each) for each in (check, *check["results"])]
     longest_row = max(map(display_width, names)) + max(map(display_width, states))
-    return max(longest_row, display_width(check["target"]), MIN_DETAIL_COLUMNS) + DETAIL_MARGIN
+    longest_line = max(map(display_width, [check["target"], *_describe_relations(check)]))
+    return max(longest_row, longest_line, MIN_DETAIL_COLUMNS) + DETAIL_MARGIN
 
 
 def render_check(check: Json, width: int) -> list[Line]:
@@ -203,6 +204,7 @@ def render_check(check: Json, width: int) -> list[Line]:
     if check["kind"] != "heartbeat" and check["every_seconds"]:
         target += f", every {format_exact_duration(check['every_seconds'])}"
     lines.append(justify([(INDENT + target, DIM)], [], width))
+    lines += [justify([(INDENT + text, DIM)], [], width) for text in _describe_relations(check)]
     for index, text in enumerate(_describe_uptime(check)):
         has_room = len(INDENT + text + INDENT) + DAYS <= width
         bars = _render_days(check) if index == 0 and has_room else []
@@ -215,6 +217,16 @@ def render_check(check: Json, width: int) -> list[Line]:
         start = [(INDENT, PLAIN), MARKS[result["state"]], (text, PLAIN)]
         lines.append(justify(start, _render_response(result), width))
     return lines
+
+
+def _describe_relations(check: Json) -> Iterator[str]:
+    """Yield a line for each of a check's dependencies, group and public name, if it has them."""
+    if names := check.get("depends"):  # agents before 0.4.0 report none of the three
+        yield f"depends on {', '.join(names)}"
+    if group := check.get("group"):
+        yield f"in the group {group}"
+    if name := check.get("public"):
+        yield f"on the status page as {name}"
 
 
 def _describe_source(result: Json) -> str:

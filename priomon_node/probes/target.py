@@ -13,7 +13,7 @@ from ipaddress import ip_address
 from typing import Literal
 from urllib.parse import urlsplit
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_node.redaction import HIDDEN, redact
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -117,7 +117,7 @@ class Target:
         for name in names:
             kinds, description = _OPTION_USES[name]
             if self.kind not in kinds:
-                raise SettingError(f"{name}: can be used only with {description}")
+                raise FieldError(name, f"can be used only with {description}")
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ from starlette.routing import BaseRoute, Route
 
 from priomon_core import __version__
 from priomon_core.config import SECOND
-from priomon_core.errors import MemberError, QueryError, SettingError
+from priomon_core.errors import FieldError, MemberError, QueryError, SettingError
 from priomon_core.explain import format_explanation
 from priomon_core.identity import Address
 from priomon_core.nat_addresses import nat_group_of
@@ -34,6 +34,7 @@ from priomon_core.shared.store import StoreFullError
 from priomon_node import machines
 from priomon_node.alerts import views
 from priomon_node.alerts.silences import Silence, end_silence, start_silence
+from priomon_node.checks.definitions import DefinitionError
 from priomon_node.checks.recording import describe_metrics, subject_kind
 from priomon_node.data_usage import DataUsage, ResourceUsage
 from priomon_node.health import find_problems, stuck_reason
@@ -638,9 +639,13 @@ def _wrap_handler(
     """Adapt a handler to Starlette. With `is_durable`, wait until changes are on disk."""
 
     async def respond(request: Request) -> Response:
-        result = handler(request)
-        if isawaitable(result):
-            result = await result
+        try:
+            result = handler(request)
+            if isawaitable(result):
+                result = await result
+        except (FieldError, DefinitionError) as error:
+            reason = "; ".join(str(error).splitlines())
+            return JSONResponse({"error": reason, "field": error.field}, 400)
         if is_durable and request.method not in ("GET", "HEAD"):
             failure = await program.shared_state.commit()
             if failure is not None:

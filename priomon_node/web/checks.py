@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Container, Mapping
+from collections.abc import Container
 from dataclasses import replace
 from itertools import count
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_core.errors import FieldError
 from priomon_core.identity import truncate_utf8
 from priomon_node.checks.definitions import (
     MAX_CHECKS,
@@ -72,7 +73,7 @@ class ChecksApi:
         fields = await read_json_body(request)
         may_replace = _pop_flag(fields, "replace")
         name = fields.pop("name", None)
-        definition = _parse(fields, None if name is None else str(name))
+        definition = parse_definition(fields, None if name is None else str(name))
         if name is None:
             definition = replace(definition, name=self._choose_name(definition))
         self._reject_heartbeat_name(definition.name)
@@ -98,6 +99,22 @@ class ChecksApi:
             catalog.put(previous)
         return {"check": row, "saved": not is_rejected, "replaced": previous is not None}
 
+    @endpoint("PATCH /v1/checks/{name}")
+    async def edit_check(self, request: Request) -> Json:
+        """Change some fields of a shared check, and return its first results: {"every": "5m"}.
+
+        null or "" resets a field to its default.
+        """
+        changes = await read_json_body(request)
+        name = request.path_params["name"]
+        catalog = self._service.catalog
+        if self._find_owner(request) is not catalog:
+            raise HTTPException(409, f"{name} is a heartbeat; change it with `priomon heartbeat`")
+        if changes.pop("name", name) != name:
+            raise FieldError("name", "a check cannot be renamed; add another one")
+        catalog.edit(name, changes)
+        return {"check": await self._service.first_results(name)}
+
     @endpoint("DELETE /v1/checks/{name}")
     def remove_check(self, request: Request) -> Json:
         """Remove a shared check or a heartbeat."""
@@ -122,11 +139,8 @@ class ChecksApi:
         """Return the definitions of the shared checks, without their passwords."""
         if request.auth is not Permission.COMMAND:  # a URL's query may hold a token
             raise HTTPException(403, "exporting checks needs the admin password or an admin token")
-        definitions = {
-            name: check.to_fields() | {"target": check.target.without_password}
-            for name, check in self._service.catalog.definitions.items()
-        }
-        return {"checks": definitions}
+        checks = self._service.catalog.definitions
+        return {"checks": {name: check.to_redacted_fields() for name, check in checks.items()}}
 
     @endpoint("POST /v1/check-definitions")
     async def apply_definitions(self, request: Request) -> Json:
@@ -143,7 +157,11 @@ class ChecksApi:
         definitions = []
         for name, fields in checks.items():
             keys = fields if isinstance(fields, dict) else {"target": fields}
-            definitions.append(_parse(keys, name, context=f"{name}: "))
+            try:
+                definitions.append(parse_definition(keys, name))
+            except SettingsError as error:
+                problems = "; ".join(truncate_problems(error.problems))
+                raise HTTPException(400, f"{name}: {problems}") from None
         self._reject_heartbeat_name(*checks)
         return self._service.catalog.apply(definitions, prune, dry_run)._asdict()
 
@@ -199,13 +217,6 @@ def _unused_name(stem: str, taken: Container[str]) -> str:
         return stem
     short_stem = truncate_utf8(stem, MAX_NAME_BYTES - len("-999"))
     return next(name for number in count(2) if (name := f"{short_stem}-{number}") not in taken)
-
-
-def _parse(fields: Mapping[str, Any], name: str | None, context: str = "") -> CheckDefinition:
-    try:
-        return parse_definition(fields, name)
-    except SettingsError as error:
-        raise HTTPException(400, context + "; ".join(truncate_problems(error.problems))) from None
 
 
 def _pop_flag(body: Json, key: str, default: bool = False) -> bool:

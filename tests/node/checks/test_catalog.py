@@ -61,6 +61,15 @@ def test_changes_reach_the_other_agent_with_the_same_revision(catalogs):
     assert not second.definitions
 
 
+def test_votes_stay_valid_if_an_edit_does_not_affect_probes(catalogs):
+    revision = catalogs.first.put(define()).revision
+    labels = {"depends": "db", "public": "Shop", "group": "Sales"}
+    assert catalogs.first.edit("shop", labels).revision == revision
+    catalogs.cluster.wait(1)
+    assert catalogs.second.get("shop") == define(**labels)
+    assert catalogs.first.edit("shop", {"contains": "a"}).revision != revision
+
+
 def test_same_name_added_on_two_agents_at_once_gives_one_check(catalogs):
     catalogs.first.put(define(target="db:1"))
     catalogs.second.put(define(contains="a" * 500))

@@ -122,7 +122,7 @@ def test_all_mistakes_in_a_file_are_reported_with_their_lines(tmp_path):
     assert caught.value.problems == (
         f"{file}:6: expected only the key checks at the top, found c",
         f"{file}:4: a: every: expected 10s to 1d, found 1s",
-        f"{file}:5: b: expected a target, such as https://example.org/",
+        f"{file}:5: b: target: expected a target, such as https://example.org/",
     )
 
 

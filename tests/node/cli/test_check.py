@@ -103,9 +103,24 @@ def test_check_is_listed_paused_resumed_and_removed(cluster):
     assert states() == {}
 
 
+def test_set_changes_and_resets_single_options(cluster):
+    check("add", URL, "--name", "shop", "--every", "30s", "--group", "Sales", "--status", "200")
+    shown = check("set", "shop", "--depends-on", "n0,n1", "--depends-on", "db", "--public", "Shop")
+    assert lines_of(shown)[2:6] == [
+        f"{URL}, every 30 s",
+        "depends on n0, n1, db",
+        "in the group Sales",
+        "on the status page as Shop",
+    ]
+    check("set", "shop", "--depends-on", "", "--public", "", "--status", "", "--target", f"{URL}a")
+    exported = json.loads(check("export", "--json"))["checks"]["shop"]
+    assert exported == {"target": f"{URL}a", "every": "30s", "group": "Sales"}
+
+
 def test_exported_file_restores_all_options_and_keeps_the_password(cluster, tmp_path):
     options = "--every 5m --timeout 20s --slow 500ms --status 200 --status 401 --probes 2 "
-    options += "--no-follow-redirects --no-verify-tls --nodes n* --name 1.10"
+    options += "--no-follow-redirects --no-verify-tls --nodes n* --name 1.10 "
+    options += "--depends-on n0,n1 --public Shop --group Sales"
     check("add", "https://me:secret@shop.example/?a=b#c", "--contains", "no: ü #", *options.split())
     before = dict(cluster.any_service.catalog.definitions)
     file = tmp_path / "checks.yaml"
@@ -131,6 +146,7 @@ def test_export_of_no_checks_can_be_applied(cluster, tmp_path):
     [
         (["add", "nas"], "say how to check nas"),
         (["add", URL, "--every", "1s"], "every: expected 10s to 1d"),
+        (["set", "shop"], "expected an option to change"),
         (["show", "shop"], "there is no check named 'shop'"),
         (["remove", URL], "expected the name of a check"),
         (["apply", "missing.yaml"], "missing.yaml: cannot be read"),

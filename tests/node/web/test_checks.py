@@ -50,7 +50,7 @@ def test_existing_check_is_changed_only_on_request(api):
 @pytest.mark.parametrize(
     ("path", "body", "problem"),
     [
-        ("/v1/checks", {}, "expected a target"),
+        ("/v1/checks", {}, "target: expected a target"),
         ("/v1/checks", {"target": URL, "every": 1}, "every: expected 10s to 1d"),
         ("/v1/checks", {"target": URL, "name": ["a"]}, "name: expected"),
         ("/v1/checks", {"target": URL, "replace": "no"}, "replace: expected true or false"),
@@ -64,6 +64,46 @@ def test_invalid_request_is_explained_and_changes_nothing(api, path, body, probl
     status, response = api.call("POST", path, body)
     assert (status, response["error"][: len(problem)]) == (400, problem)
     assert api.call("GET", "/v1/checks") == (200, {"checks": []})
+
+
+def test_edit_changes_only_the_given_fields_and_keeps_the_password(cluster, api):
+    add(api, "https://me:secret@shop.example/", name="shop", every="5m", slow="2s", probes=1)
+    changes = {"slow": None, "probes": "", "depends": ["n0", "db"], "public": "Shop", "group": "A"}
+    status, response = api.call("PATCH", "/v1/checks/shop", changes)
+    labels = {key: changes[key] for key in ("depends", "public", "group")}
+    assert status == 200 and response["check"].items() >= {"state": "up", **labels}.items()
+    fields = cluster.any_service.catalog.get("shop").to_fields()
+    assert fields == {"target": "https://me:secret@shop.example/", "every": "5m", **labels}
+
+
+@pytest.mark.parametrize(
+    ("changes", "field"),
+    [
+        ({"every": "1s"}, "every"),
+        ({"every": "10s", "timeout": "20s"}, "timeout"),
+        ({"slow": "10s"}, "slow"),
+        ({"target": None}, "target"),
+        ({"target": "https://me:***@other.example/"}, "target"),
+        ({"target": "db:5432", "contains": "a"}, "contains"),
+        ({"depends": {"a": 1}}, "depends"),
+        ({"public": False}, "public"),
+        ({"group": "a" * 61}, "group"),
+        ({"name": "other"}, "name"),
+        ({"evry": "1m"}, "evry"),
+    ],
+)
+def test_invalid_edit_names_the_field_and_changes_nothing(cluster, api, changes, field):
+    add(api, name="shop")
+    status, response = api.call("PATCH", "/v1/checks/shop", changes)
+    assert (status, response["field"]) == (400, field)
+    assert response["error"].startswith(f"{field}: ")
+    assert cluster.any_service.catalog.get("shop").to_fields() == {"target": URL}
+
+
+def test_only_admins_edit_and_only_existing_checks(api):
+    assert api.call("PATCH", "/v1/checks/shop", {"target": URL})[0] == 404
+    add(api, name="shop")
+    assert api.call("PATCH", "/v1/checks/shop", {"group": "a"}, token="reader")[0] == 403
 
 
 def test_check_of_a_machine_is_listed_but_cannot_be_changed(cluster, api):
