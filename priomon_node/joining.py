@@ -32,6 +32,7 @@ _KINDS = (
     ("check ", " 0", "check", "checks"),
     ("heartbeat ", " 0", "heartbeat", "heartbeats"),
     ("silence ", "", "silence", "silences"),
+    ("setting ", "", "setting", "settings"),
     ("accepted ", "", "accepted problem", "accepted problems"),
 )
 

@@ -61,6 +61,7 @@ from priomon_node.persistence import (
 from priomon_node.platform import signals
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.settings.agent import AgentSettings, to_json_value
+from priomon_node.settings.cluster import read_cluster_settings
 from priomon_node.settings.values import collect_warnings, is_loopback
 from priomon_node.shared_state import SharedState
 from priomon_node.slow_lines import SlowLineNotices
@@ -274,7 +275,7 @@ class Program:
             settings.notify,
             log,
             self.data_keys.keyring,
-            self.page_url,
+            self._public_url,
             None if self.history is None else self.history.series,
             partial(query_fullest_disk, agent, self.samples.machine, self.peer_client),
         )
@@ -373,6 +374,11 @@ class Program:
         scheme = "http" if self.certificate is None else "https"
         host = local_address_of(self.agent.identity.address).host
         return f"{scheme}://{Address(host, self.http.port)}"
+
+    def _public_url(self) -> str:
+        """Return the URL to which notifications link: the cluster's, or else this agent's."""
+        settings = read_cluster_settings(self.agent.node.stores.config, self.agent.now_ns())
+        return settings["public_url"] or self.page_url()
 
     # Background work. The names of tasks and checks appear in the log and in /metrics.
 

@@ -21,6 +21,7 @@ SECTIONS: dict[str, Section] = {
         "up": "priomon_node.cli.up:up",
         "invite": "priomon_node.cli.membership:invite",
         "join": "priomon_node.cli.join:join",
+        "settings": "priomon_node.cli.settings:settings",
         "reload": "priomon_node.cli.reload:reload",
         "down": "priomon_node.cli.up:down",
         "forget": "priomon_node.cli.membership:forget",

@@ -61,6 +61,7 @@ from priomon_node.web.inventory import InventoryApi
 from priomon_node.web.overview import Overview
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
+from priomon_node.web.settings import SettingsApi
 from priomon_node.web.streams import EventSource, Stream, event_stream, live_updates
 
 if TYPE_CHECKING:
@@ -98,6 +99,7 @@ ERROR_STATUSES: dict[type[Exception], int] = {
 DURABLE_PATHS = (
     "/v1/alerts/channels",
     "/v1/alerts/rules",
+    "/v1/settings",
     "/v1/silences",
     "/v1/nodes/",
     "/v1/checks",
@@ -669,6 +671,7 @@ def create_app(
         api,
         ChecksApi(program),
         HeartbeatsApi(program),
+        SettingsApi(program),
         InventoryApi(program, api.require_machine),
     ]
     by_class = {type(feature).__name__: feature for feature in features}

@@ -1,0 +1,97 @@
+"""The cluster-wide settings, which are entries of the replicated configuration store.
+
+Each setting has an entry of its own, so changes to different settings never overwrite each other.
+The values are not secret, and a cluster without a key can share them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import urlsplit
+
+from priomon_core.errors import SettingError
+from priomon_node.settings.values import suggest_name
+
+if TYPE_CHECKING:
+    from priomon_core.shared.store import Store
+
+KEY_PREFIX = "setting "  # of the keys in the configuration store
+
+
+class ClusterSetting(NamedTuple):
+    """A cluster-wide setting. Its value is one line of text, which is empty while it is not set.
+
+    `parse` returns the value in its stored form, or raises `SettingError`.
+    """
+
+    description: str
+    max_bytes: int
+    parse: Callable[[str], str] = str
+
+
+def _parse_public_url(text: str) -> str:
+    try:
+        url = urlsplit(text)
+        is_valid = url.scheme in ("http", "https") and url.hostname and url.port != 0
+    except ValueError:
+        is_valid = False
+    if not is_valid or " " in text:
+        raise SettingError("expected a URL such as https://monitor.example.org")
+    if "@" in url.netloc or "?" in text or "#" in text:
+        raise SettingError("expected a URL without a user name, a query (?) or a fragment (#)")
+    return url.geturl().rstrip("/")
+
+
+CLUSTER_SETTINGS = {
+    "public_url": ClusterSetting(
+        "The web page's address in notifications, such as that of a reverse proxy.",
+        200,
+        _parse_public_url,
+    ),
+    "status_title": ClusterSetting("The heading of the public status page.", 100),
+    "status_notice": ClusterSetting("An announcement at the top of the public status page.", 700),
+}
+
+
+def parse_cluster_setting(name: str, value: object) -> str:
+    """Return a setting's value in its stored form. None and "" mean that it is not set.
+
+    Line breaks become spaces. Raises a `SettingError` whose message starts with `name`.
+    """
+    if name not in CLUSTER_SETTINGS:
+        advice = f"expected one of {', '.join(CLUSTER_SETTINGS)}"
+        if suggestion := suggest_name(name, CLUSTER_SETTINGS):
+            advice = f"did you mean {suggestion}?"
+        raise SettingError(f"{name}: there is no such cluster-wide setting; {advice}")
+    if not isinstance(value, str | None):
+        raise SettingError(f"{name}: expected text, found {value!r}")
+    setting, text = CLUSTER_SETTINGS[name], " ".join((value or "").split())
+    if unprintable := [character for character in text if not character.isprintable()]:
+        raise SettingError(f"{name}: expected printable text, found {unprintable[0]!r}")
+    if (size := len(text.encode())) > setting.max_bytes:
+        raise SettingError(f"{name}: expected at most {setting.max_bytes} bytes, found {size}")
+    try:
+        return setting.parse(text) if text else ""
+    except SettingError as error:
+        raise SettingError(f"{name}: {error}") from None
+
+
+def read_cluster_settings(config: Store, now: int) -> dict[str, str]:
+    """Return the value of every setting, by name."""
+    values = dict.fromkeys(CLUSTER_SETTINGS, "")
+    for name in values:
+        if entry := config.get(KEY_PREFIX + name, now):
+            with suppress(SettingError):  # in a cluster without a key, anybody can write entries
+                values[name] = parse_cluster_setting(name, entry.text)
+    return values
+
+
+def change_cluster_settings(config: Store, changes: Mapping[str, object], now: int) -> None:
+    """Change the given settings. Raises `SettingError`, and then changes none of them."""
+    current = read_cluster_settings(config, now)
+    values = {name: parse_cluster_setting(name, value) for name, value in changes.items()}
+    texts = {KEY_PREFIX + name: text for name, text in values.items() if text != current[name]}
+    config.put({key: text for key, text in texts.items() if text}, now, None)
+    config.remove([key for key, text in texts.items() if not text], now)

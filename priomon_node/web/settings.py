@@ -1,0 +1,46 @@
+"""The endpoints for the cluster-wide settings."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+from starlette.requests import Request
+
+from priomon_node.machines import Json
+from priomon_node.network.tokens import Permission
+from priomon_node.settings.cluster import change_cluster_settings, read_cluster_settings
+from priomon_node.web.endpoints import endpoint, read_json_body
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+
+
+class SettingsComponents(Protocol):
+    """The parts of a running agent that these endpoints use."""
+
+    agent: Agent
+
+
+class SettingsApi:
+    """The request handlers."""
+
+    def __init__(self, program: SettingsComponents) -> None:
+        self._program = program
+
+    @endpoint("GET /v1/settings")
+    def list_settings(self, request: Request) -> Json:
+        """Return the cluster-wide settings, and whether the caller may change them."""
+        agent = self._program.agent
+        return {
+            "settings": read_cluster_settings(agent.node.stores.config, agent.now_ns()),
+            "may_change": request.auth is Permission.COMMAND,
+        }
+
+    @endpoint("POST /v1/settings")
+    async def update_settings(self, request: Request) -> Json:
+        """Change some settings: {"public_url": URL}. null or "" unsets one."""
+        changes = await read_json_body(request)
+        agent = self._program.agent
+        change_cluster_settings(agent.node.stores.config, changes, agent.now_ns())
+        agent.flush()
+        return self.list_settings(request)
