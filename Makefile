@@ -54,7 +54,7 @@ test-plain: .venv/test.stamp
 	cd $(CHECKED) && CFLAGS=-fsanitize=address LDFLAGS=-fsanitize=address PRIOMON_COMPILE=1 \
 		../../$(BIN)/python setup.py --quiet build_ext --inplace
 	cd $(CHECKED) && LD_PRELOAD=$$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=. \
-		../../$(PYTEST) $(ON_ALL_CORES) tests/core/test_update_log.py tests/core/test_pushing.py tests/core/test_table.py
+		../../$(PYTEST) $(ON_ALL_CORES) tests/core/state/test_update_log.py tests/core/tree/test_pushing.py tests/core/state/test_table.py
 
 test-browser test-containers: test-%: compile
 	$(PYTEST) -m $*

@@ -28,11 +28,11 @@ import psutil
 from priomon_core import IS_COMPILED
 from priomon_core import node as node_module
 from priomon_core.config import SECOND
-from priomon_core.detection import FailureDetection
-from priomon_core.identity import Address
-from priomon_core.messages import Claim, Message
+from priomon_core.failure.detection import FailureDetection
+from priomon_core.failure.swim import Awareness
+from priomon_core.state.identity import Address
+from priomon_core.state.messages import Claim, Message
 from priomon_core.strategy import Outbox
-from priomon_core.swim import Awareness
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.render import save_chart
 from priomon_results.stats.quantiles import median

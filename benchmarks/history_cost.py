@@ -22,11 +22,11 @@ from tempfile import TemporaryDirectory
 import psutil
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description
 from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, DISK, LOAD, SWAP, TEMPERATURE
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Update
 from priomon_node.agent import Agent
 from priomon_node.history.service import History
 from priomon_node.logs import Log

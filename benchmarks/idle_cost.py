@@ -30,16 +30,16 @@ from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import Incident, Subject
 from priomon_core.cluster.receipts import Receipt
 from priomon_core.cluster.votes import Outcome, Vote, publish_votes, vote_stamp
-from priomon_core.description import THIS_RELEASE, format_description
 from priomon_core.filter import Publisher
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Ask, Call, Update
 from priomon_core.metrics import BUILT_IN
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_core.shared.health import Counts, HealthItem, State, publish_health
 from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Writer
+from priomon_core.state.description import THIS_RELEASE, format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Ask, Call, Update
 from priomon_node import run
 from priomon_node.agent import Agent
 from priomon_node.logs import Log

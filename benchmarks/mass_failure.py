@@ -18,11 +18,11 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).parent.parent))
 
 from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_core.description import format_description
 from priomon_core.filter import Publisher
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Ask, Call, Claim, State, Update
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Ask, Call, Claim, State, Update
 from priomon_node.alerts.service import Alerting
 from priomon_node.logs import Log
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES

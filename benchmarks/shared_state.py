@@ -13,8 +13,8 @@ from random import Random
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.data_budget import PACKET_OVERHEAD_BYTES
 from priomon_core.encoding import CLAIMS_FLAG
-from priomon_core.identity import Address
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
+from priomon_core.state.identity import Address
 from tests.support.alerting import AlertingCluster, FakeChannel
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop, call_each_second
 

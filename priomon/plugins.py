@@ -4,12 +4,12 @@ docs/api.md lists them, and docs/your-own.md shows how to use them.
 """
 
 from priomon_core.config import NEVER, SECOND, DetectionSettings, GossipSettings
+from priomon_core.failure.swim import Detector, Means
 from priomon_core.filter import Filter
 from priomon_core.metrics import Metric, Priority
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Strategy
-from priomon_core.swim import Detector, Means
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.channel import Message
 

@@ -3,15 +3,15 @@
 Start reading at `node.GossipNode`. docs/algorithm.md explains the theory and lists the invariants.
 Each group of modules below imports only from itself and the groups under it:
 
-    cluster/                             members, outages and notifications, built on a node
-    conflicts, explain                   identity conflicts; why a node is in its state
-    node, wire                           one node's inputs and outputs; messages as bytes
-    detection, swim, liveness            failure detection
-    reads, relays, shared/               quorum reads, NAT relays, replicated key-value stores
-    tree/, repair, strategy              dissemination of metric updates
-    congestion/, data_budget             limits on the sending rate
-    replica, messages, update_log, table what a node knows, and what it sends
-    identity, filter, metrics, config    a node's identity, and what it publishes
+    cluster/, conflicts         members, outages and notifications; identity conflicts
+    node, wire/                 one node's inputs and outputs; messages as bytes
+    tree/, failure/             dissemination of metric updates; failure detection
+    reads, echoes               quorum reads; round-trip measurements
+    repair, relays, shared/     anti-entropy, NAT relays, replicated key-value stores
+    strategy                    the base class of dissemination strategies
+    congestion/                 limits on the sending rate
+    encoding, state/            basic fields as bytes; what a node knows, and what it sends
+    filter, metrics, config     what a node publishes, and its settings
 
 Modules that have a .pxd file can be compiled with Cython (see setup.py). The same source runs as
 plain Python, only slower, if nothing was compiled, if PRIOMON_PURE is set, or if a source file in a

@@ -77,7 +77,7 @@ STRATEGIES = PluginKind(
 DETECTORS = PluginKind(
     "priomon.detectors",
     {
-        "swim": "priomon_core.swim:Swim",
+        "swim": "priomon_core.failure.swim:Swim",
         "phi": "priomon_sim.strategies.phi:Phi",
         "count": "priomon_sim.strategies.count:Count",
         "none": "",  # switches detection off

@@ -31,13 +31,19 @@ from __future__ import annotations
 from dataclasses import replace
 
 from priomon_core.config import SECOND
-from priomon_core.detection import FailureDetection
-from priomon_core.identity import MAX_GENERATION, MAX_NAME_BYTES, Address, Identity, truncate_utf8
-from priomon_core.messages import MAX_INCARNATION, Claim, Correction, State
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.node import GossipNode
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import (
+    MAX_GENERATION,
+    MAX_NAME_BYTES,
+    Address,
+    Identity,
+    truncate_utf8,
+)
+from priomon_core.state.messages import MAX_INCARNATION, Claim, Correction, State
+from priomon_core.state.replica import AgentReplica
+from priomon_core.state.table import MAX_VERSION
 from priomon_core.strategy import Peer
-from priomon_core.table import MAX_VERSION
 
 MILLISECOND = SECOND // 1000
 RENEWAL_BURST = 3  # renewals in a row, before the rate limit applies

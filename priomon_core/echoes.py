@@ -15,7 +15,8 @@ from priomon_core.config import NEVER, NO_LIMIT, SECOND
 from priomon_core.congestion.controller import BLOCKED_ECHOES, TARGET_DELAY_NS, Congestion, State
 from priomon_core.congestion.line_reports import HEARSAY, HEARSAY_TTL_NS, LineReport
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, WINDOW_NS
-from priomon_core.messages import (
+from priomon_core.relays import Directory
+from priomon_core.state.messages import (
     HEADER_BYTES,
     Buckets,
     Claim,
@@ -27,11 +28,10 @@ from priomon_core.messages import (
     decode_age,
     encode_age,
 )
-from priomon_core.messages import State as MemberState
-from priomon_core.relays import Directory
-from priomon_core.replica import Replica
+from priomon_core.state.messages import State as MemberState
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import varint_size
 from priomon_core.strategy import Outbox, Peer, Receiver
-from priomon_core.table import varint_size
 
 ECHO_FORMAT = 3  # the first wire format with echoes
 MAX_REPORTS = 8  # in one echo

@@ -1,4 +1,4 @@
-"""Encodes and decodes the basic fields of a datagram. wire.py assembles them into messages.
+"""Encodes and decodes the basic fields of a datagram. wire/ assembles them into messages.
 
 Integers are big-endian. Varints are LEB128 without padding, so every number has one encoding.
 """
@@ -9,9 +9,9 @@ from collections.abc import Iterable, Sequence
 from ipaddress import ip_address
 
 from priomon_core.errors import SettingError, WireError
-from priomon_core.identity import KEY_BYTES, Address, Identity, pack_host
-from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
-from priomon_core.table import MAX_VERSION, LongRow, Row
+from priomon_core.state.identity import KEY_BYTES, Address, Identity, pack_host
+from priomon_core.state.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
+from priomon_core.state.table import MAX_VERSION, LongRow, Row
 
 CLAIMS_FLAG = 8  # in the first byte: the datagram ends with claims
 IPV4 = 4  # the address types

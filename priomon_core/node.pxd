@@ -3,10 +3,10 @@
 cimport cython
 
 from priomon_core.activity cimport Activity
-from priomon_core.detection cimport FailureDetection
+from priomon_core.failure.detection cimport FailureDetection
 from priomon_core.filter cimport Publisher
-from priomon_core.messages cimport Message
-from priomon_core.replica cimport Replica
+from priomon_core.state.messages cimport Message
+from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
 
 cdef dict HANDLERS

@@ -5,7 +5,7 @@ current time:
 
     node.sample(values, now)              when `sample_due` is reached
     node.wake(now)                        when `deadline` is reached
-    node.receive(message, source, now)    when a datagram arrives; wire.py decodes it
+    node.receive(message, source, now)    when a datagram arrives; wire/ decodes it
 
 After each input, the driver must send the (peer, message) pairs in `outbox` and clear it. Messages
 refer to slots of the replica, which the next input may move.
@@ -19,16 +19,16 @@ from random import Random
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
-from priomon_core.detection import FailureDetection
 from priomon_core.echoes import Echo, LineMonitor
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.filter import Publisher
-from priomon_core.messages import Answer, Call, Message, Notes, Query, State
 from priomon_core.metrics import Metric
 from priomon_core.reads import Level, Outcome, Reads
 from priomon_core.relays import Directory
-from priomon_core.replica import Replica
 from priomon_core.shared.stores import Stores
 from priomon_core.shared.sync import Sync
+from priomon_core.state.messages import Answer, Call, Message, Notes, Query, State
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer, Receiver, Strategy, create_strategy
 
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]

@@ -22,7 +22,7 @@ from typing import Protocol
 
 from priomon_core.config import NEVER
 from priomon_core.errors import QueryError, SettingError
-from priomon_core.messages import (
+from priomon_core.state.messages import (
     HEADER_BYTES,
     READ_NUMBER_BYTES,
     Answer,
@@ -32,9 +32,9 @@ from priomon_core.messages import (
     decode_age,
     encode_age,
 )
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import varint_size
 from priomon_core.strategy import Outbox, Peer, Receiver
-from priomon_core.table import varint_size
 
 NUMBER_END = 1 << (8 * READ_NUMBER_BYTES)
 MAX_READS = 1024  # in progress at a time

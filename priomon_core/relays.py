@@ -16,7 +16,7 @@ from bisect import bisect_right
 from typing import Protocol
 
 from priomon_core.config import SECOND
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
 
 RELAY_FORMAT = 2  # the first wire format with relays

@@ -2,12 +2,12 @@
 
 cimport cython
 
-from priomon_core cimport table
-from priomon_core.messages cimport Buckets, Delta, Digest, Message, Pulse, Selection, Summary, new_delta
-from priomon_core.replica cimport Replica
+from priomon_core.state cimport table
+from priomon_core.state.messages cimport Buckets, Delta, Digest, Message, Pulse, Selection, Summary, new_delta
+from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport Row, Values, answer_digest, copy_versions, digest_end, serve_requests
-from priomon_core.table cimport uninitialized_row, varint_size, zero_row
+from priomon_core.state.table cimport Row, Values, answer_digest, copy_versions, digest_end, serve_requests
+from priomon_core.state.table cimport uninitialized_row, varint_size, zero_row
 
 cdef int KEY_BYTES, DIGEST_HEADER_BYTES, DELTA_HEADER_BYTES, INTERVAL_BYTES, COUNT_BYTES
 cdef int MAX_SLACK_BYTES, ORIGINS_PER_BUCKET, DIGEST_ENTRY_BYTES, LULL_ROUNDS

@@ -39,10 +39,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from priomon_core import table
 from priomon_core.config import NEVER, NO_LIMIT, SECOND, GossipSettings
-from priomon_core.identity import KEY_BITS, KEY_BYTES
-from priomon_core.messages import (
+from priomon_core.state import table
+from priomon_core.state.identity import KEY_BITS, KEY_BYTES
+from priomon_core.state.messages import (
     DELTA_HEADER_BYTES,
     DIGEST_HEADER_BYTES,
     Buckets,
@@ -56,9 +56,8 @@ from priomon_core.messages import (
     new_delta,
     selection_size,
 )
-from priomon_core.replica import Replica
-from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import (
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import (
     REQUEST_FLAG,
     Row,
     answer_digest,
@@ -69,6 +68,7 @@ from priomon_core.table import (
     varint_size,
     zero_row,
 )
+from priomon_core.strategy import Peer, Strategy
 
 INTERVAL_BYTES = 2 * KEY_BYTES  # the interval of keys that a partial digest covers
 COUNT_BYTES = 2  # the number of entries in a datagram

@@ -1,8 +1,8 @@
 # Cython declarations for strategy.py.
 
 from priomon_core.activity cimport Activity
-from priomon_core.messages cimport Message
-from priomon_core.replica cimport Replica
+from priomon_core.state.messages cimport Message
+from priomon_core.state.replica cimport Replica
 
 cdef class Receiver:
     cpdef receive(self, Message message, object source, long long now)

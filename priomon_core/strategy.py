@@ -9,8 +9,8 @@ from typing import Any
 from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
 from priomon_core.congestion import Congestion
-from priomon_core.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
+from priomon_core.state.replica import Replica
 
 Peer = Any  # a destination as the driver understands it: a simulated node's index, or an address
 Outbox = list[tuple[Peer, Message]]

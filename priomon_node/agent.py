@@ -26,14 +26,14 @@ from priomon_core.conflicts import ConflictResolver
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.events import Event, Forgotten, Joined, Refuted, Restarted, Stalled
 from priomon_core.filter import Publisher
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import DETOUR_BYTES, Ask, Call, Message
 from priomon_core.metrics import Metric
-from priomon_core.nat_addresses import local_address_of
 from priomon_core.node import GossipNode
 from priomon_core.reads import Level, Outcome
-from priomon_core.replica import AgentReplica
 from priomon_core.shared.replication import STARTUP_COMPARISONS
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import DETOUR_BYTES, Ask, Call, Message
+from priomon_core.state.nat_addresses import local_address_of
+from priomon_core.state.replica import AgentReplica
 from priomon_core.strategy import strategies_that_send
 from priomon_core.wire import Codec
 from priomon_node.bounded_dict import BoundedDict

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import is_plain_name
+from priomon_core.state.identity import is_plain_name
 from priomon_node import default_paths
 
 if TYPE_CHECKING:

@@ -31,7 +31,7 @@ def local_agent_url(environment: Mapping[str, str]) -> str:
     listen_address = environment.get("PRIOMON_HTTP", "off")
     if listen_address == "off":
         return DEFAULT_URL
-    from priomon_core.identity import Address
+    from priomon_core.state.identity import Address
     from priomon_node.settings.values import HTTP_PORT, parse_address
 
     host, port = parse_address(listen_address, HTTP_PORT)

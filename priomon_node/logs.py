@@ -34,8 +34,8 @@ from priomon_core.events import (
     Suspected,
 )
 from priomon_core.formatting import escape_terminal, format_names
-from priomon_core.identity import Identity, origin_key
-from priomon_core.nat_addresses import describe_router, local_address_of
+from priomon_core.state.identity import Identity, origin_key
+from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.bounded_dict import BoundedDict
 
 NAME_CONFLICT = "another node has this node's name"

@@ -20,17 +20,18 @@ from sys import float_info
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from priomon_core import __version__, explain
+from priomon_core import __version__
 from priomon_core.cluster.incidents import CUT_OFF, is_missed
 from priomon_core.config import SECOND
-from priomon_core.description import parse_description, standard_metric
-from priomon_core.identity import Address
-from priomon_core.messages import State
+from priomon_core.failure import explain
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
-from priomon_core.nat_addresses import describe_router, local_address_of
 from priomon_core.reads import Outcome
 from priomon_core.shared.checks import read_check_failures
 from priomon_core.shared.filesystems import FileSystem, get_filesystems
+from priomon_core.state.description import parse_description, standard_metric
+from priomon_core.state.identity import Address
+from priomon_core.state.messages import State
+from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.health import find_problems
 from priomon_node.machine_status import describe_status
 from priomon_node.measure.system import MemoryUsage
@@ -390,8 +391,9 @@ def unready_reason(agent: Agent) -> str | None:
 def explain_state(agent: Agent, name: str) -> explain.Explanation | None:
     """Return the evidence for a node's state, or None if failure detection is off.
 
-    This extends `priomon_core.explain.explain_state`. It adds the key `answers` if the host is up
-    but its agent is not, and it covers members that have been absent since this agent started.
+    This extends `priomon_core.failure.explain.explain_state`. It adds the key `answers` if the
+    host is up but its agent is not, and it covers members that have been absent since this agent
+    started.
     """
     if agent.watch is None:
         return None

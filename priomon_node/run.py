@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address, Identity
-from priomon_core.nat_addresses import local_address_of
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.nat_addresses import local_address_of
 from priomon_node import data_usage, joining
 from priomon_node.agent import Agent
 from priomon_node.alerts.older_agents import query_fullest_disk

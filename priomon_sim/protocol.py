@@ -26,11 +26,18 @@ from typing import Any
 from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import DELTA_HEADER_BYTES, Delta, Digest, Message
 from priomon_core.repair import Scuttlebutt
+from priomon_core.state.identity import KEY_BYTES
+from priomon_core.state.messages import DELTA_HEADER_BYTES, Delta, Digest, Message
+from priomon_core.state.table import (
+    Row,
+    answer_digest,
+    copy_versions,
+    merge_delta,
+    varint_size,
+    zero_row,
+)
 from priomon_core.strategy import Peer
-from priomon_core.table import Row, answer_digest, copy_versions, merge_delta, varint_size, zero_row
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim import compat
 

@@ -21,7 +21,7 @@ from heapq import nsmallest
 from ipaddress import IPv4Address, ip_address, ip_network
 from typing import NamedTuple
 
-from priomon_core.nat_addresses import nat_group_of
+from priomon_core.state.nat_addresses import nat_group_of
 
 LOCATION_TAG = "location"
 # At most this many machines probe for each vote. Otherwise a check that no machine may run would be

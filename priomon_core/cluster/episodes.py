@@ -16,8 +16,8 @@ import json
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
-from priomon_core.identity import truncate_utf8
 from priomon_core.shared.status import DECODE_ERRORS
+from priomon_core.state.identity import truncate_utf8
 
 RESOLVE_DELAY_NS = 60 * SECOND  # how long a condition must be clear before its episode ends
 MAX_DOUBLINGS = 5  # that delay doubles with each recurrence, up to 32 minutes

@@ -9,10 +9,10 @@ from hashlib import blake2b
 from typing import NamedTuple, Protocol
 
 from priomon_core.config import SECOND
-from priomon_core.identity import truncate_utf8
-from priomon_core.messages import State
 from priomon_core.node import GossipNode
 from priomon_core.shared.stores import Stores
+from priomon_core.state.identity import truncate_utf8
+from priomon_core.state.messages import State
 
 DOWN = "down"  # the rule for a node that is dead or does not come back
 CUT_OFF = "cut-off"  # the rule for a node that sees no majority

@@ -36,12 +36,12 @@ from priomon_core.cluster.incidents import DOWN
 from priomon_core.cluster.ledger import firing_age
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import State
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.store import PIECE_BYTES, Change, StoreFullError
 from priomon_core.shared.stores import MISSING, REMOVED
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import State
 
 GUEST_TAG = "guest=yes"
 GUEST_TIMEOUT_SECONDS = 3600

@@ -38,9 +38,9 @@ from priomon_core.cluster.incidents import CUT_OFF, DOWN, Incident, is_missed, l
 from priomon_core.cluster.ledger import firing_age
 from priomon_core.cluster.members import MemberRegistry
 from priomon_core.config import SECOND
-from priomon_core.identity import KEY_BITS, origin_key
-from priomon_core.messages import State
 from priomon_core.node import GossipNode
+from priomon_core.state.identity import KEY_BITS, origin_key
+from priomon_core.state.messages import State
 
 MAX_QUIET_PERIODS = 10  # the longest pause in reporting after a node regains a majority
 CUT_OFF_PERIODS = 15  # a node reports that it is cut off after this long without a majority

@@ -26,10 +26,10 @@ from hashlib import blake2b
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import HEADER_BYTES, Message, Notes
-from priomon_core.messages import Note as Note
-from priomon_core.replica import Replica
+from priomon_core.state.identity import KEY_BYTES
+from priomon_core.state.messages import HEADER_BYTES, Message, Notes
+from priomon_core.state.messages import Note as Note
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
 
 MAX_NOTES = 1024  # when the table is full, the note that expires first is dropped

@@ -24,12 +24,12 @@ from priomon_core.compat.notes import (
     note_error,
 )
 from priomon_core.config import GossipSettings
-from priomon_core.messages import Notes
-from priomon_core.replica import Replica
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.store import Store
 from priomon_core.shared.stores import MISSING, REMOVED, Stores
 from priomon_core.shared.sync import FORMAT
+from priomon_core.state.messages import Notes
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer
 
 # The keys and lifetimes of the old releases. They derive the age of a note from the life that it

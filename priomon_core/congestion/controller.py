@@ -44,7 +44,7 @@ from priomon_core.congestion.line_reports import (
 )
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
 from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 
 TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of congestion
 

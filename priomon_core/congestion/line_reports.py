@@ -18,9 +18,9 @@ from typing import NamedTuple
 from priomon_core.config import SECOND
 from priomon_core.encoding import Reader, put_bits, put_integer, put_varint
 from priomon_core.errors import WireError
-from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import decode_age
-from priomon_core.table import varint_size
+from priomon_core.state.identity import KEY_BYTES
+from priomon_core.state.messages import decode_age
+from priomon_core.state.table import varint_size
 
 REFRESH_NS = 120 * SECOND  # the report of a limited node is spread again at least this often
 REPORT_TTL_NS = 3 * REFRESH_NS

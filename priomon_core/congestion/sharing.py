@@ -20,7 +20,7 @@ from typing import Any
 from priomon_core.config import NO_LIMIT, SECOND
 from priomon_core.congestion.line_reports import LineReports
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, Meter
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 
 LINK_SHARE = 0.8  # the share of the rate for non-critical updates on all tree links together
 BULK_SHARE = 0.3  # the share of a slow network link for the bulk messages of any one node

@@ -8,7 +8,7 @@ from __future__ import annotations
 from priomon_core.config import SECOND
 from priomon_core.congestion.controller import MIN_RATE, TYPICAL_DATAGRAM, Congestion
 from priomon_core.congestion.line_reports import HEARSAY, LineReport
-from priomon_core.messages import decode_age, encode_age
+from priomon_core.state.messages import decode_age, encode_age
 
 MAX_ANSWER_TIME_NS = 4 * SECOND
 HEARSAY_SUSPICION_FACTOR = 2.0  # for all suspects, while some node is guessed to be slow

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 from hashlib import blake2b
 from typing import NamedTuple
 
-from priomon_core.identity import truncate_utf8
 from priomon_core.shared.entry import deduplicate
 from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.state.identity import truncate_utf8
 
 TOPIC = "fs"
 ERROR_BOUND = 0.5  # percentage points

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import NamedTuple
 
-from priomon_core.replica import Replica
 from priomon_core.shared.sync import FORMAT
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
 
 

@@ -21,12 +21,12 @@ from random import Random
 
 from priomon_core.config import GossipSettings
 from priomon_core.data_budget import MONTH, PACKET_OVERHEAD_BYTES
-from priomon_core.replica import Replica
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.peers import PeerSampler
 from priomon_core.shared.ranges import MAX_DEPTH, Range, RangeIndex, short_hash
 from priomon_core.shared.store import Store
 from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync, pack
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer
 
 URGENT_FANOUT = 6  # reaches 99% of the nodes with 20% packet loss

@@ -18,9 +18,9 @@ from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import escape_terminal
-from priomon_core.identity import truncate_utf8
 from priomon_core.shared.entry import FOREVER, Entry, deduplicate, validation_error
 from priomon_core.shared.store import Change, Store, Writer
+from priomon_core.state.identity import truncate_utf8
 
 MAX_ITEMS = 100  # per machine
 MAX_BYTES = 16_000  # of keys and texts, per machine

@@ -10,14 +10,14 @@ from random import Random
 from typing import NamedTuple
 
 from priomon_core.config import GossipSettings
-from priomon_core.messages import Message
-from priomon_core.replica import Replica
 from priomon_core.shared.entry import FOREVER, Entry, validation_error
 from priomon_core.shared.peers import PeerSampler
 from priomon_core.shared.replication import Replicator
 from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Store, Writer
 from priomon_core.shared.sync import Sync
+from priomon_core.state.messages import Message
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
 
 MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store

@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from priomon_core.encoding import Reader, put_bits, put_integer, put_varint
 from priomon_core.errors import WireError
-from priomon_core.messages import HEADER_BYTES, Claim, Message, claims_size
 from priomon_core.shared.entry import FOREVER, Entry, validation_error
 from priomon_core.shared.ranges import BRANCHES, MAX_DEPTH, Range
+from priomon_core.state.messages import HEADER_BYTES, Claim, Message, claims_size
 
 FORMAT = 3  # the first wire format that has this message
 HEADROOM = HEADER_BYTES + 1 + 2 + 2  # the header, the flags and two counts

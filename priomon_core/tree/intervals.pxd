@@ -3,7 +3,7 @@
 cimport cython
 
 from priomon_core.data_budget cimport Backoff, TokenBucket
-from priomon_core.replica cimport Replica
+from priomon_core.state.replica cimport Replica
 from priomon_core.tree.links cimport Link
 
 cdef class LinkIntervals:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from priomon_core.data_budget import OWN_ALARM_BURST, Backoff, TokenBucket
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer
 from priomon_core.tree.links import Link
 

@@ -2,12 +2,12 @@
 
 cimport cython
 
-from priomon_core cimport update_log
+from priomon_core.state cimport update_log
 from priomon_core.data_budget cimport Backoff, TokenBucket
-from priomon_core.messages cimport Delta, Pulse, Push, decode_age, encode_age, new_push
-from priomon_core.replica cimport Replica
-from priomon_core.table cimport varint_size, zero_row
-from priomon_core.update_log cimport Entries, PeerGroup, new_entries
+from priomon_core.state.messages cimport Delta, Pulse, Push, decode_age, encode_age, new_push
+from priomon_core.state.replica cimport Replica
+from priomon_core.state.table cimport varint_size, zero_row
+from priomon_core.state.update_log cimport Entries, PeerGroup, new_entries
 
 cdef int PUSH_HEADER_BYTES, MAX_OUT_OF_ORDER, PARENT_TIMEOUT_PERIODS, NEW_ROOT_PERIODS
 cdef int SLACK_DIVISOR, MAX_SLACK_DIVISOR

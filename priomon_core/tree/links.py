@@ -16,11 +16,12 @@ from __future__ import annotations
 from collections.abc import Container
 from enum import Enum
 
-from priomon_core import update_log
 from priomon_core.config import NEVER, SECOND, AutomaticBurst, GossipSettings
 from priomon_core.data_budget import LINK_ALARM_BURST, Backoff, TokenBucket
-from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import (
+from priomon_core.metrics import Priority
+from priomon_core.state import update_log
+from priomon_core.state.identity import KEY_BYTES
+from priomon_core.state.messages import (
     PUSH_HEADER_BYTES,
     Delta,
     Pulse,
@@ -29,12 +30,11 @@ from priomon_core.messages import (
     encode_age,
     new_push,
 )
-from priomon_core.metrics import Priority
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import REQUEST_FLAG, varint_size, zero_row
+from priomon_core.state.update_log import Entries, PeerGroup, new_entries
 from priomon_core.strategy import Peer
-from priomon_core.table import REQUEST_FLAG, varint_size, zero_row
 from priomon_core.tree.throttle import Throttle
-from priomon_core.update_log import Entries, PeerGroup, new_entries
 
 MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # with a pulse number below 2^35
 PUSH_NUMBERS_BYTES = 4 * 5  # the four sequence numbers of a push, at their largest

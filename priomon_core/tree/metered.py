@@ -7,11 +7,11 @@ Critical updates are sent immediately, and retransmitted until they are acknowle
 from __future__ import annotations
 
 from priomon_core.config import NEVER
-from priomon_core.messages import Push
 from priomon_core.metrics import Priority
+from priomon_core.state.messages import Push
+from priomon_core.state.update_log import INTRODUCED, Entries
 from priomon_core.tree.links import Link
 from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
-from priomon_core.update_log import INTRODUCED, Entries
 
 # metered.pxd declares these as C integers.
 _LOW = Priority.LOW

@@ -1,10 +1,10 @@
 # Cython type declarations for neighbours.py.
 
 from priomon_core.repair cimport Repair
-from priomon_core.replica cimport Replica
+from priomon_core.state.replica cimport Replica
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Flow, Heartbeat, Link
-from priomon_core.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport PeerGroup
 
 cdef int COMPARISON_ROUND_TRIPS
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from priomon_core.repair import Repair
+from priomon_core.state.update_log import PeerGroup
 from priomon_core.strategy import Peer
 from priomon_core.tree.intervals import LinkIntervals
 from priomon_core.tree.links import Flow, Heartbeat, Link
-from priomon_core.update_log import PeerGroup
 
 COMPARISON_ROUND_TRIPS = 3  # the duration of an anti-entropy exchange
 

@@ -2,12 +2,12 @@
 
 cimport cython
 
-from priomon_core.messages cimport Pulse, Push
+from priomon_core.state.messages cimport Pulse, Push
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport varint_size
+from priomon_core.state.table cimport varint_size
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport PeerGroup
 
 cdef int LOSSY_PERIODS, MAX_MISSING
 

@@ -8,13 +8,13 @@ anything else.
 
 from __future__ import annotations
 
-from priomon_core.messages import Pulse, Push
 from priomon_core.metrics import Priority
+from priomon_core.state.messages import Pulse, Push
+from priomon_core.state.table import varint_size
+from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
-from priomon_core.table import varint_size
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, MAX_MISSING, ROOT_TIMEOUT_PERIODS, Link
 from priomon_core.tree.neighbours import Neighbours
-from priomon_core.update_log import Entries
 
 LINK_TIMEOUT_PERIODS = IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS  # then a silent link is dropped
 LOSSY_PERIODS = 30  # how long a link counts as lossy after a loss

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from priomon_core.metrics import Priority
+from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import Link
 from priomon_core.tree.metered import MeteredSender
@@ -10,7 +11,6 @@ from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.sender import Sender
 from priomon_core.tree.shared import SharedSender
 from priomon_core.tree.throttled import ThrottledSender
-from priomon_core.update_log import Entries
 
 
 class Senders:

@@ -4,10 +4,10 @@ cimport cython
 
 from priomon_core.activity cimport Activity
 from priomon_core.data_budget cimport RateLimit
-from priomon_core.messages cimport Pulse, Push, Summary
-from priomon_core.replica cimport Replica
+from priomon_core.state.messages cimport Pulse, Push, Summary
+from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport varint_size
+from priomon_core.state.table cimport varint_size
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Heartbeat, Link
 from priomon_core.tree.neighbours cimport Neighbours

@@ -17,9 +17,9 @@ from collections.abc import Sequence
 
 from priomon_core.config import NEVER
 from priomon_core.data_budget import RateLimit
-from priomon_core.messages import Pulse, Push, Summary
+from priomon_core.state.messages import Pulse, Push, Summary
+from priomon_core.state.table import varint_size
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import varint_size
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders import Senders

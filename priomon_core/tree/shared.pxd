@@ -2,12 +2,12 @@
 
 cimport cython
 
-from priomon_core.messages cimport Push
+from priomon_core.state.messages cimport Push
 from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.sender cimport Sender
-from priomon_core.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport PeerGroup
 
 cdef int KEEPALIVE_PERIODS, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS
 cdef long long NO_LIMIT

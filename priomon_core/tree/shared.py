@@ -7,11 +7,11 @@ parent has another log.
 from __future__ import annotations
 
 from priomon_core.config import NO_LIMIT
-from priomon_core.messages import Push
 from priomon_core.metrics import Priority
+from priomon_core.state.messages import Push
+from priomon_core.state.update_log import Entries
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
 from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
-from priomon_core.update_log import Entries
 
 KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
 

@@ -3,18 +3,18 @@
 cimport cython
 
 from priomon_core.data_budget cimport RateLimit
-from priomon_core.messages cimport Message, Pulse, Push, Summary
+from priomon_core.state.messages cimport Message, Pulse, Push, Summary
 from priomon_core.repair cimport Repair
-from priomon_core.replica cimport Replica
+from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport Row
+from priomon_core.state.table cimport Row
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Heartbeat, Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders cimport Senders
 from priomon_core.tree.shape cimport Shape
 from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
-from priomon_core.update_log cimport has_alarm
+from priomon_core.state.update_log cimport has_alarm
 
 cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_ALARM_SENDS, MAX_TRICKLE_ORIGINS, _LOW, _CRITICAL
 cdef long long NEVER

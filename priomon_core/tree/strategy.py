@@ -16,17 +16,17 @@ from collections.abc import Iterable, Sequence
 from priomon_core.config import NEVER, GossipSettings
 from priomon_core.congestion.timeouts import estimate_answer_time
 from priomon_core.data_budget import RateLimit
-from priomon_core.messages import Message, Push, Summary
 from priomon_core.metrics import Priority
 from priomon_core.repair import Repair
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Message, Push, Summary
+from priomon_core.state.replica import Replica
+from priomon_core.state.update_log import has_alarm
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders import Senders
 from priomon_core.tree.shape import Shape
 from priomon_core.tree.sync import must_sync_with_parent, receive_comparison
-from priomon_core.update_log import has_alarm
 
 MAX_EARLY_SENDS = 32  # extra sends per round to announce new nodes or to find a parent
 MAX_SLOW_EARLY_SENDS = 2  # the same with a data budget, or near a slow network link

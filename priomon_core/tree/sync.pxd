@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.messages cimport Delta, Digest, Message, Selection, Summary
+from priomon_core.state.messages cimport Delta, Digest, Message, Selection, Summary
 from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Link
 from priomon_core.tree.neighbours cimport Neighbours

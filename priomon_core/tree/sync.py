@@ -8,7 +8,7 @@ tree.
 
 from __future__ import annotations
 
-from priomon_core.messages import Delta, Digest, Message, Selection, Summary
+from priomon_core.state.messages import Delta, Digest, Message, Selection, Summary
 from priomon_core.strategy import Outbox, Peer
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours

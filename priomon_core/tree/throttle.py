@@ -22,17 +22,17 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import NamedTuple
 
-from priomon_core import update_log
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.congestion.timeouts import estimate_answer_time
-from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import Pulse, Push
 from priomon_core.metrics import Priority
-from priomon_core.replica import Replica
-from priomon_core.table import varint_size
-from priomon_core.update_log import Entries, PeerGroup, new_entries
+from priomon_core.state import update_log
+from priomon_core.state.identity import KEY_BYTES
+from priomon_core.state.messages import Pulse, Push
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import varint_size
+from priomon_core.state.update_log import Entries, PeerGroup, new_entries
 
 PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the wire for a push without entries
 MIN_BATCH = PUSH_OVERHEAD + 120  # bytes; smaller pushes of ordinary updates would be mostly headers

@@ -2,11 +2,11 @@
 
 cimport cython
 
-from priomon_core.messages cimport Pulse, Push
+from priomon_core.state.messages cimport Pulse, Push
 from priomon_core.tree.links cimport Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.sender cimport Sender
-from priomon_core.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport PeerGroup
 
 cdef class ThrottledSender(Sender):
     cdef bint has_links

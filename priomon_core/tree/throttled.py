@@ -7,14 +7,14 @@ skip pulses, so it marks them as not busy, which makes the nodes below wait long
 from __future__ import annotations
 
 from priomon_core.congestion.timeouts import estimate_answer_time
-from priomon_core.messages import Pulse, Push
 from priomon_core.metrics import Priority
+from priomon_core.state.messages import Pulse, Push
+from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
 from priomon_core.tree.throttle import Throttle
-from priomon_core.update_log import Entries
 
 THROTTLE_TICKS = 8  # how often per period throttled links are polled
 MAX_PULSE_PAUSE_PERIODS = 3  # after this long, a pulse or keepalive is sent even under congestion

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import MAX_METRICS, Metric
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.json_fields import from_json, reject_value
 from priomon_sim.faults.actions import SkewClock, StartNode, TimedAction, change_links

@@ -16,7 +16,7 @@ from types import NoneType, UnionType
 from typing import Any, Literal, NoReturn, get_args, get_origin, get_type_hints
 
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 
 
 @cache

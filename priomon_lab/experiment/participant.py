@@ -42,7 +42,7 @@ from errno import EHOSTUNREACH
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent

@@ -9,9 +9,9 @@ from random import Random
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.config import UDP_IPV4_HEADERS
-from priomon_core.description import format_description
 from priomon_core.events import Event
-from priomon_core.identity import Address, Identity
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer

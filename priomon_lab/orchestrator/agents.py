@@ -10,7 +10,7 @@ from threading import Event
 from typing import NamedTuple
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.client import Client, ReleaseError, UnreachableError
 from priomon_node.settings.values import parse_address
 from priomon_sim.runner.experiment import InterruptedRunError

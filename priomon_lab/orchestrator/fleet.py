@@ -20,7 +20,7 @@ from threading import Thread
 from typing import Any
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_lab.orchestrator.agents import Member
 from priomon_node.client import Client
 from priomon_node.network.keys import Key, write_key

@@ -11,7 +11,7 @@ from priomon_core.cluster.incidents import Incident
 from priomon_core.cluster.outbox import Notification
 from priomon_core.cluster.receipts import Kind, Receipt
 from priomon_core.config import SECOND
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from priomon_node.alerts import wording
 from priomon_node.alerts.delivery.channel import Part
 from priomon_node.alerts.delivery.message import describe

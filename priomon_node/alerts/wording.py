@@ -10,12 +10,12 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINE, Subject
-from priomon_core.description import abbreviate_metric
 from priomon_core.formatting import format_duration, format_names, format_quantity
-from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, CHECK_UNIT, CPU, LOAD, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.shared.busiest import Busiest
 from priomon_core.shared.filesystems import FileSystem
+from priomon_core.state.description import abbreviate_metric
+from priomon_core.state.messages import State
 from priomon_node.logs import NO_AGENT
 from priomon_node.machines import FULL_PERCENT, Machine, finite_value
 from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule

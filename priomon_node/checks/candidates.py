@@ -15,7 +15,7 @@ from priomon_core.cluster.assignment import (
 from priomon_core.cluster.members import GUEST_TAG
 from priomon_core.cluster.votes import opted_out_machines
 from priomon_core.config import SECOND
-from priomon_core.nat_addresses import local_address_of
+from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.agent import Agent
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.machines import Machine

@@ -25,7 +25,7 @@ from itertools import islice
 
 from priomon_core.cluster.assignment import public_network_of
 from priomon_core.cluster.outages import PINGS, Outages
-from priomon_core.identity import origin_key
+from priomon_core.state.identity import origin_key
 from priomon_node.agent import Agent
 from priomon_node.checks.candidates import location_of
 from priomon_node.checks.definitions import CheckDefinition

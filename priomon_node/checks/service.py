@@ -18,7 +18,7 @@ from priomon_core.cluster.votes import (
     vote_stamp,
 )
 from priomon_core.config import SECOND
-from priomon_core.nat_addresses import local_address_of
+from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.checks.alerts import CheckAlerts, down_incident

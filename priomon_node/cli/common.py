@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import click
 
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import is_plain_name
+from priomon_core.state.identity import is_plain_name
 from priomon_node.cluster import connect
 from priomon_node.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.network.keys import Keyring

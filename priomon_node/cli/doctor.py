@@ -17,7 +17,7 @@ from priomon_core import __version__
 from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_duration, format_names
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node import slow_lines
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 import click
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
-from priomon_core.nat_addresses import local_address_of
+from priomon_core.state.identity import Address
+from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.cli import systemd
 from priomon_node.cli.passwords import admin_password_rows
 from priomon_node.cli.saved_options import load_options

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import click
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.cli import examples, inspect_service, systemd
 from priomon_node.cli.greeting import local_client, local_greeting
 from priomon_node.cli.run import (

@@ -13,8 +13,8 @@ from urllib.parse import quote, urlencode
 import click
 
 from priomon_core.formatting import format_quantity
-from priomon_core.identity import is_plain_name
 from priomon_core.metrics import CHECK_UNIT
+from priomon_core.state.identity import is_plain_name
 from priomon_node.cli import examples
 from priomon_node.cli.common import (
     agent_options,

@@ -16,7 +16,7 @@ from typing import Protocol
 
 import click
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.cli import systemd
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.values import is_loopback

@@ -13,7 +13,7 @@ from typing import Any
 from priomon_core.cluster.freshness import CATCH_UP_NS
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import origin_key
+from priomon_core.state.identity import origin_key
 from priomon_node.agent import Agent
 from priomon_node.checks.views import CheckView, check_view
 from priomon_node.encrypted_table import EncryptedTable

@@ -19,7 +19,7 @@ import asyncio
 from functools import partial
 from random import sample
 
-from priomon_core.identity import Identity
+from priomon_core.state.identity import Identity
 from priomon_node.agent import Agent
 from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.history.blocks import EXACT, TIERS, Span, Tier

@@ -16,8 +16,8 @@ from collections.abc import Callable, Mapping, Sequence
 
 from priomon_core.config import SECOND
 from priomon_core.filter import Change
-from priomon_core.identity import Identity
 from priomon_core.metrics import ABSENT, Metric
+from priomon_core.state.identity import Identity
 from priomon_node.agent import Agent
 from priomon_node.history.blocks import EXACT, TICK_NS, Block, NodeTrack, encode_metrics, read_track
 

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator
 from hashlib import blake2b
 from typing import Any
 
-from priomon_core.identity import MAX_NAME_BYTES, truncate_utf8
+from priomon_core.state.identity import MAX_NAME_BYTES, truncate_utf8
 from priomon_node.history.blocks import HistoryEvent
 from priomon_node.history.compat import text_without_node_name
 from priomon_node.logs import EVENTS, UP

@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from contextlib import suppress
 from typing import Any
 
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node.history.blocks import Block, HistoryEvent, Span, Tier, TrackError
 from priomon_node.history.recorder import MAX_CLOCK_SKEW_SECONDS
 from priomon_node.history.timeline import shorten

@@ -29,11 +29,11 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from priomon_core.description import STORAGE_PREFIX, standard_metric
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.filter import MetricRule
 from priomon_core.formatting import format_names
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, STANDARD_METRICS, STORAGE, Metric
+from priomon_core.state.description import STORAGE_PREFIX, standard_metric
 from priomon_node.concurrency import TimedWorker, Worker, now_ns
 from priomon_node.logs import Log
 from priomon_node.measure import (

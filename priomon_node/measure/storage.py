@@ -27,8 +27,8 @@ from errno import ENOTDIR
 from functools import partial
 from pathlib import Path
 
-from priomon_core.description import STORAGE_PREFIX
 from priomon_core.metrics import DISK, STORAGE, Metric
+from priomon_core.state.description import STORAGE_PREFIX
 from priomon_node.concurrency import TimedWorker
 from priomon_node.measure import (
     AccessDenied,

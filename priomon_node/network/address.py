@@ -16,7 +16,7 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.concurrency import Worker
 from priomon_node.network.udp import (
     UdpTransport,

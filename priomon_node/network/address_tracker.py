@@ -19,8 +19,8 @@ from typing import Protocol
 
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
-from priomon_core.nat_addresses import hashed_address, nat_address, nat_group_of
+from priomon_core.state.identity import Address
+from priomon_core.state.nat_addresses import hashed_address, nat_address, nat_group_of
 from priomon_node.network.address import is_local, is_successor
 from priomon_node.network.nat import PROBE_ATTEMPTS, NatProbe, NatProbes
 from priomon_node.network.peers import AgentView, live_peers

@@ -18,8 +18,8 @@ from shlex import quote
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
-from priomon_core.nat_addresses import local_address_of, nat_group_of
+from priomon_core.state.identity import Address
+from priomon_core.state.nat_addresses import local_address_of, nat_group_of
 from priomon_node.network.keys import Keyring
 from priomon_node.network.peers import AgentView, live_peers
 from priomon_node.settings.values import GOSSIP_PORT, is_loopback

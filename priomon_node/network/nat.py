@@ -35,10 +35,10 @@ from ipaddress import ip_address
 from typing import Protocol
 
 from priomon_core.config import SECOND
-from priomon_core.identity import KEY_BYTES, Address
-from priomon_core.messages import DETOUR_BYTES
-from priomon_core.nat_addresses import local_address_of, nat_group_of
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import KEY_BYTES, Address
+from priomon_core.state.messages import DETOUR_BYTES
+from priomon_core.state.nat_addresses import local_address_of, nat_group_of
+from priomon_core.state.replica import AgentReplica
 from priomon_node.bounded_dict import BoundedDict
 from priomon_node.concurrency import now_ns
 from priomon_node.network.paths import MAX_PEERS, PathSelector

@@ -19,11 +19,11 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from priomon_core.config import SECOND
-from priomon_core.description import Release, format_description
 from priomon_core.encoding import Reader, put_identity
 from priomon_core.errors import WireError
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.description import Release, format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node.bounded_dict import BoundedDict
 
 FORMAT = b"\xe4"  # the first byte, which no gossip message uses

@@ -18,10 +18,10 @@ from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any, Protocol
 
 from priomon_core.cluster.incidents import live_keys
-from priomon_core.identity import Address, Identity
-from priomon_core.nat_addresses import nat_group_of
 from priomon_core.node import GossipNode
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.nat_addresses import nat_group_of
+from priomon_core.state.replica import AgentReplica
 from priomon_node.logs import Log
 from priomon_node.network.address import lookup
 from priomon_node.network.nat import Routes

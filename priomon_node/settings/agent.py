@@ -18,10 +18,10 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from priomon_core.config import DETECTORS, SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description, standard_metric
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, is_plain_name, shorten_name
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.description import format_description, standard_metric
+from priomon_core.state.identity import Address, is_plain_name, shorten_name
 from priomon_node.platform.files import permission_bits
 from priomon_node.probes.guard import parse_network
 from priomon_node.settings import deprecated, values

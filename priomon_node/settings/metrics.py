@@ -22,7 +22,6 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal, get_args
 
 from priomon_core.config import FILTERS
-from priomon_core.description import standard_metric
 from priomon_core.errors import SettingError
 from priomon_core.metrics import (
     BUILT_IN,
@@ -33,6 +32,7 @@ from priomon_core.metrics import (
     Priority,
     Scale,
 )
+from priomon_core.state.description import standard_metric
 from priomon_node.platform.processes import SHELL, needs_shell, split_command
 from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, parse_url
 from priomon_node.redaction import redact

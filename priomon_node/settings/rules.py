@@ -27,8 +27,8 @@ from priomon_core.cluster.episodes import severity_rank as severity_rank
 from priomon_core.cluster.incidents import DOWN as DOWN
 from priomon_core.errors import SettingError
 from priomon_core.formatting import format_exact_duration, format_quantity
-from priomon_core.identity import truncate_utf8
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
+from priomon_core.state.identity import truncate_utf8
 from priomon_node.settings.values import (
     RawValue,
     SettingsError,

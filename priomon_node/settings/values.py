@@ -20,9 +20,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from priomon_core.config import STRATEGIES, PluginKind
-from priomon_core.description import validate_tag
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import Address, Identity, shorten_name
+from priomon_core.state.description import validate_tag
+from priomon_core.state.identity import Address, Identity, shorten_name
 from priomon_node.settings.durations import read_duration
 
 if TYPE_CHECKING:

@@ -25,12 +25,12 @@ from starlette.routing import BaseRoute, Route
 from priomon_core import __version__
 from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, MemberError, QueryError, SettingError
-from priomon_core.explain import format_explanation
-from priomon_core.identity import Address
-from priomon_core.nat_addresses import nat_group_of
+from priomon_core.failure.explain import format_explanation
 from priomon_core.reads import parse_level
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.store import StoreFullError
+from priomon_core.state.identity import Address
+from priomon_core.state.nat_addresses import nat_group_of
 from priomon_node import machines
 from priomon_node.alerts import views
 from priomon_node.alerts.silences import Silence, end_silence, start_silence

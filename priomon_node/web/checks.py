@@ -12,7 +12,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from priomon_core.errors import FieldError
-from priomon_core.identity import truncate_utf8
+from priomon_core.state.identity import truncate_utf8
 from priomon_node.checks.definitions import (
     MAX_CHECKS,
     MAX_NAME_BYTES,

@@ -52,7 +52,7 @@ def why(
     \b
     python -m priomon_sim why scenarios/partition.yaml node07 --by node12 --at "30 s"
     """
-    from priomon_core.explain import explain_state, format_explanation
+    from priomon_core.failure.explain import explain_state, format_explanation
     from priomon_sim.runner.build import build_simulation
     from priomon_sim.runner.experiment import run_to
     from priomon_sim.scenario.document import load

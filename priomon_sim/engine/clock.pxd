@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.table cimport LongRow
+from priomon_core.state.table cimport LongRow
 
 cdef class Scheduled:
     cdef public long long at, number

@@ -14,7 +14,7 @@ from typing import Any
 import simpy
 from simpy.events import NORMAL
 
-from priomon_core.table import LongRow
+from priomon_core.state.table import LongRow
 
 AFTER_ALL_EVENTS = 1 << 62  # larger than any time or sequence number
 

@@ -3,9 +3,9 @@
 cimport cython
 
 from priomon_core.filter cimport MetricGate
-from priomon_core.messages cimport Message
+from priomon_core.state.messages cimport Message
 from priomon_core.node cimport GossipNode
-from priomon_core.table cimport LongRow
+from priomon_core.state.table cimport LongRow
 from priomon_sim.engine.clock cimport EventQueue, Scheduled
 from priomon_sim.engine.publications cimport PublicationLog
 from priomon_sim.network.links cimport Links

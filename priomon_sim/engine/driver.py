@@ -17,14 +17,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.config import UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
-from priomon_core.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
 from priomon_core.events import Event
-from priomon_core.messages import Detour, Message
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode, StrategyFactory
-from priomon_core.replica import Replica
+from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
+from priomon_core.state.messages import Detour, Message
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import LongRow, Row, long_row_of
 from priomon_core.strategy import Outbox
-from priomon_core.table import LongRow, Row, long_row_of
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.generations import Addresses, Backlog, Generations

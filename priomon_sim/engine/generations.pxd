@@ -2,10 +2,10 @@
 
 cimport cython
 
-from priomon_core.messages cimport Message
-from priomon_core.replica cimport Replica
+from priomon_core.state.messages cimport Message
+from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Receiver
-from priomon_core.table cimport LongRow, Row
+from priomon_core.state.table cimport LongRow, Row
 
 cdef class Addresses:
     cdef list _nodes, _slots

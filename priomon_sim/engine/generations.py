@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Any
 
-from priomon_core.identity import Identity
-from priomon_core.messages import Message
-from priomon_core.replica import Replica
+from priomon_core.state.identity import Identity
+from priomon_core.state.messages import Message
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Receiver
 from priomon_sim.engine.clock import Scheduled
 from priomon_sim.network.identities import node_identities

@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.table cimport LongRow
+from priomon_core.state.table cimport LongRow
 from priomon_sim.engine.clock cimport EventQueue, Scheduled
 from priomon_sim.network.links cimport Links
 from priomon_sim.network.rng cimport child_state, uniform

@@ -14,7 +14,7 @@ from typing import Any
 
 from priomon_core.config import GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.table import LongRow
+from priomon_core.state.table import LongRow
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.generations import Backlog

@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.table cimport LongRow, Row, Values, level_size
+from priomon_core.state.table cimport LongRow, Row, Values, level_size
 from priomon_sim.engine.clock cimport EventQueue
 
 cdef int AGE_BYTES, MAX_VERSION

@@ -15,10 +15,10 @@ import numpy as np
 
 from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
-from priomon_core.identity import Identity
-from priomon_core.messages import introduction_overhead
 from priomon_core.metrics import Metric, Priority
-from priomon_core.table import (
+from priomon_core.state.identity import Identity
+from priomon_core.state.messages import introduction_overhead
+from priomon_core.state.table import (
     AGE_BYTES,
     MAX_VERSION,
     LongRow,

@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.table cimport LongRow, Row
+from priomon_core.state.table cimport LongRow, Row
 
 cdef int TRACE_BUFFER_WORDS, LOG_BUFFER_ROWS
 

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.data_budget import ETHERNET_HEADER_BYTES, MONTH, throttle_factor
-from priomon_core.table import LongRow, Row, row_of
+from priomon_core.state.table import LongRow, Row, row_of
 
 TRACE_BUFFER_WORDS = 1 << 12  # 64-bit words that are hashed at a time
 LOG_BUFFER_ROWS = 1 << 14

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from priomon_core.config import DetectionSettings
-from priomon_core.messages import Detour
+from priomon_core.state.messages import Detour
 from priomon_core.wire import Codec
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations

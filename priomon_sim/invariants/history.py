@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from priomon_sim.engine.generations import Generations
 from priomon_sim.faults.actions import (
     Action,

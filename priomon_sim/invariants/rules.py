@@ -13,12 +13,12 @@ from collections.abc import Iterator
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.claims import MAX_CLAIMS
 from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_core.liveness import MAX_DEPARTED, MAX_FLAP_PENALTY
-from priomon_core.messages import State
-from priomon_core.suspicion import MAX_CONFIRMATIONS
-from priomon_core.swim import MAX_AWARENESS_SCORE
+from priomon_core.failure.claims import MAX_CLAIMS
+from priomon_core.failure.liveness import MAX_DEPARTED, MAX_FLAP_PENALTY
+from priomon_core.failure.suspicion import MAX_CONFIRMATIONS
+from priomon_core.failure.swim import MAX_AWARENESS_SCORE
+from priomon_core.state.messages import State
 from priomon_sim.invariants.history import UNKNOWN, Checker, ClusterInfo, SentMessage, Snapshot
 from priomon_sim.runner.events import max_suspicion_time
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 
 PORT = 7946
 

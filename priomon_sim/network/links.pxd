@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.table cimport LongRow
+from priomon_core.state.table cimport LongRow
 from priomon_sim.network.rng cimport child_state, path_delay, datagram_delay, uniform
 
 cdef long long _HASH_MULTIPLIER

@@ -22,7 +22,7 @@ from reprlib import repr as shortened
 from typing import Literal
 
 from priomon_core.errors import SettingError
-from priomon_core.table import LongRow
+from priomon_core.state.table import LongRow
 from priomon_sim.network.latency import Distribution, check_distribution
 from priomon_sim.network.rng import (
     BURST,

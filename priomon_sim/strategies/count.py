@@ -8,7 +8,7 @@ limit declares the peer dead and informs all other nodes.
 from __future__ import annotations
 
 from priomon_core.config import NEVER, DetectionSettings
-from priomon_core.swim import Means
+from priomon_core.failure.swim import Means
 
 MAX_TRACKED_NODES = 4096  # beyond this, the oldest failure counts are dropped
 

@@ -16,9 +16,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from priomon_core.messages import Delta, Digest, Message
+from priomon_core.state.messages import Delta, Digest, Message
+from priomon_core.state.table import (
+    Row,
+    answer_digest,
+    compute_roster,
+    copy_versions,
+    serve_requests,
+)
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import Row, answer_digest, compute_roster, copy_versions, serve_requests
 
 REQUEST_BYTES = 695  # one HTTP request or response with its TCP overhead, without the body
 COUNTER_BYTES = 27  # one counter in JSON, keyed by the node's address

@@ -16,8 +16,8 @@ from __future__ import annotations
 from math import erfc, sqrt
 
 from priomon_core.config import NEVER, DetectionSettings
-from priomon_core.swim import Means
-from priomon_core.table import LongRow, Row, long_row_of
+from priomon_core.failure.swim import Means
+from priomon_core.state.table import LongRow, Row, long_row_of
 
 SIGMA_PER_MEAN_DEVIATION = 1.2533  # for a normal distribution: sqrt(pi / 2)
 

@@ -2,8 +2,8 @@
 
 cimport cython
 
-from priomon_core.update_log cimport Entries, new_entries
-from priomon_core.table cimport Row
+from priomon_core.state.update_log cimport Entries, new_entries
+from priomon_core.state.table cimport Row
 
 @cython.locals(j=cython.Py_ssize_t, known=int, count=int)
 cpdef int mark_known(Row own, Entries entries, Row out)

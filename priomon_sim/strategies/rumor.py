@@ -21,14 +21,14 @@ from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 
 from priomon_core.config import GossipSettings
-from priomon_core.messages import Feedback, Message, Push, Summary
 from priomon_core.metrics import Priority
 from priomon_core.repair import Repair
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Feedback, Message, Push, Summary
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import Row
+from priomon_core.state.update_log import Entries, new_entries
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import Row
 from priomon_core.tree.links import Flow
-from priomon_core.update_log import Entries, new_entries
 
 MAX_PENDING_PUSHES = 16  # feedback on older pushes is ignored
 NO_LINK = -1  # pushes go to random peers rather than over a tree link

@@ -49,9 +49,11 @@ def test_moved_names_resolve_to_their_new_location_with_a_warning():
 
 
 def test_module_that_reuses_an_old_path_still_resolves_the_names_that_moved_away(monkeypatch):
-    monkeypatch.setitem(aliases.MOVED_MODULES, "priomon_core.errors", "priomon_core.identity")
-    with pytest.warns(DeprecationWarning, match="has moved to priomon_core.identity.Address"):
-        assert resolve("priomon_core.errors.Address") is resolve("priomon_core.identity.Address")
+    monkeypatch.setitem(aliases.MOVED_MODULES, "priomon_core.errors", "priomon_core.state.identity")
+    with pytest.warns(DeprecationWarning, match="has moved to priomon_core.state.identity.Address"):
+        assert resolve("priomon_core.errors.Address") is resolve(
+            "priomon_core.state.identity.Address"
+        )
     assert not hasattr(import_module("priomon_core.errors"), "nothing")
 
 
@@ -100,7 +102,10 @@ def test_alias_table_is_not_loaded_by_imports_of_current_paths():
     [
         ("import priomon_core.nothing", "No module named 'priomon_core.nothing'"),
         ("from priomon_core.node import Nothing", "cannot import name 'Nothing'"),
-        ("from priomon_core.wire import News", "was replaced by priomon_core.messages.Update"),
+        (
+            "from priomon_core.wire import News",
+            "was replaced by priomon_core.state.messages.Update",
+        ),
     ],
 )
 def test_unknown_path_fails_with_an_import_error(statement, message):

@@ -10,12 +10,12 @@ import pytest
 from priomon_core import conflicts
 from priomon_core.config import SECOND, STRATEGIES, GossipSettings
 from priomon_core.conflicts import NAMESAKE_TIMEOUT_NS, RENEWAL_BURST, RENEWAL_INTERVAL_NS
-from priomon_core.description import format_description
-from priomon_core.identity import MAX_GENERATION, Address, Identity, origin_key
-from priomon_core.messages import MAX_INCARNATION, Ask, Call, Claim, Correction, State, Update
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import MAX_GENERATION, Address, Identity, origin_key
+from priomon_core.state.messages import MAX_INCARNATION, Ask, Call, Claim, Correction, State, Update
+from priomon_core.state.table import MAX_VERSION
 from priomon_core.strategy import create_strategy
-from priomon_core.table import MAX_VERSION
 from tests.support.core_cluster import CODEC, CoreCluster, CoreMember
 from tests.support.datagrams import delta
 

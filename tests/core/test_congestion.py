@@ -20,9 +20,9 @@ from priomon_core.congestion.line_reports import (
     LineStatus,
 )
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.replica import AgentReplica
 
 FAST, SLOW = SECOND // 25, 2 * SECOND
 

@@ -11,16 +11,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.config import NEVER, SECOND, DetectionSettings, GossipSettings
-from priomon_core.detection import FailureDetection
 from priomon_core.errors import SampleError, SettingError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Ask, Call, Claim, Digest, State, Summary, Update
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import AgentReplica, Replica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Ask, Call, Claim, Digest, State, Summary, Update
+from priomon_core.state.replica import AgentReplica, Replica
+from priomon_core.state.table import row_of
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import row_of
 
 PERIOD = 2 * SECOND
 FIRST = SECOND // 2

@@ -10,8 +10,6 @@ from hypothesis import strategies as st
 
 from priomon_core.config import NEVER, SECOND
 from priomon_core.errors import QueryError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Answer, Query, State, Update, decode_age
 from priomon_core.metrics import BUILT_IN
 from priomon_core.reads import (
     INITIAL_RETRY_NS,
@@ -21,7 +19,9 @@ from priomon_core.reads import (
     Reads,
     parse_level,
 )
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Answer, Query, State, Update, decode_age
+from priomon_core.state.replica import AgentReplica
 from priomon_core.strategy import Outbox
 from priomon_core.wire import Codec
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import pytest
 
-from priomon_core.description import UNKNOWN_RELEASE, format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
-from priomon_core.nat_addresses import (
+from priomon_core.relays import KEEPALIVE_INTERVAL_NS, NAT_TIMEOUT_NS, RELAYS_PER_NODE, Relays
+from priomon_core.state.description import UNKNOWN_RELEASE, format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.nat_addresses import (
     describe_router,
     hashed_address,
     local_address_of,
     nat_address,
     nat_group_of,
 )
-from priomon_core.relays import KEEPALIVE_INTERVAL_NS, NAT_TIMEOUT_NS, RELAYS_PER_NODE, Relays
-from priomon_core.replica import AgentReplica
+from priomon_core.state.replica import AgentReplica
 from tests.support.datagrams import introduce
 
 OPEN = [

@@ -7,11 +7,11 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Delta, Digest, Update
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import AgentReplica
-from priomon_core.table import Row
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Delta, Digest, Update
+from priomon_core.state.replica import AgentReplica
+from priomon_core.state.table import Row
 from tests.support.lossy_network import CODEC, METRICS, LossyNetwork
 
 SETTINGS = st.builds(

@@ -10,13 +10,13 @@ from hypothesis import strategies as st
 
 from priomon_core.config import STRATEGIES, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.messages import Digest, Feedback, Pulse, Push, Summary
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Digest, Feedback, Pulse, Push, Summary
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import Row
+from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy, create_strategy
 from priomon_core.strategy import strategies_that_send as sent_by
-from priomon_core.table import Row
-from priomon_core.update_log import Entries
 from tests.support.lossy_network import Factory, LossyNetwork, LossyNode
 
 

@@ -1,12 +1,12 @@
 """Tests for fetching many unknown origins in batches."""
 
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Delta
 from priomon_core.metrics import BUILT_IN
 from priomon_core.repair import ORIGINS_PER_DATAGRAM, TRANSFER_TIMEOUT_PERIODS, Transfer
-from priomon_core.replica import AgentReplica
-from priomon_core.table import REQUEST_FLAG, row_of, zero_row
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Delta
+from priomon_core.state.replica import AgentReplica
+from priomon_core.state.table import REQUEST_FLAG, row_of, zero_row
 
 LACKING = 40
 PEER = Address("10.0.0.9", 7946)

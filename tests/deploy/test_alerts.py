@@ -17,7 +17,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from priomon_core.cluster.acceptances import accept
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_core.wire import cluster_tag
 from priomon_node.checks.views import CheckView
 from priomon_node.measure.samples import this_machine

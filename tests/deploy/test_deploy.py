@@ -19,7 +19,7 @@ import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
 from priomon.command import main as priomon_cli
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.default_paths import DEFAULT_URL, local_agent_url

@@ -23,7 +23,7 @@ from types import SimpleNamespace
 from unittest.mock import patch
 from urllib.parse import urlsplit
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.service import Alerting

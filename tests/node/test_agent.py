@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Ask, Call, State
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Ask, Call, State
 from priomon_core.strategy import Strategy
 from priomon_core.wire import Codec, cluster_tag
 from priomon_node.agent import Agent

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node import health
 from priomon_node.network import peers
 from priomon_node.network.errors import Problem

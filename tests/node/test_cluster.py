@@ -12,9 +12,9 @@ import pytest
 
 import priomon
 from priomon_core.config import SECOND
-from priomon_core.description import format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node.cluster import UnknownMetricError, choose_node
 from priomon_node.machines import build_overview
 from tests.support.agent_server import Service, run

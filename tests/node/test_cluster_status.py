@@ -3,7 +3,7 @@
 import pytest
 
 import priomon
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from tests.support.agent_server import Service
 from tests.support.sample_status import UPTIME_SECONDS, publish_status, sample_checks
 

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from priomon_core.config import GossipSettings
-from priomon_core.description import Release, format_description
 from priomon_core.metrics import BUILT_IN, CPU, SWAP, Metric, Priority
+from priomon_core.state.description import Release, format_description
 from priomon_node import machines
 from tests.support.virtual_cluster import DETECTION, VirtualCluster
 

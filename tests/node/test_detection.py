@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description
-from priomon_core.explain import explain_state as reasons
-from priomon_core.explain import format_explanation
-from priomon_core.identity import Address
-from priomon_core.messages import Claim, State
+from priomon_core.failure.explain import explain_state as reasons
+from priomon_core.failure.explain import format_explanation
 from priomon_core.metrics import Metric, Priority
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address
+from priomon_core.state.messages import Claim, State
 from priomon_node import machines
 from priomon_node.agent import Agent
 from priomon_node.health import MIN_SILENCE_NS, find_problems

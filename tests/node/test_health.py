@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.health import NO_ANSWER, NO_ANSWER_CAUSES, find_problems, stuck_reason
 from priomon_node.network.errors import BOUNCED, SEND_FAILED, UNREADABLE, DatagramErrors, Problem
 

@@ -21,7 +21,7 @@ from types import BuiltinFunctionType, FunctionType, ModuleType
 import pytest
 
 from priomon_core.metrics import MAX_METRICS
-from priomon_core.replica import AgentReplica
+from priomon_core.state.replica import AgentReplica
 from priomon_node.agent import Agent
 from tests.support.liar_scenario import (
     LiarScenario,

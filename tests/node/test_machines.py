@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 
 from priomon_core import __version__
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT, BUILT_IN, CPU, NETWORK, Metric
+from priomon_core.state.identity import Address, Identity
 from priomon_node import machines
 
 HOME = Address("10.0.0.1", 7946)

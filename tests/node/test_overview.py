@@ -13,12 +13,12 @@ from priomon_core import __version__
 from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS, Member
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description
-from priomon_core.detection import FailureDetection
-from priomon_core.explain import format_explanation
-from priomon_core.identity import Address, Identity
+from priomon_core.failure.detection import FailureDetection
+from priomon_core.failure.explain import format_explanation
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, LOAD, Metric
 from priomon_core.repair import Scuttlebutt
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node.machines import OverviewTracker, build_overview, explain_state
 
 New = Callable[..., Any]

@@ -11,7 +11,7 @@ import pytest
 
 from priomon_core.compat.notes import Note
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node import persistence, state
 from priomon_node.persistence import (
     CLOCK_SYNC_WINDOW_NS,

@@ -16,9 +16,9 @@ from click.testing import CliRunner, Result
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import QueryError
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
 from priomon_core.reads import parse_level
+from priomon_core.state.identity import Address, Identity
 from priomon_node.agent import Agent
 from priomon_node.cli import main as group
 from priomon_node.client import Client, ClientError

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from priomon_core.identity import Address
 from priomon_core.metrics import Metric
+from priomon_core.state.identity import Address
 from priomon_node.network.keys import KeyringError
 from priomon_node.run import Program, ReloadStep
 from priomon_node.settings.agent import AgentSettings

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node import health
 from priomon_node import run as running
 from priomon_node.agent import Agent

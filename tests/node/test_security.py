@@ -19,12 +19,12 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from priomon_core import replica as replica_module
 from priomon_core.errors import WireError
 from priomon_core.formatting import escape_spreadsheet, escape_terminal_json
-from priomon_core.identity import Address, Identity, is_plain_name
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import AgentReplica
+from priomon_core.state import replica as replica_module
+from priomon_core.state.identity import Address, Identity, is_plain_name
+from priomon_core.state.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_lab.cli.main import main as lab
 from priomon_node.alerts.delivery.message import compose_message

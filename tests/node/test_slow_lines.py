@@ -9,7 +9,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.congestion.line_reports import LineStatus
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node import machines as view
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from priomon_core.events import Restarted
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node import state as state_module
 from priomon_node import state_file
 from priomon_node.default_paths import AgentPaths

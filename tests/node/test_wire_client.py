@@ -6,7 +6,7 @@ from hashlib import blake2b
 from types import SimpleNamespace
 from typing import Any
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from tests.support.virtual_cluster import VirtualCluster
 from tests.support.wire_layout import PAGE, Fields, Layout
 

@@ -16,7 +16,7 @@ import sqlite_utils
 
 import priomon_sim as sim
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.messages import Digest
+from priomon_core.state.messages import Digest
 from priomon_core.strategy import Peer
 from priomon_results import files
 from priomon_results.store import Store, StoreError

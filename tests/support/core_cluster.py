@@ -17,15 +17,15 @@ import pytest
 from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
-from priomon_core.description import THIS_RELEASE, Release, format_description
-from priomon_core.detection import FailureDetection
 from priomon_core.events import Event
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Call, State
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import AgentReplica, Replica
+from priomon_core.state.description import THIS_RELEASE, Release, format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Call, State
+from priomon_core.state.replica import AgentReplica, Replica
 from priomon_core.strategy import Strategy
 from priomon_core.wire import Codec
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from priomon_core.filter import Change
-from priomon_core.identity import Identity
-from priomon_core.messages import Delta, Digest, Update, decode_age
-from priomon_core.replica import AgentReplica, Replica
-from priomon_core.table import REQUEST_FLAG, LongRow, Row, Values, long_row_of, row_of
-from priomon_core.update_log import Entries
+from priomon_core.state.identity import Identity
+from priomon_core.state.messages import Delta, Digest, Update, decode_age
+from priomon_core.state.replica import AgentReplica, Replica
+from priomon_core.state.table import REQUEST_FLAG, LongRow, Row, Values, long_row_of, row_of
+from priomon_core.state.update_log import Entries
 from priomon_core.wire import KEY_END, Codec
 
 CODEC = Codec("test")

@@ -19,10 +19,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from priomon_core.config import SECOND
-from priomon_core.description import format_description
 from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Claim, State, Update
 from priomon_core.metrics import (
     BUILT_IN,
     GPU,
@@ -38,6 +35,9 @@ from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_core.shared.health import HealthItem
 from priomon_core.shared.health import State as HealthState
 from priomon_core.shared.status import StatusStore
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Claim, State, Update
 from priomon_node.logs import Log
 from priomon_node.run import Program, run
 from priomon_node.settings.agent import load

@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar
 
-from priomon_core.identity import Address, Identity
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.replica import AgentReplica
 from priomon_core.strategy import Peer
 from tests.support.lossy_network import CODEC, METRICS
 

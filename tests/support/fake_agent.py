@@ -13,15 +13,15 @@ from priomon_core.cluster.members import MemberRegistry
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.description import format_description
-from priomon_core.detection import FailureDetection
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_core.replica import AgentReplica
 from priomon_core.shared.busiest import read_busiest
 from priomon_core.shared.stores import Stores
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Update
+from priomon_core.state.replica import AgentReplica
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig

@@ -11,7 +11,7 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import server as http_server
 from priomon_node.web.pages import error_response

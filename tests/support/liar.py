@@ -12,7 +12,6 @@ from random import Random
 from typing import Any
 
 from priomon_core.compat.notes import MAX_COUNTER, MAX_NOTE_LIFE_SECONDS, Note, note_error
-from priomon_core.description import MAX_DESCRIPTION_BYTES, Release, format_description
 from priomon_core.encoding import (
     CLAIMS_FLAG,
     put_bits,
@@ -24,7 +23,9 @@ from priomon_core.encoding import (
     put_varint,
 )
 from priomon_core.errors import SettingError
-from priomon_core.identity import (
+from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, STANDARD_METRICS, Metric, Priority
+from priomon_core.state.description import MAX_DESCRIPTION_BYTES, Release, format_description
+from priomon_core.state.identity import (
     KEY_BYTES,
     MAX_GENERATION,
     MAX_NAME_BYTES,
@@ -32,9 +33,8 @@ from priomon_core.identity import (
     Identity,
     truncate_utf8,
 )
-from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
-from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, STANDARD_METRICS, Metric, Priority
-from priomon_core.table import MAX_VERSION
+from priomon_core.state.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
+from priomon_core.state.table import MAX_VERSION
 from priomon_core.wire import cluster_tag
 from priomon_node.network import nat, other_releases
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY

@@ -10,8 +10,8 @@ from typing import Any
 
 from priomon_core.cluster.outbox import Outbox
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import State
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import State
 from priomon_node import machines
 from priomon_node.agent import Agent
 from priomon_node.alerts.delivery.message import describe

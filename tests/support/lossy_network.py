@@ -13,10 +13,10 @@ from itertools import count
 from random import Random
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.node import GossipNode
-from priomon_core.replica import AgentReplica, Replica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.replica import AgentReplica, Replica
 from priomon_core.strategy import Strategy
 from priomon_core.wire import Codec
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node import machines as view
 from priomon_node.agent import Agent
 from priomon_node.network.address_tracker import AddressTracker

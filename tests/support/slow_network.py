@@ -12,13 +12,13 @@ from itertools import count
 from random import Random
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
-from priomon_core.replica import AgentReplica
 from priomon_core.shared.replication import STARTUP_COMPARISONS
 from priomon_core.shared.status import StatusItem
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.replica import AgentReplica
 from priomon_core.wire import Codec
 
 FRAME_OVERHEAD = 78  # bytes of Ethernet, IPv4, UDP and encryption

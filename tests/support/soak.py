@@ -36,11 +36,11 @@ from typing import Any
 
 import psutil
 
-from priomon_core.identity import Address, Identity, origin_key
-from priomon_core.messages import Ask, Call, Claim, Delta, Digest, State
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import AgentReplica
-from priomon_core.table import Row, row_of
+from priomon_core.state.identity import Address, Identity, origin_key
+from priomon_core.state.messages import Ask, Call, Claim, Delta, Digest, State
+from priomon_core.state.replica import AgentReplica
+from priomon_core.state.table import Row, row_of
 from priomon_core.wire import Codec
 from priomon_node.network.keys import Key, Keyring, write_key
 from priomon_node.network.seal import Seal

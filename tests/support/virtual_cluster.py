@@ -11,9 +11,9 @@ from random import Random
 from typing import Any
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import THIS_RELEASE, Release, format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.description import THIS_RELEASE, Release, format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node import machines
 from priomon_node.agent import Agent
 from priomon_node.concurrency import align_ticks, sleep_until_tick

@@ -9,11 +9,16 @@ from hypothesis import strategies as st
 
 from priomon_core.compat.notes import MAX_COUNTER, MAX_NOTE_LIFE_SECONDS, Note
 from priomon_core.congestion.line_reports import MAX_RATE, LineReport
-from priomon_core.description import format_description
 from priomon_core.echoes import Echo
 from priomon_core.filter import Change
-from priomon_core.identity import MAX_GENERATION, Address, Identity
-from priomon_core.messages import (
+from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, Metric
+from priomon_core.reads import NUMBER_END
+from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.ranges import Range
+from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import MAX_GENERATION, Address, Identity
+from priomon_core.state.messages import (
     MAX_INCARNATION,
     Answer,
     Ask,
@@ -33,14 +38,9 @@ from priomon_core.messages import (
     Summary,
     Update,
 )
-from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, Metric
-from priomon_core.reads import NUMBER_END
-from priomon_core.replica import AgentReplica
-from priomon_core.shared.entry import FOREVER, Entry
-from priomon_core.shared.ranges import Range
-from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync
-from priomon_core.table import MAX_VERSION, REQUEST_FLAG, Row, row_of
-from priomon_core.update_log import INTRODUCED
+from priomon_core.state.replica import AgentReplica
+from priomon_core.state.table import MAX_VERSION, REQUEST_FLAG, Row, row_of
+from priomon_core.state.update_log import INTRODUCED
 from priomon_core.wire import KEY_END, Codec
 from tests.support.datagrams import Updates, entries_of, fake_replica
 
@@ -337,7 +337,7 @@ def cases(draw: st.DrawFn) -> Case:
     return case
 
 
-FILES = sorted((Path(__file__).parent.parent / "core").glob("format_*.txt"))
+FILES = sorted((Path(__file__).parent.parent / "core/wire").glob("format_*.txt"))
 RECORDED = [
     line.split(": ")
     for file in FILES

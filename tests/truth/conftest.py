@@ -13,13 +13,13 @@ import numpy as np
 import pytest
 
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
-from priomon_core.messages import Delta, Digest
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Delta, Digest
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import Row, copy_versions
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import Row, copy_versions
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver, StrategyFactory
 from priomon_sim.network.links import LinkModel, Links, Loss

@@ -17,11 +17,11 @@ import numpy as np
 import pytest
 
 from priomon_core.config import GossipSettings
-from priomon_core.messages import Feedback, Push, Summary
 from priomon_core.metrics import Priority
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Feedback, Push, Summary
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import Row, copy_versions, row_of
 from priomon_core.strategy import Peer
-from priomon_core.table import Row, copy_versions, row_of
 from priomon_sim.engine.driver import Driver
 from priomon_sim.strategies.rumor import Rumor, reset_counters
 

@@ -23,12 +23,12 @@ import pytest
 from numpy.typing import NDArray
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.detection import FailureDetection
 from priomon_core.events import Suspected
-from priomon_core.messages import Claim, State
+from priomon_core.failure.detection import FailureDetection
+from priomon_core.failure.swim import Means, Probe, Swim
 from priomon_core.metrics import Metric
 from priomon_core.repair import Scuttlebutt
-from priomon_core.swim import Means, Probe, Swim
+from priomon_core.state.messages import Claim, State
 from priomon_core.tree import Tree
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver

@@ -14,8 +14,8 @@ from priomon_core.cluster.incidents import CUT_OFF, DOWN, Incident, Subject
 from priomon_core.cluster.members import GUEST_TAG, RETURN_TIMEOUT_SECONDS
 from priomon_core.cluster.outages import Outages
 from priomon_core.config import NEVER, SECOND
-from priomon_core.identity import origin_key
-from priomon_core.messages import State
+from priomon_core.state.identity import origin_key
+from priomon_core.state.messages import State
 from priomon_node.agent import Agent
 from priomon_node.alerts import wording
 from priomon_node.alerts.evaluation.rulebook import Rulebook

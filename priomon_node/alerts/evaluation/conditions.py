@@ -12,7 +12,6 @@ from dataclasses import dataclass
 
 from priomon_core.cluster.episodes import Evidence
 from priomon_core.config import SECOND
-from priomon_core.description import abbreviate_metric
 from priomon_core.metrics import (
     ABSENT,
     BATTERY,
@@ -27,6 +26,7 @@ from priomon_core.metrics import (
     Metric,
 )
 from priomon_core.shared.filesystems import FileSystem
+from priomon_core.state.description import abbreviate_metric
 from priomon_node.alerts import wording
 from priomon_node.alerts.evaluation.forecasts import Trend
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from priomon_core.description import standard_metric
 from priomon_core.metrics import Metric
+from priomon_core.state.description import standard_metric
 from priomon_node.settings import deprecated
 from priomon_node.settings.series import UNITS, family_name, sanitize_name
 from priomon_node.web.prometheus.process import START_TIME

@@ -11,8 +11,8 @@ from priomon_core.cluster.assignment import (
     public_network_of,
     shortlist,
 )
-from priomon_core.identity import Address
-from priomon_core.nat_addresses import hashed_address, nat_address
+from priomon_core.state.identity import Address
+from priomon_core.state.nat_addresses import hashed_address, nat_address
 
 CHECKS = [f"site{number}" for number in range(200)]
 MACHINES = [Candidate(f"web-{number}") for number in range(10)]

@@ -15,7 +15,7 @@ from priomon_core.cluster.members import (
 )
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from tests.support.core_cluster import CoreCluster
 from tests.support.member_cluster import NOON, MemberCluster
 

@@ -10,7 +10,7 @@ from priomon_core.cluster.ledger import Ledger
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS
 from priomon_core.cluster.outages import MAX_AWAY_NS, MAX_QUIET_PERIODS, Outages
 from priomon_core.config import SECOND
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from tests.support.core_cluster import CoreCluster
 from tests.support.member_cluster import MemberCluster
 from tests.support.notifying_cluster import Inbox, settled

@@ -17,10 +17,10 @@ from priomon_core.compat.notes import (
 )
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Notes
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Notes
+from priomon_core.state.replica import AgentReplica
 from priomon_core.strategy import Outbox
 from tests.support.core_cluster import CoreCluster, seeds
 

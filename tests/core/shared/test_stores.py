@@ -9,12 +9,8 @@ import pytest
 from priomon_core.compat.notes import STARTUP_ROUNDS, NoteTable
 from priomon_core.compat.notes_bridge import EXPORT_LIMITS
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.description import Release
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Notes
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import AgentReplica
 from priomon_core.shared.entry import FOREVER, MAX_COUNTER, Entry
 from priomon_core.shared.filesystems import (
     FileSystem,
@@ -25,6 +21,10 @@ from priomon_core.shared.filesystems import (
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_core.shared.store import StoreFullError, Writer
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
+from priomon_core.state.description import Release
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Notes
+from priomon_core.state.replica import AgentReplica
 from tests.support.core_cluster import CoreCluster
 
 HOUR = 3600 * SECOND

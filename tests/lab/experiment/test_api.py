@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
+from priomon_core.state.identity import Address, Identity
 from priomon_lab.experiment.api import IDLE_TIMEOUT_SECONDS, ExperimentApi
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json

@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.events import Event
-from priomon_core.identity import Address
 from priomon_core.metrics import CPU, Metric, Priority
+from priomon_core.state.identity import Address
 from priomon_lab.experiment.assignment import (
     MAX_DURATION_NS,
     MAX_TIMEOUT_NS,

@@ -17,9 +17,9 @@ from pydantic import TypeAdapter
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
 from priomon_core.events import Died, Left
-from priomon_core.identity import Address
-from priomon_core.messages import State
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric, Priority
+from priomon_core.state.identity import Address
+from priomon_core.state.messages import State
 from priomon_core.strategy import create_strategy
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.participant import Participant, block_process

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_lab.orchestrator import agents as module
 from priomon_lab.orchestrator.agents import AgentError, find_agents
 from priomon_node.client import ClientError

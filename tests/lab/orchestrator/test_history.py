@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.messages import State
 from priomon_core.metrics import CPU
+from priomon_core.state.messages import State
 from priomon_lab.orchestrator.history import MISSED_PROBES_UNTIL_ABSENT, History
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog

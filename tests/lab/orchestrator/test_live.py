@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_lab.orchestrator import live
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.fleet import Fleet, start_agents

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.runs import RunManager
 from priomon_lab.orchestrator.server import STATIC, create_app, publish_progress

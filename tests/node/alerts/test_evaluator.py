@@ -20,16 +20,16 @@ from priomon_core.cluster.incidents import Incident
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS, Member
 from priomon_core.compat.notes import Note, note_error
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.description import format_description
-from priomon_core.detection import FailureDetection
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity, origin_key
-from priomon_core.messages import Claim, State
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_core.shared.filesystems import FileSystem
 from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Writer
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity, origin_key
+from priomon_core.state.messages import Claim, State
 from priomon_node.alerts.evaluation.conditions import Conditions
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.filesystems import subject_of

@@ -8,9 +8,9 @@ from collections.abc import Callable
 import pytest
 
 from priomon_core.cluster.incidents import Incident
-from priomon_core.identity import Address
 from priomon_core.metrics import STORAGE
 from priomon_core.shared.filesystems import FileSystem
+from priomon_core.state.identity import Address
 from priomon_node.alerts.evaluation.filesystems import subject_of
 from priomon_node.alerts.evaluation.forecasts import Forecasts, Series, find_trend, forecast
 from priomon_node.machines import Machine, Reading

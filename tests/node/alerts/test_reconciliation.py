@@ -17,9 +17,9 @@ from priomon_core.cluster.incidents import (
     Subject,
 )
 from priomon_core.cluster.receipts import UNCONFIRMED, Receipt
-from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
+from priomon_core.state.description import THIS_RELEASE
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.silences import start_silence
 from priomon_node.machines import build_overview

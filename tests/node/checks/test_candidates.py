@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from priomon_core.cluster.assignment import Candidate, Tier, shortlist
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.checks.candidates import Shortlists
 from priomon_node.checks.definitions import parse_definition
 from priomon_node.machines import Machine

@@ -8,8 +8,8 @@ from itertools import pairwise
 
 import pytest
 
-from priomon_core.description import Release
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
+from priomon_core.state.description import Release
 from priomon_node.alerts.silences import start_silence
 from priomon_node.checks import scheduler
 from priomon_node.checks.definitions import MAX_CHECKS, parse_definition

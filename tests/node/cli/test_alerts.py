@@ -11,9 +11,9 @@ import pytest
 from click.testing import Result
 
 from priomon_core.config import SECOND
-from priomon_core.description import format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node.alerts.delivery.channel import SEND_TIMEOUT_SECONDS, SubprocessTransport
 from priomon_node.cli.alerts import TEST_TIMEOUT_SECONDS
 from tests.support.agent_server import Service, run

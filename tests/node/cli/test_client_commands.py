@@ -22,11 +22,11 @@ from starlette.routing import Route
 from priomon_core import __version__
 from priomon_core.cluster.members import Member
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.detection import FailureDetection
-from priomon_core.explain import format_explanation
-from priomon_core.identity import Address, Identity
+from priomon_core.failure.detection import FailureDetection
+from priomon_core.failure.explain import format_explanation
 from priomon_core.metrics import ABSENT
 from priomon_core.repair import Scuttlebutt
+from priomon_core.state.identity import Address, Identity
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.greeting import local_greeting
 from priomon_node.client import NODE_DEFAULTS
@@ -462,9 +462,13 @@ def test_client_subcommands_do_not_import_the_server() -> None:
         text=True,
         check=True,
     )
-    assert {"starlette", "h11", "asyncio", "urllib.request", "priomon_core.replica"}.isdisjoint(
-        done.stdout.split()
-    )
+    assert {
+        "starlette",
+        "h11",
+        "asyncio",
+        "urllib.request",
+        "priomon_core.state.replica",
+    }.isdisjoint(done.stdout.split())
 
 
 def test_shell_completion_lists_only_shell_safe_machine_names(

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from priomon_core import __version__
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.cli import doctor
 from priomon_node.client import ClientError, UnreachableError
 from priomon_node.network.keys import Key, Keyring, write_key

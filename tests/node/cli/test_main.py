@@ -33,7 +33,7 @@ def test_cli_does_not_import_psutil() -> None:
 def test_agent_on_wildcard_or_loopback_does_not_import_psutil() -> None:
     program = """if True:
         import sys, priomon_node.web.api
-        from priomon_core.identity import Address
+        from priomon_core.state.identity import Address
         from priomon_node.cli.run import _has_public_address
         from priomon_node.network.address import OwnAddress
         from priomon_node.platform.processes import process_memory

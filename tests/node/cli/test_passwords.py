@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.cli.passwords import admin_password_rows
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, derive_token

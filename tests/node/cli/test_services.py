@@ -12,7 +12,7 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.cli import launchd, main, services, systemd, up
 from priomon_node.network.keys import Key
 from tests.support.ports import free_port

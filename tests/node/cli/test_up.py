@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.cli import greeting, systemd
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring

@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.description import Release, format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.description import Release, format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node import client
 from priomon_node.history import backfill
 from priomon_node.history.backfill import Backfill

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.description import format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT, BUILT_IN, Metric
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node.history import recorder
 from priomon_node.history.blocks import TIERS, downsample, read_segments
 from priomon_node.history.recorder import Recorder

@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.identity import Address, Identity
 from priomon_node.checks.recording import METRICS as CHECK_METRICS
 from priomon_node.checks.recording import CheckRecorder
 from priomon_node.checks.uptime import UptimeLog

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from priomon_core.description import MAX_DESCRIPTION_BYTES, format_description
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, LOAD, SWAP, TEMPERATURE, Metric
+from priomon_core.state.description import MAX_DESCRIPTION_BYTES, format_description
 from priomon_node.measure import Collector, Value, storage
 from priomon_node.measure import samples as frame
 from priomon_node.measure.gpu import NVIDIA_DEVICE, Nvidia

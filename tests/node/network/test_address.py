@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.network import address as own_address
 from priomon_node.network.address import DEFAULT_ROUTE_TARGETS, OwnAddress, is_local
 

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node.logs import Log
 from priomon_node.network.handshake import REQUEST_LENGTH, Request, decode_code
 from priomon_node.network.invitations import (

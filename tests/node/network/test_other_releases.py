@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.config import SECOND
-from priomon_core.description import THIS_RELEASE, Release, format_description
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_core.state.description import THIS_RELEASE, Release, format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_core.wire import Codec
 from priomon_node.health import find_problems
 from priomon_node.network.keys import Key, Keyring

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address
-from priomon_core.nat_addresses import nat_address
+from priomon_core.state.identity import Address
+from priomon_core.state.nat_addresses import nat_address
 from priomon_node.network import address_tracker, nat, paths
 from priomon_node.network.paths import PathSelector
 from priomon_node.network.peers import PeerClient

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.network.peers import MAX_REMEMBERED_ADDRESSES, Peers
 
 OWN, A, B, C = (Address(f"10.0.0.{i}", 7946) for i in range(4))

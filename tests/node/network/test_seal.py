@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from priomon_core.config import SEAL_OVERHEAD, SECOND
 from priomon_core.errors import WireError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import Summary
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import AgentReplica
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Summary
+from priomon_core.state.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_node.network import seal as sealing
 from priomon_node.network.keys import Key, Keyring

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from priomon_core.identity import Address
+from priomon_core.state.identity import Address
 from priomon_node.bounded_dict import BoundedDict
 from priomon_node.network import udp
 from priomon_node.network.udp import SocketError, UdpTransport, bind

@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address
 from priomon_core.metrics import BUILT_IN, STANDARD_METRICS, Metric, Priority
+from priomon_core.state.identity import Address
 from priomon_node.cli.config import config
 from priomon_node.cli.run import setting_options
 from priomon_node.network.keys import Key, write_key

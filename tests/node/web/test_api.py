@@ -16,7 +16,7 @@ import pytest
 from priomon_core.cluster.members import Member
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node import machines
 from priomon_node.alerts.silences import start_silence
 from priomon_node.health import NO_ANSWER_CAUSES

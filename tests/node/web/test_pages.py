@@ -11,7 +11,7 @@ from urllib.parse import unquote, urlencode
 
 import pytest
 
-from priomon_core.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity
 from priomon_node.network.keys import Key
 from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
 from priomon_node.web.api import create_app

@@ -16,11 +16,11 @@ import priomon_node
 from priomon_core import __version__
 from priomon_core.cluster.acceptances import accept
 from priomon_core.config import SECOND
-from priomon_core.description import format_description
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT, BUILT_IN, Metric
 from priomon_core.shared.health import HealthItem, State
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.settings import deprecated

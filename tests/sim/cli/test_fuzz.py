@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 from priomon_sim.invariants import fuzz
 from tests.support.sim_cli import invoke
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.messages import Delta, Message, Push, State
+from priomon_core.state.messages import Delta, Message, Push, State
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.traffic import Traffic
 from priomon_sim.runner.build import build_simulation

@@ -11,10 +11,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS, GossipSettings
-from priomon_core.messages import Message
 from priomon_core.metrics import CPU, MEMORY
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Message
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer, Strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver, StrategyFactory

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from priomon_core.events import Died, Left, Restarted, Suspected
-from priomon_core.messages import Message
+from priomon_core.state.messages import Message
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import SOCKET_BUFFER_BYTES, Backlog
 from priomon_sim.network.identities import node_identities

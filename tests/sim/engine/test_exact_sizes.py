@@ -9,8 +9,8 @@ import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.echoes import Echo
-from priomon_core.messages import Delta, Digest
 from priomon_core.repair import Scuttlebutt
+from priomon_core.state.messages import Delta, Digest
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss

@@ -8,8 +8,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.metrics import CPU
-from priomon_core.replica import Replica
-from priomon_core.table import row_of
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import row_of
 from priomon_sim.engine.generations import Addresses, Generations
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.network.identities import node_identities

@@ -6,10 +6,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.errors import VersionOverflowError
-from priomon_core.identity import Address, Identity
-from priomon_core.messages import introduction_overhead
 from priomon_core.metrics import CPU, Metric
-from priomon_core.table import AGE_BYTES, MAX_VERSION, level_size
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import introduction_overhead
+from priomon_core.state.table import AGE_BYTES, MAX_VERSION, level_size
 from priomon_sim.engine.publications import INITIAL_VERSIONS, PublicationLog
 
 METRICS = (CPU, Metric("temperature", "degC", 1.0, signed=True), Metric("requests", "1/s", 2.0))

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.messages import Answer, Message, Query
+from priomon_core.state.messages import Answer, Message, Query
 from priomon_core.wire import Codec
 from priomon_results.store import Store
 from priomon_sim.engine.driver import Driver

@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from priomon_sim.engine.generations import Generations
 from priomon_sim.invariants.history import UNKNOWN, ClusterInfo, Snapshot, TableSizes
 

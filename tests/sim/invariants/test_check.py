@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from priomon_core import messages
+from priomon_core.failure.liveness import Membership
 from priomon_core.filter import Publisher
-from priomon_core.liveness import Membership
-from priomon_core.messages import Call
 from priomon_core.node import GossipNode
-from priomon_core.replica import Replica
+from priomon_core.state import messages
+from priomon_core.state.messages import Call
+from priomon_core.state.replica import Replica
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.invariants.check import Violation, baseline_loss, check_scenario

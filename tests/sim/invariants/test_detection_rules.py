@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from priomon_sim.invariants.history import UNKNOWN, Checker, ClusterInfo, Snapshot
 from priomon_sim.invariants.rules import (
     Converges,

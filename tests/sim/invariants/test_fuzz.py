@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from priomon_core.config import SECOND
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 from priomon_sim.invariants.check import CheckResult, Violation, check_scenario, cluster_info
 from priomon_sim.invariants.fuzz import (
     MAX_SHRINK_RUNS,

@@ -10,11 +10,11 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.events import Died
-from priomon_core.messages import Ask, Call, Delta, Digest, Message
 from priomon_core.metrics import BUILT_IN, Priority
-from priomon_core.replica import Replica
+from priomon_core.state.messages import Ask, Call, Delta, Digest, Message
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import Row, row_of
 from priomon_core.strategy import Peer
-from priomon_core.table import Row, row_of
 from priomon_core.tree import Tree
 from priomon_core.tree.links import Flow
 from priomon_sim.engine.generations import Generations, node_identities

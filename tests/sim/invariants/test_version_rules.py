@@ -7,7 +7,7 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from priomon_core.messages import State
+from priomon_core.state.messages import State
 from priomon_sim.invariants.history import Checker, ClusterInfo, Snapshot
 from priomon_sim.invariants.rules import HeldWasPublished, NoResurrection, VersionsGrow
 

@@ -9,7 +9,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.events import Died
-from priomon_core.messages import DETOUR_BYTES
+from priomon_core.state.messages import DETOUR_BYTES
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import NAT_TIMEOUT_NS, LinkModel, Links
 from priomon_sim.runner.build import build_simulation

@@ -4,10 +4,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.config import GossipSettings
-from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
-from priomon_core.replica import Replica
-from priomon_core.table import row_of
+from priomon_core.state.identity import Address, Identity
+from priomon_core.state.replica import Replica
+from priomon_core.state.table import row_of
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.strategies.demon import (
     COUNTER_BYTES,

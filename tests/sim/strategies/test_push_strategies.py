@@ -11,7 +11,7 @@ import pytest
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import Replica
+from priomon_core.state.replica import Replica
 from priomon_core.strategy import Strategy
 from priomon_core.tree import Tree
 from priomon_results.store import Store

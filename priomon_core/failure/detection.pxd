@@ -1,0 +1,72 @@
+# Cython declarations for detection.py.
+
+cimport cython
+
+from priomon_core.activity cimport Activity
+from priomon_core.data_budget cimport TokenBucket
+from priomon_core.failure.liveness cimport Membership
+from priomon_core.state.messages cimport Call, Delta, Digest, Message, Selection
+from priomon_core.state.replica cimport Replica
+from priomon_core.strategy cimport Receiver, Strategy
+from priomon_core.failure.swim cimport Awareness, Swim
+from priomon_core.state.table cimport Row
+
+cdef int _CONTACT_BUFFER, _MAX_STREAM_BYTES, _PING, _ACK, _PING_REQUEST, _INDIRECT_ACK, _ALIVE
+cdef long long NEVER
+
+cdef class PeerRotation:
+    cdef object _random
+    cdef Py_ssize_t _length, _remaining, _index, _stride
+
+    cpdef list next(self, object peers, Py_ssize_t count, object skip=*)
+    cdef _start_pass(self)
+
+cdef class FailureDetection(Receiver):
+    cdef readonly Awareness awareness
+    cdef readonly object relays
+    cdef public object detector
+    cdef readonly dict indirect
+    cdef dict _direct
+    cdef readonly list outbox
+    cdef Strategy _strategy
+    cdef object _directory, _random, _peers, _detector_heard
+    cdef Activity _congestion
+    cdef PeerRotation _rotation
+    cdef TokenBucket _contact_bucket
+    cdef long long _datagram_limit, _catch_up_at, _reconnect_interval
+    cdef double _reconnects_per_period
+    cdef dict _contested
+    cdef tuple _reply_claims
+    cdef Call _ack
+    # Every message reads the following fields, so they are kept together.
+    cdef readonly Membership membership
+    cdef readonly Replica replica
+    cdef Swim _swim
+    cdef Py_ssize_t _buffered
+    cdef long long[32] _buffer
+
+    @cython.locals(direct=dict, buffer="long long*", index=int)
+    cdef _flush_buffer(self)
+
+    cpdef bint needs_to_gossip(self, long long now) except -1
+    cpdef list choose_partners(self, object peers, Py_ssize_t count)
+    cdef bint _is_unusually_slow(self, object key) except -1
+    @cython.locals(message=Message)
+    cpdef on_round_started(self, list messages, long long now)
+
+    @cython.locals(deadline=cython.longlong)
+    cpdef long long next_deadline(self) except -1
+    cpdef wake(self, long long now)
+
+    @cython.locals(membership=Membership, buffer="long long*", index=int)
+    cpdef bint note_sender(self, long long sender, long long now) except -1
+    cdef _handle_call(self, Call call, object source, long long now)
+    @cython.locals(membership=Membership, replica=Replica)
+    cpdef after_receive(self, Message message, object source, long long now)
+
+    @cython.locals(
+        membership=Membership, outbox=list, index=cython.Py_ssize_t, message=Message,
+        limit=cython.longlong, space=cython.longlong, size=cython.longlong, replies=tuple,
+    )
+    cpdef attach_claims(self)
+    cdef tuple _accusation_against(self, object key)

@@ -1,0 +1,29 @@
+# Cython declarations for liveness.py.
+
+from priomon_core.failure.claims cimport ClaimQueue
+from priomon_core.state.replica cimport Replica
+
+cdef class PeerState:
+    cdef public object state, rule, suspicion
+    cdef public long long incarnation, accuser, since, returned_at
+    cdef public int returns
+
+cdef class Membership:
+    cdef readonly bint has_left, is_active
+    cdef readonly Replica replica
+    cdef readonly object settings
+    cdef public object former_names
+    cdef readonly long long period
+    cdef public long long incarnation, deadline
+    cdef readonly ClaimQueue claims
+    cdef readonly list events, new_suspects
+    cdef readonly dict departed, refused
+    cdef dict _peers, _suspects, _strangers
+    cdef bint _needs_tidy
+    cdef long long _tidy_at, _doubts_itself_until, _recovering_until
+
+    cpdef bint is_calm(self) except -1
+    cpdef bint is_unsettled(self) except -1
+    cdef _slot_of(self, long long key)
+    cdef _start_suspicion(self, key, PeerState peer, now)
+    cdef _add_tombstone(self, key, now)

@@ -1,0 +1,553 @@
+"""The membership state machine: whether each other node is alive, suspect, dead or has left.
+
+    alive --accused--> suspect --timeout--> dead --tombstone--> forgotten --same time--> unknown
+      ^                   |                  |                     |
+      +----- refutes -----+---- refutes -----+-- refutes or sends -+
+
+A node that shuts down announces it, and goes to *left* without being suspected. A newer generation
+of a node replaces the older one at once, whatever its state. Dead and left nodes have *departed*.
+
+*Precedence.* States spread as *claims* (claims.py). Each claim has an *incarnation*, which only the
+claim's subject increments, to refute an accusation. The claim with the higher (incarnation, state)
+wins. This is SWIM's rule (section 4.2) with one change: a dead node that refutes is alive again,
+because it may only have been cut off. A node that has always been alive takes no memory.
+
+*Unreliable accusers.* A node that loses its own network accuses all others. So an accusation counts
+only if the accuser is alive. When its network returns, such a node refutes, but still considers the
+others dead. For `SELF_DOUBT_PERIODS` after a refutation it therefore forwards no accusations, and
+others ignore its accusations. It also ignores accusations against nodes that it considers alive,
+because these were probably cut off with it and are about to refute too.
+
+As a result, the order of claims matters in exactly one case. If an accuser is itself accused, nodes
+disagree about its accusation, depending on which of the two claims they received first. They agree
+again when the accused node refutes, or when a node that all of them consider alive declares it
+dead.
+
+*Memory* is bounded: states are dropped with their origins, and tombstones and refusals have both a
+time to live and a maximum number.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from itertools import islice
+from math import log10
+from typing import NamedTuple
+
+from priomon_core.config import NEVER, SECOND, DetectionSettings
+from priomon_core.events import (
+    Died,
+    Event,
+    Flapping,
+    Forgotten,
+    Left,
+    Refuted,
+    Restarted,
+    Suspected,
+)
+from priomon_core.failure.claims import ClaimQueue
+from priomon_core.failure.suspicion import Suspicion
+from priomon_core.state.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
+from priomon_core.state.replica import Replica
+
+UNKNOWN_NAME = "another machine"
+MAX_DEPARTED = 4096  # the limit for tombstones and for refusals; the oldest are dropped first
+TIDY_PERIODS = 60  # interval for freeing the slots of origins whose identity never arrived
+FINAL_CHECK_PERIODS = 3  # a suspect is pinged again this long before its suspicion times out
+MAX_FINAL_CHECKS = 8  # per round
+REPEAT_PERIODS = 3  # an unconfirmed suspicion is announced again at this interval
+MAX_FLAP_PENALTY = 5  # each recent return from the dead adds one suspicion timeout, up to this many
+FLAP_DECAY_NS = 600 * SECOND  # the flap count drops by one after this long without a flap
+RECENTLY_DEPARTED_PERIODS = 30  # a departed node counts against the majority for this long
+SELF_DOUBT_PERIODS = 10
+
+
+class PeerState:
+    """This node's view of another node.
+
+    Attributes:
+        state, incarnation, accuser: The strongest claim about the node.
+        since, rule: When (ns) and why that claim was adopted.
+        suspicion: The latest suspicion. It is kept for a dead node, to show who accused it.
+        returns, returned_at: How often the node came back from the dead, and when it last did.
+    """
+
+    def __init__(self) -> None:
+        self.state = State.ALIVE
+        self.incarnation = 0
+        self.accuser = 0
+        self.since = 0
+        self.rule = ""
+        self.suspicion: Suspicion | None = None
+        self.returns = 0
+        self.returned_at = 0
+
+    def to_claim(self, key: int) -> Claim:
+        """Return this state as a claim about the node `key`."""
+        return Claim(key, self.state, self.incarnation, self.accuser)
+
+    def recent_returns(self, now: int) -> int:
+        """Return the flap count: returns from the dead, minus one per elapsed `FLAP_DECAY_NS`."""
+        return max(0, self.returns - (now - self.returned_at) // FLAP_DECAY_NS)
+
+
+class Refusal(NamedTuple):
+    """A forgotten node whose updates are rejected.
+
+    The rejection ends at `until` (ns), or when the node claims to be alive with an incarnation
+    above `incarnation`.
+    """
+
+    until: int
+    name: str
+    incarnation: int
+
+
+class Membership:
+    """The states of all other nodes, as seen by the owner of `replica`. All times are in ns.
+
+    Attributes:
+        incarnation, has_left: This node's own state.
+        claims: The claims that this node still has to send.
+        events: The state changes that this node has observed. The driver drains this list.
+        new_suspects: Nodes that others have begun to suspect. detection.py drains this list.
+        departed: The end of each dead or left node's tombstone, by key, earliest first.
+        refused: The forgotten nodes, by key, oldest first.
+        former_names: The names of restarted or forgotten nodes, if the driver supplies them.
+        deadline: No suspicion times out before this time.
+        is_active: False if there are no suspects, departed or refused nodes, or claims. In a
+            healthy cluster, this flag is all that has to be checked per message.
+    """
+
+    def __init__(self, replica: Replica, settings: DetectionSettings, period: int) -> None:
+        self.replica = replica
+        self.settings = settings
+        self.period = period
+        self.incarnation = 0
+        self.has_left = False
+        self.claims = ClaimQueue(settings.retransmissions)
+        self.events: list[Event] = []
+        self.new_suspects: list[int] = []
+        self.departed: dict[int, int] = {}
+        self.refused: dict[int, Refusal] = {}
+        self.former_names: Mapping[int, str] = {}
+        self.deadline = NEVER
+        self.is_active = False
+        self._peers: dict[int, PeerState] = {}
+        self._suspects: dict[int, Suspicion] = {}
+        self._strangers: dict[int, int] = {}  # new nodes' accusations are ignored until this time
+        self._doubts_itself_until = 0  # until then, this node sends no accusations; else 0
+        self._recovering_until = 0  # set after a refutation; this node may have been cut off
+        self._tidy_at = TIDY_PERIODS * period
+        self._needs_tidy = False
+
+    # Queries
+
+    @property
+    def live_count(self) -> int:
+        """The number of nodes that have not departed, including this one."""
+        return max(1, self.replica.roster_size)
+
+    @property
+    def known_count(self) -> int:
+        """The number of known nodes, including this one and the departed."""
+        return self.live_count + len(self.departed)
+
+    @property
+    def has_unhealthy(self) -> bool:
+        """Whether any node is suspect, dead or has left."""
+        return bool(self._suspects or self.departed)
+
+    @property
+    def doubts_itself(self) -> bool:
+        """Whether this node seems to have been cut off, and may consider live nodes dead."""
+        return self._doubts_itself_until > 0
+
+    @property
+    def peer_states(self) -> Mapping[int, PeerState]:
+        """The states of the nodes that have not always been alive, by key."""
+        return self._peers
+
+    def is_calm(self) -> bool:
+        """Return whether all nodes are alive and no claim is queued."""
+        return not (self.is_active and (self.departed or self.is_unsettled()))
+
+    def is_unsettled(self) -> bool:
+        """Return whether any node is suspected or any claim is queued."""
+        return self.is_active and bool(self._suspects or self.claims.count)
+
+    def state(self, key: int) -> State:
+        """Return the state of a node, which is alive by default."""
+        peer = self._peers.get(key)
+        return State.ALIVE if peer is None else peer.state
+
+    def peer_state(self, key: int) -> PeerState | None:
+        """Return the details of a node's state, or None if it has always been alive."""
+        return self._peers.get(key)
+
+    def refused_until(self, name: str) -> int | None:
+        """Return until when a forgotten node's updates are refused, or None if they are not."""
+        ends = [refusal.until for refusal in self.refused.values() if refusal.name == name]
+        return max(ends, default=None)
+
+    def name(self, key: int) -> str:
+        """Return the name of a node, or its key in hexadecimal if it is unknown."""
+        slot = self._slot_of(key)
+        if slot is None:
+            return f"{key:08x}"
+        return self.replica.values.identity(slot).name
+
+    def name_of_accuser(self, key: int) -> str:
+        """Return a readable name for a node that may no longer be known."""
+        if self._slot_of(key) is None:
+            return self.former_names.get(key, UNKNOWN_NAME)
+        return self.name(key)
+
+    def _slot_of(self, key: int) -> int | None:
+        if key == self.replica.key:  # even before its first publication
+            return self.replica.own
+        return self.replica.known(key)
+
+    # Input from other nodes
+
+    def note_stranger(self, key: int, now: int) -> None:
+        """Ignore an unknown sender's accusations for a while, because it may have been cut off."""
+        if self.replica.known(key) is None and len(self._strangers) < MAX_DEPARTED:
+            self._strangers[key] = now + SELF_DOUBT_PERIODS * self.period
+
+    def apply_claim(self, claim: Claim, now: int) -> Claim | None:
+        """Apply a received claim. If this node has an overriding claim, return it as the reply."""
+        key, state, incarnation, accuser = claim
+        if key == self.replica.key:
+            return self._refute(claim, now)
+        if key in self.refused:
+            if state == State.ALIVE and incarnation > self.refused[key].incarnation:
+                self.readmit(key)
+            return None
+        if self.replica.known(key) is None:
+            return None
+        if state == State.ALIVE and incarnation == MAX_INCARNATION:
+            return None  # such a node could never be accused; it starts a new generation instead
+
+        peer = self._peers.get(key)
+        current = (0, State.ALIVE)
+        if peer is not None:
+            current = (peer.incarnation, peer.state)
+            if (incarnation, state) < current:
+                return self._broadcast(peer.to_claim(key))
+        if not self._is_credible(claim, now):
+            return None
+        if (incarnation, state) > current:
+            source = self.name_of_accuser(accuser) if state in ACCUSATIONS else "the node itself"
+            self._adopt(claim, now, f"reported by {source}")
+        elif state == State.SUSPECT and self._confirm(key, accuser, now):
+            self._broadcast(claim)
+        return None
+
+    def _is_credible(self, claim: Claim, now: int) -> bool:
+        """Return whether to trust a membership claim.
+
+        An accusation is not trusted if the accuser, or this node, may recently have been cut off.
+        """
+        key, state, _, accuser = claim
+        if state not in ACCUSATIONS:
+            return True
+        if accuser == key:  # a question; see `question_death`
+            return False
+        if now < self._strangers.get(accuser, 0):
+            return False
+        peer = self._peers.get(accuser)
+        if peer is not None:
+            has_just_refuted = now - peer.since < SELF_DOUBT_PERIODS * self.period
+            if peer.state != State.ALIVE or has_just_refuted:
+                return False
+        was_cut_off_with_us = now < self._recovering_until and self.state(key) == State.ALIVE
+        return not was_cut_off_with_us
+
+    def _refute(self, claim: Claim, now: int) -> Claim | None:
+        """Handle a claim about this node itself, and return the refutation if it needs one."""
+        if claim.state == State.ALIVE:
+            return None
+        if claim.incarnation >= self.incarnation:
+            doubt_time = SELF_DOUBT_PERIODS * self.period
+            self.incarnation = min(claim.incarnation + 1, MAX_INCARNATION)
+            self._recovering_until = now + doubt_time
+            if claim.state == State.DEAD:
+                self.doubt_itself(now)
+                self.claims.drop_accusations()
+                self.postpone(doubt_time)
+            was_dead = claim.state >= State.DEAD
+            name = self.name(claim.key)
+            self.events.append(Refuted(now, claim.key, name, self.incarnation, was_dead))
+        return self._broadcast(Claim(claim.key, State.ALIVE, self.incarnation))
+
+    def on_superseded(self, key: int, newer: int, now: int) -> None:
+        """Drop the state of the node `key`, which has restarted with the key `newer`."""
+        self._drop(key)
+        self._needs_tidy = True
+        self.events.append(Restarted(now, newer, self.name(newer), key))
+
+    def readmit(self, key: int) -> None:
+        """Accept updates again from a node that was forgotten after it died or left."""
+        if key in self.refused:
+            del self.refused[key]
+            self.replica.admit(key)
+
+    # Failures that this node detects itself
+
+    def suspect(self, key: int, now: int, rule: str) -> bool:
+        """Suspect a node, or confirm an existing suspicion. Return whether anything changed."""
+        claim = self._accusation(key, State.SUSPECT)
+        if claim is None:
+            return False
+        state = self.state(key)
+        if state == State.ALIVE:
+            self._adopt(claim, now, rule)
+            return True
+        if state == State.SUSPECT and self._confirm(key, claim.accuser, now):
+            self._broadcast(claim)
+            return True
+        return False
+
+    def declare_dead(self, key: int, now: int, rule: str) -> None:
+        """Declare a node dead without suspecting it first."""
+        claim = self._accusation(key, State.DEAD)
+        if claim is not None and self.state(key) < State.DEAD:
+            self._adopt(claim, now, rule)
+
+    def _accusation(self, key: int, state: State) -> Claim | None:
+        """Return this node's accusation against the node `key`, or None if it cannot be accused."""
+        if key == self.replica.key or self.replica.known(key) is None:
+            return None
+        peer = self._peers.get(key)
+        incarnation = 0 if peer is None else peer.incarnation
+        if incarnation >= MAX_INCARNATION:  # it could not refute
+            return None
+        return Claim(key, state, incarnation, self.replica.key)
+
+    def question_death(self, key: int) -> Claim:
+        """Return a claim that asks whether a node is really dead.
+
+        The claim names the node as its own accuser. No recipient adopts it, but a recipient that
+        has an overriding claim replies with its own.
+        """
+        return Claim(key, State.DEAD, self._peers[key].incarnation, key)
+
+    def leave(self) -> Claim:
+        """Leave the cluster, and return the claim that announces it."""
+        self.has_left = True
+        self.incarnation = min(self.incarnation + 1, MAX_INCARNATION)
+        self.claims.drop(self.replica.key)
+        return Claim(self.replica.key, State.LEFT, self.incarnation)
+
+    def rebroadcast(self, key: int) -> None:
+        """Queue the current claim about a node again."""
+        self._broadcast(self._peers[key].to_claim(key))
+
+    def final_checks(self, now: int) -> list[int]:
+        """Return the suspects that are about to time out, and queue their claims again.
+
+        A node that has seen a refutation then replies with it. Only the oldest few suspects are
+        checked: if half of a cluster is suspected, the suspicions are unlikely to be false.
+        """
+        horizon = now + FINAL_CHECK_PERIODS * self.period
+        due = (key for key, suspicion in self._suspects.items() if suspicion.deadline <= horizon)
+        keys = list(islice(due, MAX_FINAL_CHECKS))
+        for key in keys:
+            self.rebroadcast(key)
+        return keys
+
+    def repeat_unconfirmed(self, now: int) -> None:
+        """Queue the claims about suspects that no second node has accused. Call once per round.
+
+        The first announcement may have been withheld or ignored, because its accuser had just been
+        cut off. Without confirmations, a real crash would be detected only at the maximum timeout.
+        """
+        due = []
+        for key, suspicion in self._suspects.items():
+            rounds = (now - suspicion.began) // self.period
+            if rounds > 0 and rounds % REPEAT_PERIODS == 0 and not suspicion.confirmations:
+                due.append(key)
+        for key in due[:MAX_FINAL_CHECKS]:
+            self.rebroadcast(key)
+
+    def doubt_itself(self, now: int) -> None:
+        """Stop announcing other nodes as suspect or dead for a while: this node may be cut off."""
+        self._doubts_itself_until = now + SELF_DOUBT_PERIODS * self.period
+
+    # Timers
+
+    def postpone(self, by: int) -> None:
+        """Delay all suspicion timeouts by `by` ns, during which this node could receive nothing."""
+        for suspicion in self._suspects.values():
+            suspicion.postpone(by)
+        self._update_deadline()
+
+    def extend_suspicions(self, factor_of: Callable[[int], float]) -> None:
+        """Make each suspicion last `factor_of(key)` times as long, to allow for slow links."""
+        for key, suspicion in self._suspects.items():
+            suspicion.extend(factor_of(key))
+        self._update_deadline()
+
+    def expire(self, now: int) -> None:
+        """Time out suspicions, tombstones and refusals.
+
+        No other method forgets nodes. Forgetting may move the replica's slots, so the outbox must
+        be empty: unsent messages refer to those slots.
+        """
+        if now >= self._doubts_itself_until:
+            self._doubts_itself_until = 0
+        if now >= self.deadline:
+            self._expire_suspicions(now)
+        if self.departed:
+            self._expire_tombstones(now)
+        if self._needs_tidy or now >= self._tidy_at:
+            self.replica.tidy()
+            self._needs_tidy = False
+            self._tidy_at = now + TIDY_PERIODS * self.period
+        if self._strangers:
+            self._strangers = {key: end for key, end in self._strangers.items() if now < end}
+        if self.refused:
+            self._expire_refusals(now)
+        if self.is_active and not self.refused and not self.new_suspects and self.is_calm():
+            self.is_active = False
+
+    def _expire_suspicions(self, now: int) -> None:
+        if not self._sees_majority(now):
+            self.doubt_itself(now)
+        for key, suspicion in list(self._suspects.items()):
+            if suspicion.deadline > now:
+                continue
+            seconds = (suspicion.deadline - suspicion.began) / 1e9
+            rule = (
+                f"suspicion timed out after {seconds:.1f} s "
+                f"(confirmations: {suspicion.confirmations})"
+            )
+            claim = Claim(key, State.DEAD, self._peers[key].incarnation, self.replica.key)
+            self._adopt(claim, now, rule)
+        self._update_deadline()
+
+    def _expire_tombstones(self, now: int) -> None:
+        expired = len(_expired_keys(self.departed.items(), now))
+        surplus = len(self.departed) - MAX_DEPARTED
+        for key in list(islice(self.departed, max(expired, surplus))):
+            self._forget(key, now)
+
+    def _expire_refusals(self, now: int) -> None:
+        ends = ((key, refusal.until) for key, refusal in self.refused.items())
+        for key in _expired_keys(ends, now):
+            self.readmit(key)
+
+    def _sees_majority(self, now: int) -> bool:
+        """Return whether the healthy nodes outnumber the suspected and recently departed ones."""
+        cutoff = now + self.settings.tombstone - RECENTLY_DEPARTED_PERIODS * self.period
+        recently_departed = 0
+        for tombstone_end in reversed(self.departed.values()):
+            if tombstone_end <= cutoff:
+                break
+            recently_departed += 1
+        suspected = len(self._suspects)
+        return self.live_count - suspected > suspected + recently_departed
+
+    def _update_deadline(self) -> None:
+        deadlines = (suspicion.deadline for suspicion in self._suspects.values())
+        self.deadline = min(deadlines, default=NEVER)
+
+    # State transitions
+
+    def _broadcast(self, claim: Claim) -> Claim | None:
+        """Queue and return a claim. Return None for an accusation if this node may be cut off."""
+        self.is_active = True
+        if claim.accuser and self._doubts_itself_until:
+            return None
+        self.claims.add(claim)
+        return claim
+
+    def _adopt(self, claim: Claim, now: int, rule: str) -> None:
+        """Set a node's state from a claim that overrides its current state."""
+        key, state, incarnation, accuser = claim
+        peer = self._peers.setdefault(key, PeerState())
+        had_departed = peer.state >= State.DEAD
+        peer.state = state
+        peer.incarnation = incarnation
+        peer.accuser = accuser
+        peer.since = now
+        peer.rule = rule
+        self._broadcast(claim)
+        if had_departed and state < State.DEAD:
+            self._bring_back(key, peer, now)
+
+        name = self.name(key)
+        if state == State.ALIVE:
+            self._suspects.pop(key, None)
+            peer.suspicion = None
+            self.events.append(Refuted(now, key, name, incarnation, had_departed))
+        elif state == State.SUSPECT:
+            self._start_suspicion(key, peer, now)
+            self.events.append(Suspected(now, key, name, self.name_of_accuser(accuser), rule))
+        elif state == State.DEAD:
+            self._add_tombstone(key, now)
+            self.events.append(Died(now, key, name, rule))
+        else:
+            self._add_tombstone(key, now)
+            self.events.append(Left(now, key, name))
+
+    def _start_suspicion(self, key: int, peer: PeerState, now: int) -> None:
+        size_factor = max(1.0, log10(self.live_count))
+        min_timeout = round(self.settings.suspicion * size_factor * self.period)
+        min_timeout *= 1 + min(peer.recent_returns(now), MAX_FLAP_PENALTY)
+        max_timeout = min_timeout * self.settings.longest_suspicion
+        bystanders = self.live_count - 2  # neither accuser nor suspect
+        suspicion = Suspicion(peer.accuser, now, min_timeout, max_timeout, bystanders)
+        peer.suspicion = suspicion
+        self._suspects[key] = suspicion
+        self.deadline = min(self.deadline, suspicion.deadline)
+        if peer.accuser != self.replica.key:
+            self.new_suspects.append(key)
+
+    def _confirm(self, key: int, accuser: int, now: int) -> bool:
+        suspicion = self._suspects[key]
+        is_new = suspicion.confirm(accuser, now)
+        self.deadline = min(self.deadline, suspicion.deadline)
+        return is_new
+
+    def _add_tombstone(self, key: int, now: int) -> None:
+        self._suspects.pop(key, None)
+        self.departed.pop(key, None)  # reinserting keeps the tombstones sorted by their end
+        self.departed[key] = now + self.settings.tombstone
+        self.replica.withhold(key, True)
+
+    def _bring_back(self, key: int, peer: PeerState, now: int) -> None:
+        """Remove the tombstone of a node that has returned, and count the return."""
+        del self.departed[key]
+        self.replica.withhold(key, False)
+        peer.returns = peer.recent_returns(now) + 1
+        peer.returned_at = now
+        if peer.returns > 1:
+            self.events.append(Flapping(now, key, self.name(key), peer.returns))
+
+    def _forget(self, key: int, now: int) -> None:
+        name = self.name(key)
+        refusal = Refusal(now + self.settings.tombstone, name, self._peers[key].incarnation)
+        self.events.append(Forgotten(now, key, name))
+        self._drop(key)
+        self.replica.forget(key)
+        self.refused[key] = refusal
+        if len(self.refused) > MAX_DEPARTED:
+            self.readmit(next(iter(self.refused)))
+
+    def _drop(self, key: int) -> None:
+        self._peers.pop(key, None)
+        self._suspects.pop(key, None)
+        self.departed.pop(key, None)
+        self.claims.drop(key)
+
+
+def _expired_keys(ends: Iterable[tuple[int, int]], now: int) -> list[int]:
+    """Return the keys that have expired, given (key, end) pairs that are sorted by their end."""
+    keys = []
+    for key, end in ends:
+        if end > now:
+            break
+        keys.append(key)
+    return keys

@@ -1,0 +1,11 @@
+"""What a node knows about the cluster, and the messages in which it passes that on.
+
+Each line below imports only from the lines under it:
+
+    replica                 `Replica`: one node's copy of the cluster state
+    messages                the messages, with their sizes in bytes
+    update_log              the recent updates that a node pushes
+    table, nat_addresses    version vectors and values; placeholder addresses behind NAT
+    identity                a node's name, generation, address and key
+    description             a node's metrics, tags and release, as text
+"""
