@@ -2,6 +2,7 @@
 # make test           install, then run the linters and all quick tests
 # make check          run the linters and the tests of the modified files, or of FILE=path
 # make verify         run the slow tests: theory, reference figures, fuzzing, clusters of real agents
+# make mutants IN=priomon_core   plant faults, and show those that no test catches; see CONTRIBUTING.md
 # make test-plain     test the core as plain Python, and compiled with AddressSanitizer
 # make test-browser   test the web pages; needs chromium and chromedriver
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
@@ -28,7 +29,7 @@ TYPED := $(shell find priomon_* -name '*.pxd')
 export UV_SYSTEM_CERTS = true
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test check verify test-plain test-browser test-containers test-windows test-arm packages test-packages lint compile clean
+.PHONY: help demo test check verify mutants test-plain test-browser test-containers test-windows test-arm packages test-packages lint compile clean
 
 help:
 	@sed -n 's/^# \{0,1\}//p; /^$$/q' Makefile
@@ -44,6 +45,9 @@ verify: compile
 
 check: lint compile
 	$(PYTEST) $(ON_ALL_CORES) $$($(BIN)/python -m tests.concerning $(FILE))
+
+mutants: compile
+	$(BIN)/python -m tests.mutants $(IN) $(OPTIONS)
 
 # Plain Python notices an index out of range, and gcc's address sanitizer notices what compiled code reads or writes beyond its memory.
 CHECKED := .venv/checked
