@@ -105,8 +105,8 @@ class LineMonitor(Receiver):
         self._directory = directory
         self._others = others
         self._number = 0  # the sequence number of the last echo
-        # The target of each measuring echo and when it was sent, by number.
-        self._pending: dict[int, tuple[Peer, int]] = {}
+        # By number: an echo's target, when it was sent, and whether it tests this node's own link.
+        self._pending: dict[int, tuple[Peer, int, bool]] = {}
         self._measured_at = self._denied_at = -NEVER
         self._must_deny = False  # whether another node has guessed that this node is slow
         self._has_denied = False  # whether some nodes may still believe a guess that was denied
@@ -209,10 +209,13 @@ class LineMonitor(Receiver):
     def _receive_answer(self, answer: Echo, source: Peer, now: int) -> None:
         """Pass the round trip of an answered echo to congestion control."""
         congestion = self._congestion
-        target, sent_at = self._pending.get(answer.number, (None, 0))
+        target, sent_at, tests_line = self._pending.get(answer.number, (None, 0, False))
         if target != source:
             return
         del self._pending[answer.number]
+        congestion.paths.record(answer.sender, now - sent_at)
+        if not tests_line:
+            return
         is_peer_slow = self._sharing.rate_of(answer.sender) > 0
         is_peers_delay = (
             is_peer_slow and not congestion.rate and self._sharing.are_slow_lines_rare()
@@ -260,13 +263,24 @@ class LineMonitor(Receiver):
         target = self._choose_target()
         if target is None:
             return
-        peer, key = target
-        number = self._next_number()
-        self._pending[number] = peer, now
-        if len(self._pending) > MAX_PENDING:
-            del self._pending[next(iter(self._pending))]
         self._measured_at = now
         self._congestion.note_echo(now)
+        self._request(*target, now, tests_line=True)
+
+    def measure_path(self, key: int, now: int) -> None:
+        """Send an echo to the node `key`, unless either node cannot afford or answer echoes."""
+        peer = self._directory.peer_of(key)
+        if peer is None or self._replica.pace(self._replica.key):
+            return
+        if self._key_if_echoing(peer) is not None:
+            self._request(peer, key, now, tests_line=False)
+
+    def _request(self, peer: Peer, key: int, now: int, tests_line: bool) -> None:
+        """Send an echo, and remember it until the answer arrives."""
+        number = self._next_number()
+        self._pending[number] = peer, now, tests_line
+        if len(self._pending) > MAX_PENDING:
+            del self._pending[next(iter(self._pending))]
         self._send(peer, key, number, is_answer=False)
 
     def _choose_target(self) -> tuple[Peer, int] | None:

@@ -110,6 +110,7 @@ class GossipNode(Receiver):
         self.monitor = LineMonitor(
             replica, self.congestion, self.outbox, directory, self._random_peers
         )
+        self.congestion.measure_path = self.monitor.measure_path
         self._is_counting = False  # `Congestion.needs_counting` at the start of the round
 
         self.reads: Reads | None = None

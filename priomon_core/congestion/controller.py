@@ -29,6 +29,7 @@ One rate applies to both directions, because a round trip does not show which on
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import Enum
 from statistics import median_low
 from typing import Any
@@ -43,6 +44,7 @@ from priomon_core.congestion.line_reports import (
     LineStatus,
 )
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
+from priomon_core.congestion.paths import Paths
 from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
 from priomon_core.state.replica import Replica
 
@@ -95,11 +97,17 @@ class State(Enum):
     LIMITED = "limited"
 
 
+def _measure_nothing(key: int, now: int) -> None:
+    """Do nothing. This is `Congestion.measure_path` until the node replaces it."""
+
+
 class Congestion(Activity):
     """The congestion controller of one node. All times are in ns.
 
     Attributes:
         reports: The latest reports from rate-limited nodes.
+        paths: The round trips to individual peers.
+        measure_path: Sends an echo to the node with a key, to update `paths`. `GossipNode` sets it.
         sharing: Divides the rate limits among the node's messages.
         is_active: False while there is no limit, check or report, so callers can skip the object.
     """
@@ -109,6 +117,8 @@ class Congestion(Activity):
         self.state = State.OPEN
         self.is_enabled = False
         self.reports = LineReports()
+        self.paths = Paths()
+        self.measure_path: Callable[[int, int], None] = _measure_nothing
         self.sharing = RateSharing(replica, self.reports)
         self._replica = replica
 
