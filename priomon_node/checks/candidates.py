@@ -22,6 +22,7 @@ from priomon_node.machines import Machine
 from priomon_node.settings.rules import matches
 
 OLDER_RELEASES = ("0.1.", "0.2.")  # these have no shared checks
+RELEASE_WITHOUT_API_CHECKS = "0.3."
 DEPARTURE_GRACE_NS = 30 * SECOND  # long enough to restart an agent; see `Tier.DEPARTED`
 
 
@@ -31,6 +32,7 @@ class _Member(NamedTuple):
     candidate: Candidate
     labels: tuple[str, ...]
     hosts: tuple[str, ...]  # the host names and addresses by which a check may refer to it
+    supports_api_checks: bool
 
 
 def location_of(machine: Machine) -> str:
@@ -120,7 +122,9 @@ class Shortlists:
         elif GUEST_TAG in machine.labels:
             tier = Tier.AVOIDED
         hosts = machine.name.lower(), local_address_of(machine.address).host
-        return _Member(Candidate(machine.name, location_of(machine), tier), machine.labels, hosts)
+        candidate = Candidate(machine.name, location_of(machine), tier)
+        supports_api_checks = not (machine.release or "").startswith(RELEASE_WITHOUT_API_CHECKS)
+        return _Member(candidate, machine.labels, hosts, supports_api_checks)
 
 
 def _supports_checks(machine: Machine) -> bool:
@@ -131,7 +135,9 @@ def _supports_checks(machine: Machine) -> bool:
 
 def _candidates_for(check: CheckDefinition, members: Iterable[_Member]) -> Iterator[Candidate]:
     target = check.target.host.lower()
-    for candidate, labels, hosts in members:
+    for candidate, labels, hosts, supports_api_checks in members:
+        if check.is_api_check and not supports_api_checks:
+            continue
         if check.nodes and not matches(check.nodes, labels):
             continue
         if target in hosts:

@@ -7,9 +7,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from priomon_core.errors import FieldError, SettingError
+from priomon_core.errors import SettingError
 from priomon_node.agent import Agent
+from priomon_node.checks.compat import hide_from_older_agents, reveal_target
 from priomon_node.checks.definitions import MAX_CHECKS, READERS, CheckDefinition, parse_definition
+from priomon_node.checks.redacted import restore_secrets
 from priomon_node.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import suggest_name
@@ -63,10 +65,16 @@ class CheckCatalog:
     def edit(self, name: str, changes: Mapping[str, Any]) -> CheckDefinition:
         """Change some fields of a check, and return it as stored.
 
-        None or "" resets a field to its default. Raises `DefinitionError` or `SettingError`.
+        None or "" resets a field to its default. A mapping of headers is merged in the same way.
+        Raises `DefinitionError` or `SettingError`.
         """
-        fields = self.get(name).to_redacted_fields()
-        fields |= {key: None if value == "" else value for key, value in changes.items()}
+        current = self.get(name).to_redacted_fields()
+        fields = current | _blank_to_none(changes)
+        if isinstance(headers := changes.get("headers"), dict):
+            changed = {header.lower() for header in headers}
+            kept = current.get("headers", {}).items()
+            fields["headers"] = {key: value for key, value in kept if key.lower() not in changed}
+            fields["headers"] |= _blank_to_none(headers)
         return self.put(parse_definition(fields, name))
 
     def remove(self, name: str) -> None:
@@ -85,7 +93,9 @@ class CheckCatalog:
         All checks are validated before the first is written. Raises `SettingError`.
         """
         current = self.definitions
-        wanted = {check.name: self._restore_password(check) for check in definitions}
+        wanted = {
+            check.name: restore_secrets(check, current.get(check.name)) for check in definitions
+        }
         changes = Changes(
             added=[name for name in wanted if name not in current],
             changed=[name for name, check in wanted.items() if current.get(name, check) != check],
@@ -109,27 +119,15 @@ class CheckCatalog:
         revision = secrets.token_hex(REVISION_BYTES)
         if stored is not None and stored.probes_like(definition):
             revision = stored.revision
-        return {**definition.to_fields(), "revision": revision}
+        fields = {**definition.to_fields(), "revision": revision}
+        return hide_from_older_agents(fields) if definition.is_api_check else fields
 
-    def _restore_password(self, definition: CheckDefinition) -> CheckDefinition:
-        """Replace the placeholder in an exported URL with the stored password.
 
-        The rest of the URL must be unchanged. Otherwise an admin could read the password by
-        pointing the check at another server.
-        """
-        if not definition.target.has_hidden_password:
-            return definition
-        stored = self.definitions.get(definition.name)
-        if stored is None or stored.target.without_password != definition.target.text:
-            raise FieldError(
-                "target",
-                f"*** stands for a stored password, but the cluster has none for {definition.name} "
-                "with this URL; write the password in its place",
-            )
-        return replace(definition, target=stored.target)
+def _blank_to_none(fields: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: None if value == "" else value for key, value in fields.items()}
 
 
 def _parse_stored(name: str, fields: dict[str, Any]) -> CheckDefinition:
     # A later release may store keys that this one lacks.
-    known = {key: value for key, value in fields.items() if key in READERS}
+    known = {key: value for key, value in reveal_target(fields).items() if key in READERS}
     return replace(parse_definition(known, name), revision=str(fields["revision"]))

@@ -1,4 +1,4 @@
-"""Migrates the uptime.json of release 0.3.0."""
+"""Migrates the uptime.json of release 0.3.0, and keeps its agents from running newer checks."""
 
 from __future__ import annotations
 
@@ -7,6 +7,21 @@ from typing import Any
 
 _HOUR_SECONDS = 3600
 _EPOCH_ORDINAL = date(1970, 1, 1).toordinal()
+_HIDDEN_TARGET = "url"
+
+
+def hide_from_older_agents(fields: dict[str, Any]) -> dict[str, Any]:
+    """Return a check's stored fields in a form that agents of 0.3.0 keep and forward, but skip.
+
+    Those agents ignore unknown keys, so they would probe without the headers and conditions. They
+    skip a check that has no target.
+    """
+    return {_HIDDEN_TARGET if key == "target" else key: value for key, value in fields.items()}
+
+
+def reveal_target(fields: dict[str, Any]) -> dict[str, Any]:
+    """Undo `hide_from_older_agents`."""
+    return {"target" if key == _HIDDEN_TARGET else key: value for key, value in fields.items()}
 
 
 def convert_hourly_counters(content: dict[str, Any]) -> dict[str, Any]:

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import FieldError, SettingError
+from priomon_node.checks.redacted import redact_fields
 from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, quote_target
 from priomon_node.settings.metrics import HTTP_READERS
 from priomon_node.settings.rules import KEY_READERS
@@ -82,8 +83,13 @@ class CheckDefinition:
         """One of http, tcp, ping, dns and tls."""
         return self.target.kind
 
+    @property
+    def is_api_check(self) -> bool:
+        """Whether the check has headers or conditions, which agents before 0.4.0 do not support."""
+        return bool(self.options.headers or self.options.expect)
+
     def to_fields(self) -> dict[str, Any]:
-        """Return the fields that differ from their defaults. The target includes its password."""
+        """Return the fields that differ from their defaults. They include its secrets."""
         defaults = CheckDefinition(self.name, self.target)._all_fields()
         changed = {
             key: value for key, value in self._all_fields().items() if value != defaults[key]
@@ -92,7 +98,7 @@ class CheckDefinition:
 
     def to_redacted_fields(self) -> dict[str, Any]:
         """Return the same as `to_fields`, with *** in place of each secret."""
-        return self.to_fields() | {"target": self.target.without_password}
+        return redact_fields(self)
 
     def probes_like(self, other: CheckDefinition) -> bool:
         """Return whether two definitions differ only in fields that have no effect on probes."""
@@ -107,6 +113,8 @@ class CheckDefinition:
             "contains": self.options.contains,
             "follow_redirects": self.options.follow_redirects,
             "verify_tls": self.options.verify_tls,
+            "headers": dict(self.options.headers),
+            "expect": [condition.text for condition in self.options.expect],
             "nodes": list(self.nodes),
             "probes": self.probes,
             "paused": self.paused,
@@ -238,9 +246,12 @@ def _require_printable(raw: RawValue) -> None:
 def _to_raw_value(value: object, is_item: bool = False) -> RawValue:
     """Convert a JSON value to the form in which the parser of settings files returns values.
 
-    Mappings and nested lists become empty mappings, which every check option rejects. `is_item` is
-    True for an element of a list.
+    Nested lists and mappings become empty mappings, which every check option rejects. `is_item` is
+    True for an element of a list or mapping, where None leaves the key out.
     """
+    if isinstance(value, dict) and not is_item:
+        items = {key: item for key, item in value.items() if item is not None}
+        return RawValue({key: _to_raw_value(item, is_item=True) for key, item in items.items()}, "")
     if isinstance(value, list | tuple) and not is_item:
         return RawValue([_to_raw_value(item, is_item=True) for item in value], "")
     return RawValue({} if isinstance(value, dict | list) else str(value), "")

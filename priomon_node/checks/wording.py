@@ -68,9 +68,10 @@ def describe_flaky(verdict: Verdict) -> str:
 def describe_unknown(check: CheckDefinition, verdict: Verdict) -> str:
     """Return why there are too few votes for a verdict."""
     if not verdict.ballots:
+        reason = "no running machine accepts shared checks"
         if check.nodes:
-            return f"no running machine that accepts checks matches {', '.join(check.nodes)}"
-        return "no running machine accepts shared checks"
+            reason = f"no running machine that accepts checks matches {', '.join(check.nodes)}"
+        return reason + (" (this check needs release 0.4.0)" if check.is_api_check else "")
     if not verdict.voters:
         abstentions = verdict.votes(Outcome.ABSTAINING, Outcome.OFFLINE)
         return f"{_list_machines(abstentions)} cannot probe it: {_most_common_reason(abstentions)}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import time
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -12,6 +13,7 @@ from urllib.parse import quote, urlencode
 
 import click
 
+from priomon_core.errors import SettingError
 from priomon_core.formatting import format_duration
 from priomon_node.checks.definitions import MAX_TIMEOUT_SECONDS, read_definitions_file
 from priomon_node.cli import examples
@@ -26,6 +28,7 @@ from priomon_node.display.checks import (
 )
 from priomon_node.display.text import DIM, Line, line_formatter
 from priomon_node.probes.target import parse_target
+from priomon_node.settings.headers import split_header
 from priomon_node.settings.values import is_loopback
 
 if TYPE_CHECKING:
@@ -86,6 +89,20 @@ DEFINITION_OPTIONS = (
         "--contains", metavar="TEXT", help="Text that the page or a DNS record must have."
     ),
     click.option(
+        "--expect",
+        metavar="CONDITION",
+        multiple=True,
+        help="A condition on the JSON response, such as 'status == ok' or 'queue.length < 100'.",
+    ),
+    click.option(
+        "--header",
+        "-H",
+        "headers",
+        metavar="'NAME: VALUE'",
+        multiple=True,
+        help="A request header. @FILE reads headers from a file, and @- from standard input.",
+    ),
+    click.option(
         "--follow-redirects/--no-follow-redirects",
         default=None,
         help="Whether to follow HTTP redirects.  [default: follow]",
@@ -128,6 +145,7 @@ def definition_options(command: Command) -> Command:
     "add",
     epilog=examples(
         "priomon check add https://shop.example --name shop --contains Basket --slow 2s",
+        "priomon check add https://api.example/health --header @token.txt --expect 'status == ok'",
         "priomon check add db-1:5432 --nodes location=office --every 30s",
         "priomon check add ping:192.168.1.1 --name router",
         "priomon check add tls:mail.example:993",
@@ -191,7 +209,8 @@ def add(agent: Client, target: str, yes: bool, as_json: bool, **fields: Any) -> 
 def set_options(agent: Client, name: str, as_json: bool, **fields: Any) -> None:
     """Change some options of a check, and keep the others.
 
-    An empty value, as in --slow '', resets an option to its default.
+    An empty value, as in --slow '', resets an option to its default. --header keeps the
+    other headers, and --header 'NAME:' removes one.
     """
     changes = _read_options(fields)
     if not changes:
@@ -257,8 +276,8 @@ def resume(agent: Client, name: str, as_json: bool) -> None:
 def export(agent: Client, as_json: bool) -> None:
     """Print the shared checks as YAML, for `priomon check apply`.
 
-    Passwords in URLs appear as ***. Applying the file keeps each of them as long as the check's
-    name and URL stay the same.
+    Passwords and header values appear as ***. Applying the file keeps each of them as long as the
+    check's name and URL stay the same.
     """
     import yaml
 
@@ -305,10 +324,48 @@ def _read_options(options: Mapping[str, Any]) -> dict[str, Any]:
     if target == "-":
         fields["target"] = sys.stdin.readline()
     elif "@" in target or "?" in target:
-        from priomon_node.cli.run import hide_from_process_list
-
-        hide_from_process_list(target)
+        _hide_from_process_list(target)
+    if fields.get("headers"):
+        _hide_from_process_list(*fields["headers"])
+        fields["headers"] = _read_headers(fields["headers"])
     return fields
+
+
+def _read_headers(arguments: Iterable[str]) -> dict[str, str]:
+    """Return the headers that the option --header gives, directly or in files."""
+    lines = []
+    for argument in arguments:
+        if not argument.startswith("@"):
+            lines.append(argument)
+        elif text := _read_text(argument.removeprefix("@")).strip():
+            lines += filter(str.strip, text.splitlines())
+        else:
+            raise click.BadParameter(f"{argument} has no headers", param_hint="--header")
+    try:
+        pairs = [split_header(line) for line in lines]
+    except SettingError as error:
+        raise click.BadParameter(str(error), param_hint="--header") from None
+    if len(dict(pairs)) < len(pairs):
+        raise click.BadParameter("found the same name twice", param_hint="--header")
+    return dict(pairs)
+
+
+def _read_text(path: str) -> str:
+    """Return the text in a file, or in standard input if `path` is "-"."""
+    try:
+        data = sys.stdin.buffer.read() if path == "-" else Path(path).expanduser().read_bytes()
+        is_utf16 = data.startswith((BOM_UTF16_LE, BOM_UTF16_BE))  # as Windows PowerShell writes it
+        return data.decode("utf-16" if is_utf16 else "utf-8-sig")
+    except OSError as error:
+        raise click.FileError(path, error.strerror) from None
+    except UnicodeDecodeError:
+        raise click.FileError(path, "expected UTF-8 text") from None
+
+
+def _hide_from_process_list(*secrets: str) -> None:
+    from priomon_node.cli.run import hide_from_process_list
+
+    hide_from_process_list(*secrets)
 
 
 def _is_interactive() -> bool:

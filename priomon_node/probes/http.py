@@ -27,6 +27,7 @@ from aiohttp.abc import AbstractResolver, ResolveResult
 from aiohttp.connector import Connection
 from yarl import URL
 
+from priomon_node.probes.conditions import parse_document
 from priomon_node.probes.connector import (
     ATTEMPT_DELAY_SECONDS,
     Connector,
@@ -68,7 +69,7 @@ class HttpRequest:
         self._options = options
         self._connector = connector
         self._use_proxy = use_proxy
-        self._needs_body = bool(options.contains)
+        self._needs_body = bool(options.contains or options.expect)
         self._sockets: list[socket.socket] = []
         # The state of the current hop.
         self._peer = str(target)  # the server's name in error messages
@@ -81,45 +82,64 @@ class HttpRequest:
         """See `ProbeResult.redirected_to`."""
 
     async def check(self) -> None:
-        """Raise `ProbeError` unless the response has the expected status and text.
+        """Raise `ProbeError` unless the response has the expected status, text and fields.
 
-        The body is read only as far as needed, so an endless stream passes.
+        Without conditions on fields, the body is read only as far as needed, so an endless stream
+        passes.
         """
-        text = self._options.contains
         async with self._open() as response:
-            if not text:
-                return
-            self._connector.timeout_reason = f"{self._peer} did not send {text!r}"
-            composed = normalize("NFC", text)  # macOS may store an accent as a separate character
-            spellings = {text.encode(), composed.encode()}
-            with suppress(LookupError, ValueError):  # an unknown or unsuitable character set
-                spellings.add(composed.encode(response.charset or "utf-8"))
-            overlap = max(map(len, spellings))
-            window = b""
-            searched = 0
-            reason = f"the response of {self._peer} does not contain {text!r}"
-            async for chunk in response.chunks:
-                window = window[-overlap:] + chunk[: MAX_SEARCHED_BYTES - searched]
-                if any(spelling in window for spelling in spellings):
-                    return
-                searched += len(chunk)
-                if searched >= MAX_SEARCHED_BYTES:
-                    reason += f" in its first {MAX_SEARCHED_BYTES / 1e6:g} MB"
-                    break
-            raise ProbeError(Cause.CONTENT, reason)
+            chunks = response.chunks
+            if self._options.expect:
+                body = await self._read_body(response, MAX_SEARCHED_BYTES)
+                self._check_fields(body)
+                chunks = _as_chunks(body)
+            if self._options.contains:
+                await self._find_text(chunks, response.charset)
 
     async def read(self, max_bytes: int) -> bytes:
         """Return the body of the response. Raises `ProbeError`."""
         self._needs_body = True
         async with self._open() as response:
-            self._connector.timeout_reason = f"{self._peer} did not finish its response"
-            body = bytearray()
-            async for chunk in response.chunks:
-                body += chunk
-                if len(body) > max_bytes:
-                    reason = f"{self._peer} sent more than {max_bytes} bytes"
-                    raise ProbeError(Cause.CONTENT, reason)
-            return bytes(body)
+            return await self._read_body(response, max_bytes)
+
+    async def _read_body(self, response: _Response, max_bytes: int) -> bytes:
+        self._connector.timeout_reason = f"{self._peer} did not finish its response"
+        body = bytearray()
+        async for chunk in response.chunks:
+            body += chunk
+            if len(body) > max_bytes:
+                raise ProbeError(Cause.CONTENT, f"{self._peer} sent more than {max_bytes} bytes")
+        return bytes(body)
+
+    def _check_fields(self, body: bytes) -> None:
+        try:
+            document = parse_document(body)
+        except ValueError:
+            raise ProbeError(Cause.CONTENT, f"the response of {self._peer} is not JSON") from None
+        for condition in self._options.expect:
+            if problem := condition.find_problem(document):
+                raise ProbeError(Cause.CONTENT, f"the response of {self._peer} {problem}")
+
+    async def _find_text(self, chunks: AsyncIterator[bytes], charset: str | None) -> None:
+        text = self._options.contains
+        self._connector.timeout_reason = f"{self._peer} did not send {text!r}"
+        composed = normalize("NFC", text)  # macOS may store an accent as a separate character
+        spellings = {text.encode(), composed.encode()}
+        with suppress(LookupError, ValueError):  # an unknown or unsuitable character set
+            spellings.add(composed.encode(charset or "utf-8"))
+        overlap = max(map(len, spellings))
+        window = b""
+        searched = 0
+        reason = f"the response of {self._peer} does not contain {text!r}"
+        async for chunk in chunks:
+            window = window[-overlap:] + chunk[: MAX_SEARCHED_BYTES - searched]
+            if any(spelling in window for spelling in spellings):
+                return
+            searched += len(chunk)
+            if searched >= MAX_SEARCHED_BYTES:
+                reason += f" in its first {MAX_SEARCHED_BYTES / 1e6:g} MB"
+                break
+        raise ProbeError(Cause.CONTENT, reason)
 
     @asynccontextmanager
     async def _open(self) -> AsyncIterator[_Response]:
@@ -158,10 +178,10 @@ class HttpRequest:
 
     async def _follow_redirects(self, session: aiohttp.ClientSession) -> _Response:
         first_url = url = _encode_url(self._target.url)
+        secrets = _login_header(self._target.url) | dict(self._options.headers)
         for _ in range(MAX_REDIRECTS + 1):
             self.redirected_to = "" if url.host == first_url.host else url.host or ""
-            headers = _login_header(self._target.url) if _may_log_in(first_url, url) else {}
-            response = await self._get(session, url, headers)
+            response = await self._get(session, url, secrets if _may_log_in(first_url, url) else {})
             if self._options.accepts(response.status):
                 return response
             self._close_response()
@@ -340,6 +360,10 @@ class _Resolver(AbstractResolver):
         """Do nothing, because the resolver holds no resources."""
 
 
+async def _as_chunks(body: bytes) -> AsyncIterator[bytes]:
+    yield body
+
+
 def _has_peer(sock: socket.socket) -> bool:
     """Return whether a socket is open and connected."""
     try:
@@ -380,7 +404,7 @@ def _login_header(url: str) -> dict[str, str]:
 
 
 def _may_log_in(first_url: URL, url: URL) -> bool:
-    """Return whether the credentials of `first_url` may be sent to `url` after a redirect.
+    """Return whether the login and headers for `first_url` may be sent to `url` after a redirect.
 
     They may if both have the same origin, or if `url` is the usual upgrade from HTTP to HTTPS.
     """

@@ -7,13 +7,14 @@ the given server.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
-from typing import Literal
+from typing import Any, Literal
 from urllib.parse import urlsplit
 
 from priomon_core.errors import FieldError, SettingError
+from priomon_node.probes.conditions import Condition
 from priomon_node.redaction import HIDDEN, redact
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -24,6 +25,8 @@ PING_PREFIX = "ping:"
 TLS_PREFIX = "tls:"
 DNS_PREFIX = "dns:"
 RECORD_TYPES = ("A", "AAAA", "CAA", "CNAME", "MX", "NS", "PTR", "SOA", "SRV", "TXT")
+
+Headers = tuple[tuple[str, str], ...]  # names and values
 
 _HOST_NAME = re.compile(r"[\w.-]+")
 _HOST_AND_PORT = re.compile(r"(?P<host>[\w.-]+|\[[^\]]+\]):(?P<port>[0-9]{1,9})")
@@ -36,6 +39,8 @@ _SPLIT_LOGIN = re.compile(r"\w+://[\w-]+:\d*[/?#][^@]*(?<!/)@")
 _OPTION_USES = {
     "status": (("http",), "a URL"),
     "follow_redirects": (("http",), "a URL"),
+    "headers": (("http",), "a URL"),
+    "expect": (("http",), "a URL"),
     "contains": (("http", "dns"), "a URL or dns:NAME"),
     "verify_tls": (("http", "tls"), "a URL or tls:HOST"),
 }
@@ -112,11 +117,14 @@ class Target:
         parts = urlsplit(self.url)
         return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}"
 
-    def reject_unused_options(self, names: Iterable[str]) -> None:
-        """Raise `SettingError` if one of these fields of `HttpOptions` would have no effect."""
-        for name in names:
+    def reject_unused_options(self, options: Mapping[str, Any]) -> None:
+        """Raise `FieldError` if one of these fields of `HttpOptions` would have no effect."""
+        header_names = [name.lower() for name, _ in options.get("headers", ())]
+        if "authorization" in header_names and "@" in urlsplit(self.url).netloc:
+            raise FieldError("headers", "expected either Authorization or a login in the URL")
+        for name, value in options.items():
             kinds, description = _OPTION_USES[name]
-            if self.kind not in kinds:
+            if self.kind not in kinds and value != ():
                 raise FieldError(name, f"can be used only with {description}")
 
 
@@ -132,6 +140,10 @@ class HttpOptions:
     contains: str = ""
     follow_redirects: bool = True
     verify_tls: bool = True
+    headers: Headers = field(default=(), repr=False)
+    """Further request headers. Their values are secrets."""
+    expect: tuple[Condition, ...] = ()
+    """The conditions that the response's JSON body must meet."""
 
     def accepts(self, status: int) -> bool:
         """Return whether a response with this status code counts as success."""

@@ -34,8 +34,10 @@ from priomon_core.metrics import (
 )
 from priomon_core.state.description import standard_metric
 from priomon_node.platform.processes import SHELL, needs_shell, split_command
+from priomon_node.probes.conditions import Condition, parse_condition
 from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, parse_url
 from priomon_node.redaction import redact
+from priomon_node.settings.headers import parse_headers
 from priomon_node.settings.series import family_names
 from priomon_node.settings.values import (
     RawValue,
@@ -132,6 +134,11 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
     return _parse_shell(raw) if needs_shell(text) else arguments
 
 
+def _parse_conditions(raw: RawValue) -> tuple[Condition, ...]:
+    items = raw.value if isinstance(raw.value, list) else [raw]
+    return tuple(parse_condition(parse_text(item)) for item in items)
+
+
 def _parse_statuses(raw: RawValue) -> tuple[int, ...]:
     """Parse HTTP status codes, given as a list or separated by commas."""
     items = raw.value if isinstance(raw.value, list) else [raw]
@@ -168,6 +175,8 @@ HTTP_READERS: dict[str, Callable[[RawValue], Any]] = {
     "contains": parse_text,
     "follow_redirects": parse_bool,
     "verify_tls": parse_bool,
+    "headers": parse_headers,
+    "expect": _parse_conditions,
 }
 READERS = {
     **METRIC_READERS,
@@ -276,6 +285,7 @@ def _build_custom(name: str, keys: dict[str, Any]) -> CustomMetric:
         target.reject_unused_options(http_keys)
     elif http_keys:
         raise SettingError(f"{', '.join(http_keys)}: can be used only with a URL")
-    if "contains" in keys and source != "check":
-        raise SettingError("contains: can be used only with check")
+    for key in ("contains", "expect"):
+        if key in keys and source != "check":
+            raise SettingError(f"{key}: can be used only with check")
     return custom

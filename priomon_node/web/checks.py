@@ -136,7 +136,7 @@ class ChecksApi:
 
     @endpoint("GET /v1/check-definitions")
     def export_definitions(self, request: Request) -> Json:
-        """Return the definitions of the shared checks, without their passwords."""
+        """Return the definitions of the shared checks, with *** for their secrets."""
         if request.auth is not Permission.COMMAND:  # a URL's query may hold a token
             raise HTTPException(403, "exporting checks needs the admin password or an admin token")
         checks = self._service.catalog.definitions

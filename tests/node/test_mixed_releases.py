@@ -17,6 +17,7 @@ from priomon_node.network.keys import Key
 from tests.released.make import HERE, facts, unpack
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.ports import free_port
+from tests.support.sites import serve  # noqa: F401
 from tests.support.waiting import until
 
 NAMES = ("db-1", "db-2", "web-1")
@@ -184,6 +185,33 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
             name for name in counters if name.startswith("dropped") or name == "noticed_died"
         ] == [], agent.log
     assert machines.messages() == firing
+
+
+@pytest.mark.verify
+def test_agent_of_0_3_never_probes_without_headers_or_conditions(machines, serve) -> None:  # noqa: F811
+    site = serve(lambda request: request.reply(200, b'{"status": "down"}'))
+    machines.environment["PRIOMON_CHECK_NETWORKS"] = "loopback"
+    machines.start("new", {})
+    machines.start("old", release_environment("89a7671f", machines.folder))
+    new, old = machines.agents.values()
+    until(lambda: [node["release"] for node in new.nodes().values()] == [__version__, "0.3.0"])
+    options = {
+        "header": ["--header", "X-Key: s3cret"],
+        "condition": ["--expect", "status == ok"],
+        "plain": ["--depends-on", "new", "--public", "Shop", "--group", "Sales"],
+    }
+    probed_by = {}
+    for name, words in options.items():
+        add = ["check", "add", f"{site.url}?{name}", "--name", name, "--json", *words]
+        results = json.loads(machines.tell("new", {}, *add))["results"]
+        probed_by[name] = {result["node"]: result["state"] for result in results}
+    assert probed_by == {
+        "header": {"new": "up"},
+        "condition": {"new": "down"},
+        "plain": {"new": "up", "old": "up"},
+    }
+    assert [row["name"] for row in old.get("/v1/checks")["checks"]] == ["plain"]
+    assert all(each.headers["X-Key"] for each in site.requests if each.path.endswith("header"))
 
 
 def alerts_are_notified(agent: Running) -> bool:

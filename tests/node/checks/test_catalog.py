@@ -70,6 +70,23 @@ def test_votes_stay_valid_if_an_edit_does_not_affect_probes(catalogs):
     assert catalogs.first.edit("shop", {"contains": "a"}).revision != revision
 
 
+def test_hidden_secrets_are_kept_only_while_the_request_goes_to_the_same_place(catalogs):
+    catalog = catalogs.first
+    stored = catalog.put(define(target="https://shop.test/", headers={"X-Key": "s3cret"}))
+    exported = stored.to_redacted_fields()
+    assert "s3cret" not in f"{exported} {stored}"
+    assert catalog.apply([define(**exported)]).unchanged == ["shop"]
+    for changes in (
+        {"target": "https://other.test/"},
+        {"headers": {"Host": "other.test"}},
+        {"headers": {"X-Other": "***"}},
+    ):
+        with pytest.raises(SettingError, match=r"headers: \*\*\* stands for the stored value"):
+            catalog.edit("shop", changes)
+    catalogs.cluster.wait(1)
+    assert catalogs.second.get("shop") == stored
+
+
 def test_same_name_added_on_two_agents_at_once_gives_one_check(catalogs):
     catalogs.first.put(define(target="db:1"))
     catalogs.second.put(define(contains="a" * 500))
@@ -148,7 +165,7 @@ def test_hidden_password_is_kept_only_for_the_same_name_and_url(catalogs):
     exported = catalog.put(define()).target.without_password
     assert catalog.put(define(target=exported, every="5m")).target.url == LOGIN_URL
     for check in (define("copy", exported), define(target=exported.replace("shop", "evil"))):
-        with pytest.raises(SettingError, match="write the password in its place"):
+        with pytest.raises(SettingError, match="give the password again"):
             catalog.put(check)
 
 

@@ -145,3 +145,21 @@ def test_file_without_a_mapping_of_checks_is_rejected(tmp_path, text):
 def test_usual_spellings_are_accepted(typed, name, stored):
     definition = parse_definition(typed)
     assert (definition.name, definition.to_fields()) == (name, typed | stored)
+
+
+@pytest.mark.parametrize(
+    ("target", "headers", "problem"),
+    [
+        ("https://a.test/", "Bearer s3cret", "expected a name and a value"),
+        ("https://a.test/", "Bearer s3cret:1", "expected a name of letters"),
+        ("https://a.test/", {"X-Key": "s3cret\r\nHost: b"}, "expected one line"),
+        ("https://a.test/", ["X-Key: s3cret", "x-key: s3cret"], "found x-key twice"),
+        ("https://a.test/", {"X-HTTP-Method-Override": "PUT"}, "only plain GET requests"),
+        ("https://me:s3cret@a.test/", {"Authorization": "s3cret"}, "either Authorization or"),
+        ("a.test:80", {"X-Key": "s3cret"}, "only with a URL"),
+    ],
+)
+def test_invalid_header_is_rejected_without_showing_its_value(target, headers, problem):
+    with pytest.raises(SettingsError, match=f"^headers: .*{problem}") as caught:
+        parse_definition({"target": target, "headers": headers})
+    assert "s3cret" not in str(caught.value)

@@ -117,15 +117,28 @@ def test_set_changes_and_resets_single_options(cluster):
     assert exported == {"target": f"{URL}a", "every": "30s", "group": "Sales"}
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_headers_are_read_from_a_file_and_changed_one_by_one(cluster, tmp_path, encoding):
+    file = tmp_path / "headers.txt"
+    file.write_text("X-Key: old\r\n\r\nX-Team: a:b\r\n", encoding, newline="")
+    check("add", URL, "--name", "api", "--header", f"@{file}", "-H", "Accept: text/json")
+    check("set", "api", "-H", "@-", "-H", "accept:", given="x-key: new\n")
+    catalog = cluster.any_service.catalog
+    assert catalog.get("api").options.headers == (("x-key", "new"), ("X-Team", "a:b"))
+    check("set", "api", "-H", "")
+    assert not catalog.get("api").options.headers
+
+
 def test_exported_file_restores_all_options_and_keeps_the_password(cluster, tmp_path):
     options = "--every 5m --timeout 20s --slow 500ms --status 200 --status 401 --probes 2 "
     options += "--no-follow-redirects --no-verify-tls --nodes n* --name 1.10 "
-    options += "--depends-on n0,n1 --public Shop --group Sales"
+    options += "--depends-on n0,n1 --public Shop --group Sales -H X-Key:secret --expect a==1"
     check("add", "https://me:secret@shop.example/?a=b#c", "--contains", "no: ü #", *options.split())
     before = dict(cluster.any_service.catalog.definitions)
     file = tmp_path / "checks.yaml"
     file.write_text(check("export"), "utf-8")
     assert "https://me:***@shop.example/?a=b#c" in file.read_text("utf-8")
+    assert "secret" not in file.read_text("utf-8")
     assert check("apply", str(file)) == "1 unchanged\n"
 
     check("pause", "1.10")
@@ -147,6 +160,7 @@ def test_export_of_no_checks_can_be_applied(cluster, tmp_path):
         (["add", "nas"], "say how to check nas"),
         (["add", URL, "--every", "1s"], "every: expected 10s to 1d"),
         (["set", "shop"], "expected an option to change"),
+        (["add", URL, "-H", "@missing.txt"], "Could not open file 'missing.txt'"),
         (["show", "shop"], "there is no check named 'shop'"),
         (["remove", URL], "expected the name of a check"),
         (["apply", "missing.yaml"], "missing.yaml: cannot be read"),

@@ -14,6 +14,7 @@ import pytest
 
 from priomon_node.platform import trust as system_trust
 from priomon_node.probes import http
+from priomon_node.probes.conditions import parse_condition
 from priomon_node.probes.connector import describe_connection_error
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.result import Cause, ProbeError
@@ -185,6 +186,34 @@ def test_credentials_are_forwarded_only_on_same_origin_redirects(serve):
     assert outcome(f"http://mon:s%40mé@{site.address}/") == PASSED
     logins = [request.headers["Authorization"] for request in site.requests + other.requests]
     assert logins == [LOGIN, LOGIN, None]
+
+
+def test_headers_are_forwarded_only_on_same_origin_redirects(serve):
+    other = serve()
+    site = serve(lambda each: each.reply(302, Location="/next" if each.path == "/" else other.url))
+    assert outcome(site.url, headers=(("X-Key", "s3cret"), ("user-agent", "mine"))) == PASSED
+    sent = [
+        (request.headers["X-Key"], request.headers.get_all("User-Agent"))
+        for request in site.requests + other.requests
+    ]
+    assert sent == [("s3cret", ["mine"]), ("s3cret", ["mine"]), (None, ["priomon"])]
+
+
+@pytest.mark.parametrize(
+    ("body", "problem"),
+    [
+        (b'\xef\xbb\xbf{"status": "ok", "jobs": 1, "name": "shop"}', ""),
+        (b'{"status": "ok", "jobs": 1}', "does not contain 'shop'"),
+        (b'{"status": "ok", "jobs": 42, "name": "shop"}', "fails jobs < 10"),
+        (b"<h1>Log in</h1>", "is not JSON"),
+        pytest.param(b"[" * 100_000, "is not JSON", id="deep"),
+    ],
+)
+def test_json_response_must_meet_every_condition(serve, body, problem):
+    site = serve(lambda request: request.reply(200, body))
+    expect = parse_condition("status == ok"), parse_condition("jobs < 10")
+    failed = Cause.CONTENT, f"the response of {site.address} {problem}"
+    assert outcome(site.url, expect=expect, contains="shop") == (failed if problem else PASSED)
 
 
 def test_cookies_are_kept_across_redirects_but_not_across_probes(serve):
