@@ -12,6 +12,10 @@ If the sender dies, its lease expires and the next node sends. A message is ther
 only if its receipt is lost, or if the cluster is partitioned. There is no elected leader, because
 consensus needs a majority, and an alert must not. Nor does each rank simply wait a fixed time, as
 in Alertmanager: a message that takes longer than that would be sent twice.
+
+A channel may have a filter. It is told only about the incidents that pass, but it follows those to
+their end, even if the filter or the incident changes. An incident that ends without having passed
+is recorded as *skipped*, so that a wider filter does not bring it up as missed.
 """
 
 from __future__ import annotations
@@ -72,13 +76,19 @@ class Outbox:
         self.channel = channel
         self.failures = 0
         """The number of attempts that have failed since the last success."""
+        self.accepts: Callable[[str, Episode], bool] = lambda incident, episode: True
+        """The channel's filter, which may be replaced at any time."""
         self._node = node
         self._ledger = ledger
         self._freshness = freshness
         self._scope = scope
         self._lease_key = f"sending {channel}"
+        # Skips are not stored as the channel's own receipts, or one could overwrite the receipt of
+        # a message that was sent on the other side of a partition.
+        self._skips = f"{channel} skipped"
+        self._skip_at = NEVER
         self._changed = ledger.watch(channel)
-        self._owed: dict[str, Notification] = {}
+        self._owed: dict[str, Notification] = {}  # before the filter is applied
         self._sent_alone: dict[str, Receipt] = {}  # what this node sent without a majority
         self._oldest_receipt_at = NEVER  # no open incident was sent before this time
         self._is_sending = False
@@ -102,14 +112,40 @@ class Outbox:
             if receipt.is_firing:
                 self._oldest_receipt_at = min(self._oldest_receipt_at, stamp.at)
             kind = owed(episode, receipt)
-            if kind == Kind.MISSED and self._ledger.episode_stamp(incident).at < added_at:
-                kind = None  # a new channel gets no history
+            if kind == Kind.MISSED and self._is_history(incident, episode, added_at):
+                kind = None
             if kind is None:
                 self._owed.pop(incident, None)
             else:
                 self._owed[incident] = Notification(kind, incident, episode, receipt)
         self._changed.clear()
-        return list(self._owed.values())
+        return [
+            item
+            for item in self._owed.values()
+            if item.receipt.is_firing or self.accepts(item.incident, item.episode)
+        ]
+
+    def _is_history(self, incident: str, episode: Episode, added_at: int) -> bool:
+        """Return whether an incident ended before the channel was added, or was skipped."""
+        skipped, _ = self._ledger.receipt(incident, self._skips, self._scope)
+        return self._ledger.episode_stamp(incident).at < added_at or skipped == _receipt_for(
+            episode
+        )
+
+    def _record_skips(self, now: int) -> None:
+        """Record the incidents that have ended without passing the filter, in this node's turn."""
+        skipped = {
+            incident: _receipt_for(episode)
+            for kind, incident, episode, _ in self._owed.values()
+            if kind == Kind.MISSED and not self.accepts(incident, episode)
+        }
+        if not skipped or self._freshness.standing(now) != Standing.CURRENT:
+            self._skip_at = NEVER
+            return
+        self._skip_at = min(self._skip_at, now + turn_delay(self._node, rank_of(self._node)))
+        if now >= self._skip_at:
+            with suppress(StoreFullError):  # the page shows that
+                self._ledger.put_receipts(self._skips, skipped, now)
 
     def _added_at(self, now: int) -> int:
         """Return when the cluster first had the channel (ns), and record that if it is new."""
@@ -132,9 +168,11 @@ class Outbox:
         overdue = []
         for incident, episode in self._ledger.firing.items():
             receipt, stamp = self._ledger.receipt(incident, self.channel, self._scope)
-            if receipt.phase == episode.phase:
+            if receipt.phase != episode.phase:
+                continue
+            self._oldest_receipt_at = min(self._oldest_receipt_at, stamp.at)
+            if reminders.is_keep_alive or self.accepts(incident, episode):
                 items.append(Notification(Kind.REMINDER, incident, episode, receipt))
-                self._oldest_receipt_at = min(self._oldest_receipt_at, stamp.at)
                 if now - stamp.at >= reminders.interval:
                     overdue.append(items[-1])
         return list(filter(may_send, items)) if any(map(may_send, overdue)) else []
@@ -176,6 +214,7 @@ class Outbox:
         if self._sent_alone and self._freshness.standing(now) == Standing.CURRENT:
             self._correct_receipts(now)
         items = self._next_message(may_send, reminders, now)
+        self._record_skips(now)
         if not items or now < self._retry_at or not self._freshness.may_act(now):
             self._waiting_since = self._leased_at = None
             return []
@@ -241,10 +280,7 @@ class Outbox:
             with suppress(StoreFullError):
                 store.put({f"reminded:{self.channel}": "sent"}, now, lifetime)
             return
-        receipts = {
-            incident: Receipt(episode.phase, episode.severity, episode.since)
-            for _, incident, episode, _ in items
-        }
+        receipts = {incident: _receipt_for(episode) for _, incident, episode, _ in items}
         if self._freshness.standing(now) != Standing.CURRENT:
             self._sent_alone |= receipts
         try:
@@ -272,4 +308,8 @@ class Outbox:
 
     def is_idle(self, now: int) -> bool:
         """Return whether the last failure's backoff is over, and there is nothing to send."""
-        return now >= self._retry_at and not self._is_sending and not self._owed
+        return now >= self._retry_at and not self._is_sending and not self.owed(now)
+
+
+def _receipt_for(episode: Episode) -> Receipt:
+    return Receipt(episode.phase, episode.severity, episode.since)

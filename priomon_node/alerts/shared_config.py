@@ -18,17 +18,21 @@ import re
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from hashlib import blake2b
 
 from priomon_core.cluster.incidents import CLUSTER
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
+from priomon_core.formatting import format_names
 from priomon_node.agent import Agent
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_node.alerts.evaluation.rulebook import runs_older_release
 from priomon_node.encrypted_table import EncryptedEntries
 from priomon_node.machines import Json, cluster_metrics, collect_machines
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.channels import Channel
+from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import KEY_READERS, Rule, is_pattern, read_rule
 from priomon_node.settings.values import RawValue, SettingsError, collect_warnings, suggest_name
 
@@ -71,6 +75,7 @@ class SharedConfig:
         self._applied: object = None  # the result of `entries.read` that is in effect
         # The keys of all copies, oldest first, by channel or by rule scope.
         self._copies: dict[object, list[str]] = {}
+        evaluator.problem_sources.append(self.describe_ignored_filters)
 
     def poll(self) -> None:
         """Apply the changes that other agents have made. Call this once a second."""
@@ -106,9 +111,66 @@ class SharedConfig:
         return name
 
     def add_channel(self, line: str) -> None:
-        """Add a channel for all machines. Raises `SettingError`."""
-        keyring = self._keyring()
-        if keyring is None:
+        """Add a channel for all machines, unless it exists. Raises `SettingError`."""
+        channel = self._check_address(line)
+        self.apply()
+        if channel not in self._copies:
+            self._write_channel(channel, None)
+
+    def set_channel(
+        self, name: str, filter: AlertFilter | None = None, address: str | None = None
+    ) -> Channel:
+        """Change the filter or the address of a channel, and return it. Raises `SettingError`.
+
+        `name` is the channel's address, name or id. An unknown address is added. The channel keeps
+        its id and its receipts, so nothing is sent again, and nothing that it is owed is lost.
+        """
+        old = self.find_channel(name)
+        if old is None and (address is not None or ":" not in name):
+            raise self._unknown_channel("change")
+        channel = old or self._check_address(name)
+        if address is not None:
+            moved = self._check_address(address)
+            if moved != old and moved in self._copies:
+                raise FieldError("address", "another channel has this address")
+            channel = replace(moved, filter=channel.filter, receipts=channel.receipt_name)
+        if filter is not None:
+            channel = replace(channel, filter=filter)
+        if old is None or (old, old.filter) != (channel, channel.filter):
+            self._write_channel(channel, old)
+        return channel
+
+    def remove_channel(self, line: str) -> None:
+        """Remove a channel, given by its address, its name or its id. Raises `SettingError`."""
+        channel = self.find_channel(line)
+        if channel is None:
+            raise self._unknown_channel("remove")
+        self._remove(self._copies[channel])
+
+    def find_channel(self, name: str) -> Channel | None:
+        """Return the one cluster-wide channel that has this address, name or id, or None."""
+        self.apply()
+        matching = [
+            channel
+            for key, channel in self.channels.items()
+            if name in (key, str(channel), self.label(channel))
+            or KEY_PREFIX + name.removeprefix("#") == key
+        ]
+        if len(matching) != 1:
+            with suppress(SettingError):
+                matching = [each for each in self.channels.values() if each == Channel.parse(name)]
+        return matching[0] if len(matching) == 1 else None
+
+    def _unknown_channel(self, action: str) -> SettingError:
+        labels = ", ".join(repr(self.label(channel)) for channel in self.channels.values())
+        return SettingError(
+            f"the channel to {action} matches no cluster-wide channel, or more than one; "
+            f"give the channel's address or one of these names: {labels or 'none'}"
+        )
+
+    def _check_address(self, line: str) -> Channel:
+        """Parse a channel that is about to be shared. Raises `SettingError`."""
+        if self._keyring() is None:
             raise SettingError(
                 "a channel's address must be encrypted, but the cluster has no key; "
                 "create one with `priomon keygen`"
@@ -116,30 +178,37 @@ class SharedConfig:
         channel = _parse_channel(line)
         if problem := channel.config_error():
             raise SettingError(f"{channel}: {problem}")
-        self.apply()
-        if channel not in self._copies:
-            key = self._new_key([channel.name, channel.target], keyring.keys[0].secret)
-            self._write(key, {"channel": line})
+        return channel
 
-    def remove_channel(self, line: str) -> None:
-        """Remove a channel, given by its address, its name or its id. Raises `SettingError`."""
-        self.apply()
-        matching = [
-            channel
-            for key, channel in self.channels.items()
-            if line in (key, str(channel), self.label(channel))
-            or KEY_PREFIX + line.removeprefix("#") == key
-        ]
-        if len(matching) != 1:
-            with suppress(SettingError):
-                matching = [each for each in self.channels.values() if each == Channel.parse(line)]
-        if len(matching) != 1:
-            labels = ", ".join(repr(self.label(channel)) for channel in self.channels.values())
-            raise SettingError(
-                "the channel to remove matches no cluster-wide channel, or more than one; "
-                f"give the channel's address or one of these names: {labels or 'none'}"
+    def _write_channel(self, channel: Channel, replaced: Channel | None) -> None:
+        """Store a new channel, or a new version of the channel `replaced`."""
+        keyring = self._keyring()
+        assert keyring is not None  # channels can be neither checked nor read without one
+        if replaced is not None:
+            *outdated, key = self._copies[replaced]
+        else:
+            outdated = []
+            key = self._new_key([channel.name, channel.target], keyring.keys[0].secret)
+            # Another channel may have had this address, and has kept its receipts.
+            if channel.receipt_name in {each.receipt_name for each in self.channels.values()}:
+                channel = replace(channel, receipts=key.removeprefix(KEY_PREFIX))
+        entry = {
+            "channel": channel.line,
+            "filter": channel.filter.to_json(),
+            "receipts": channel.receipts,
+        }
+        self._write(key, {name: value for name, value in entry.items() if value})
+        self._remove(outdated)
+
+    def describe_ignored_filters(self) -> Iterator[str]:
+        """Yield a warning if older agents send to a channel without applying its filter."""
+        filtered = [self.label(each) for each in self.channels.values() if not each.filter.is_empty]
+        machines = self._evaluator.machines.values() if filtered else ()
+        if older := [each.name for each in machines if each.is_live and runs_older_release(each)]:
+            yield (
+                f"Agents older than 0.4.0 ignore filters, and may send any alert to "
+                f"{format_names(filtered)}. Upgrade {format_names(sorted(older))}."
             )
-        self._remove(self._copies[matching[0]])
 
     def set_rule(self, entry: Json) -> list[str]:
         """Add a rule, or change the rule that has the same name, nodes and subjects.
@@ -268,7 +337,13 @@ def _is_rule(content: Json) -> bool:
 def _parse_entry(key: str, content: Json) -> Channel | Rule:
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # a later release may write keys that this one lacks
-        return _parse_rule(content) if _is_rule(content) else _parse_channel(content["channel"])
+        if _is_rule(content):
+            return _parse_rule(content)
+    return replace(
+        _parse_channel(content["channel"]),
+        filter=AlertFilter.from_json(content.get("filter", {})),
+        receipts=str(content.get("receipts", "")),
+    )
 
 
 def _parse_channel(line: str) -> Channel:

@@ -88,14 +88,21 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
 
 
 def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) -> list[Json]:
-    """Return the result of `Dispatcher.status` for all channels, with `label` and `id` added.
+    """Return the result of `Dispatcher.status` for all channels, with further keys.
 
-    `id` is None for a channel that only this machine has.
+    They are `label`, `filter`, `filter_text`, and `id`, which is None for a channel that only this
+    machine has.
     """
     ids = {channel: key for key, channel in shared.channels.items()}
     channels = dispatcher.channels
     return [
-        status | {"id": ids.get(channel), "label": shared.label(channel)}
+        {
+            **status,
+            "id": ids.get(channel),
+            "label": shared.label(channel),
+            "filter": channel.filter.to_json(),
+            "filter_text": str(channel.filter),
+        }
         for channel, status in zip(channels, dispatcher.status(channels, is_admin), strict=True)
     ]
 

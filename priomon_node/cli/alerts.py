@@ -12,12 +12,14 @@ import click
 from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name
+from priomon_node.cli.routing import require_filters, show_route
 
 if TYPE_CHECKING:
     from priomon_node.client import Client
 
 # This must exceed the agent's own timeout for sending a notification.
 TEST_TIMEOUT_SECONDS = 50.0
+SEVERITY = click.Choice(["critical", "warning"], case_sensitive=False)
 # The options that make up a rule's definition, and their keys in the API's list of rules.
 RULE_FIELDS = {
     "severity": "severity",
@@ -79,30 +81,78 @@ def list_alerts(agent: Client, as_json: bool) -> None:
     "notify",
     epilog=examples(
         "priomon alerts notify ntfy:my-secret-topic",
+        "priomon alerts notify ntfy:wake-me-up --severity critical",
+        "priomon alerts notify ntfy:database-team --subjects 'role=db,pgdump'",
+        "priomon alerts notify ntfy:new-topic --replace ntfy:old-topic",
         "priomon alerts notify --remove ntfy:my-secret-topic",
         "priomon alerts notify - < channels",
     ),
 )
 @click.argument("channels", nargs=-1, metavar="[CHANNEL]...")
+@click.option("--severity", type=SEVERITY, help="Send only alerts of this severity.")
+@click.option(
+    "--rules",
+    metavar="PATTERNS",
+    multiple=True,
+    help="Send only alerts of these rules, such as 'down,check_*'.",
+)
+@click.option(
+    "--subjects",
+    metavar="PATTERNS",
+    multiple=True,
+    help="Send only alerts about these machines, tags, checks, jobs, mount points or containers.",
+)
+@click.option("--all", "clears_filter", is_flag=True, help="Remove the filter: send all alerts.")
+@click.option(
+    "--replace",
+    metavar="OLD",
+    help="Make CHANNEL the new address of the channel OLD, for example after a change of password.",
+)
 @click.option("--remove", is_flag=True, help="Stop sending alerts through these channels.")
 @agent_options
-def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) -> None:
-    """Add or remove notification channels for the cluster.
+def notify(
+    agent: Client,
+    channels: Sequence[str],
+    severity: str | None,
+    rules: Sequence[str],
+    subjects: Sequence[str],
+    clears_filter: bool,
+    replace: str | None,
+    remove: bool,
+    as_json: bool,
+) -> None:
+    """Add, change or remove notification channels for the cluster.
 
     Without CHANNEL, this lists the channels. Use - to read channels from standard input, one per
-    line, which keeps them out of the shell's history. --remove also accepts a channel's name or id
-    from the list.
+    line, which keeps them out of the shell's history. An existing channel can also be given by its
+    name or id from the list. --severity, --rules and --subjects together replace its filter.
     """
     from priomon_node.cli.run import hide_from_process_list
 
-    hide_from_process_list(*channels)
+    hide_from_process_list(*channels, *filter(None, [replace]))
     lines: list[str] = []
     for argument in channels:
-        lines += sys.stdin if argument == "-" else [argument]
-    action = "remove" if remove else "add"
+        lines += filter(None, map(str.strip, sys.stdin if argument == "-" else [argument]))
+    fields = {"severity": severity, "rules": ",".join(rules), "subjects": ",".join(subjects)}
+    has_filter = any(fields.values())
+    if has_filter and clears_filter:
+        raise click.UsageError("--all cannot be combined with a filter")
+    new_filter = fields if has_filter or clears_filter else None
+    is_edit = new_filter is not None or replace is not None
+    if is_edit and (remove or not lines):
+        raise click.UsageError("name the channel to add or change, and leave out --remove")
+    if replace is not None and len(lines) > 1:
+        raise click.UsageError("--replace takes one new address")
+    if is_edit:
+        require_filters(agent)
+
     for line in lines:
-        if line.strip():
-            agent.request("POST", "/v1/alerts/channels", "channels", {action: line.strip()})
+        body: dict[str, Any] = {"remove" if remove else "add": line}
+        if is_edit:
+            body = {"set": replace or line, "filter": new_filter, "address": replace and line}
+        response = agent.request("POST", "/v1/alerts/channels", "channels", body)
+        for warning in response.get("warnings", ()):
+            click.echo(f"Warning: {warning}", err=True)
     statuses = agent.request("GET", "/v1/alerts", "channels")["channels"]
     text = "\n".join(map(_format_channel, statuses)) or NO_CHANNEL_ADVICE
     click.echo(json.dumps(statuses) if as_json else text)
@@ -242,14 +292,33 @@ def _format_rule(rule: dict[str, Any], name_width: int) -> str:
     return line
 
 
-@alerts.command("test", epilog=examples("priomon alerts test", "priomon alerts test ntfy"))
+@alerts.command(
+    "test",
+    epilog=examples(
+        "priomon alerts test",
+        "priomon alerts test ntfy",
+        "priomon alerts test --rule disk_full --node db-1 --subject /srv",
+        "priomon alerts test --rule check_down --subject shop",
+    ),
+)
 @click.argument("channel", required=False)
+@click.option("--rule", help="Send nothing, and show where an alert of this rule would go.")
+@click.option("--node", shell_complete=complete_machine_name, help="That alert's machine.")
+@click.option("--subject", help="That alert's check, job, mount point or container.")
+@click.option("--severity", type=SEVERITY, help="That alert's severity, if not the rule's.")
 @agent_options
-def test(agent: Client, channel: str | None, as_json: bool) -> None:
-    """Send a test notification and show the response.
+def test(agent: Client, channel: str | None, as_json: bool, **labels: str | None) -> None:
+    """Send a test notification, or show where an alert would go.
 
-    This tests CHANNEL, or all channels. The exit code is 1 if any of them fails, even in part.
+    This tests CHANNEL, or all channels, whatever their filters are. The exit code is 1 if any of
+    them fails, even in part. With --rule, it is 1 if the alert would go nowhere.
     """
+    if alert := {key: value for key, value in labels.items() if value is not None}:
+        if channel is not None or "rule" not in alert:
+            raise click.UsageError("to see where an alert would go, give --rule and no CHANNEL")
+        if not show_route(agent, alert, as_json):
+            raise click.exceptions.Exit(1)
+        return
     body = {} if channel is None else {"channel": channel}
     response = agent.request("POST", "/v1/alerts/test", "channels", body, TEST_TIMEOUT_SECONDS)
     statuses = response["channels"]
@@ -352,6 +421,8 @@ def _format_alert(alert: dict[str, Any]) -> str:
 def _format_channel(status: dict[str, Any]) -> str:
     name: str = status.get("label", status["channel"])
     name += ", on all machines" if status.get("id") else ", on this machine"
+    if status.get("filter"):
+        name += f", only {status['filter_text'].removeprefix('all ')}"
     if status["arrived"] is None:  # this agent has not used the channel, but others may have
         return name
     outcome = "worked" if status["arrived"] else "failed"

@@ -24,6 +24,7 @@ from priomon_node.cli.common import agent_options
 from priomon_node.cli.doctor_health import health_findings
 from priomon_node.cli.doctor_history import history_findings
 from priomon_node.cli.local_checks import check_findings
+from priomon_node.cli.routing import routing_findings
 from priomon_node.cli.services import local_service
 from priomon_node.client import Client, Json, UnreachableError
 from priomon_node.cluster import host_of
@@ -93,6 +94,7 @@ def run_checks(agent: Client) -> Iterator[Finding]:
         for finding in history_findings(history, overview["unix_seconds"]):
             yield Finding(*finding)
     yield from _check_health(status["name"], agent)
+    yield from map(Finding._make, routing_findings(agent, status))
     yield from _check_slow_lines(status)
     yield from _check_releases(overview["nodes"])
 

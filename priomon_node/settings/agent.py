@@ -546,6 +546,8 @@ def to_json_value(value: object) -> str | int | float | bool | list[Any] | None:
         return str(value)
     if isinstance(value, tuple):
         return [to_json_value(item) for item in value]
+    if isinstance(value, Channel) and not value.filter.is_empty:
+        return f"{value} ({value.filter})"
     if isinstance(value, Metric):
         return f"{value.name} ({value.unit}, bound {value.bound:g})"
     if value is None or isinstance(value, bool | int | float):

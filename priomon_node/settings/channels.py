@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from hashlib import blake2b
 from importlib.util import find_spec
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
@@ -15,6 +16,7 @@ from urllib.parse import parse_qs, urlsplit
 from priomon_core.config import CLASS_PATH, PluginKind
 from priomon_core.errors import SettingError
 from priomon_node.platform.processes import split_command
+from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.secrets import KeyringError, read_secrets
 from priomon_node.settings.values import RawValue, parse_text
 
@@ -34,17 +36,22 @@ CHANNELS = PluginKind(
 
 FILE_PREFIX = "file:"
 NTFY_TOPIC = re.compile(r"[-\w]{1,64}", re.ASCII)
+NO_FILTER = AlertFilter()
 
 
 @dataclass(frozen=True, slots=True)
 class Channel:
     """A notification channel: its type (`name`, such as "ntfy") and its destination (`target`).
 
-    `target` may contain secrets. Use `str(channel)` in anything that users or logs see.
+    `target` may contain secrets. Use `str(channel)` in anything that users or logs see. Two
+    channels with the same destination are equal, whatever their filters are.
     """
 
     name: str
     target: str = field(repr=False)
+    filter: AlertFilter = field(default=NO_FILTER, compare=False)
+    # The `receipt_name` of a shared channel, if it does not follow from the current address.
+    receipts: str = field(default="", compare=False, repr=False)
 
     @classmethod
     def parse(cls, line: str) -> Channel:
@@ -76,6 +83,17 @@ class Channel:
         host = urlsplit(self.target).hostname
         return f"{self.name} {host}" if host else self.name
 
+    @property
+    def line(self) -> str:
+        """The address in the form that `parse` accepts. It may contain secrets."""
+        is_url = self.target.startswith(f"{self.name}://")
+        return self.target if is_url else f"{self.name}:{self.target}"
+
+    @property
+    def receipt_name(self) -> str:
+        """The name under which the cluster records what a shared channel was sent."""
+        return self.receipts or short_hash(f"{self.name}:{self.target}")
+
     def config_error(self) -> str:
         """Return why this channel can never work, or an empty string if it looks valid."""
         if self.name == "command":
@@ -96,6 +114,11 @@ class Channel:
             if not url.username and "to" not in parse_qs(url.query):
                 return "the URL has no recipient; add ?to=ADDRESS"
         return ""
+
+
+def short_hash(text: str) -> str:
+    """Return a name for a channel's receipts that does not reveal its address."""
+    return blake2b(text.encode(errors="backslashreplace"), digest_size=4).hexdigest()
 
 
 def _command_error(command: str) -> str:
@@ -142,15 +165,38 @@ def _read_channel_file(path: Path) -> list[Channel]:
 def read_channels(raw: RawValue) -> tuple[Channel, ...]:
     """Parse the setting `notify`, which is a list or comma-separated text. Raises `SettingError`.
 
-    file:PATH expands to the channels in that file, which must be readable only by its owner.
+    An item may be a mapping with the key `channel` and the keys of a filter. file:PATH expands to
+    the channels in that file, which must be readable only by its owner.
     """
-    entries = raw.value if isinstance(raw.value, list) else [raw]
-    channels: list[Channel] = []
-    for entry in entries:
-        for line in _split_channels(parse_text(entry)):
-            if line.startswith(FILE_PREFIX):
-                path = Path(line.removeprefix(FILE_PREFIX)).expanduser()
-                channels += _read_channel_file(raw.folder / path)
-            elif line != "none":
-                channels.append(Channel.parse(line))
-    return tuple(dict.fromkeys(channels))
+    channels: dict[Channel, Channel] = {}
+    for entry in raw.value if isinstance(raw.value, list) else [raw]:
+        addresses, alert_filter = _split_filter(entry)
+        for channel in _expand(addresses, raw.folder):
+            first = channels.setdefault(channel, replace(channel, filter=alert_filter))
+            if first.filter != alert_filter:
+                raise SettingError(f"{channel} is listed twice, with different filters")
+    return tuple(channels.values())
+
+
+def _split_filter(entry: RawValue) -> tuple[str, AlertFilter]:
+    """Return the addresses and the filter in one item of the setting `notify`."""
+    if not isinstance(entry.value, dict):
+        return parse_text(entry), NO_FILTER
+    if "channel" not in entry.value:
+        raise SettingError("expected a channel, as in {channel: ntfy:TOPIC, severity: critical}")
+    fields = {
+        key: [item.value for item in raw.value] if isinstance(raw.value, list) else raw.value
+        for key, raw in entry.value.items()
+        if key != "channel"
+    }
+    return parse_text(entry.value["channel"]), AlertFilter.from_json(fields)
+
+
+def _expand(addresses: str, folder: Path) -> Iterator[Channel]:
+    for line in _split_channels(addresses):
+        if line.startswith(FILE_PREFIX):
+            yield from _read_channel_file(
+                folder / Path(line.removeprefix(FILE_PREFIX)).expanduser()
+            )
+        elif line != "none":
+            yield Channel.parse(line)

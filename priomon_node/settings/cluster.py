@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import urlsplit
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_node.settings.values import suggest_name
 
 if TYPE_CHECKING:
@@ -58,24 +58,24 @@ CLUSTER_SETTINGS = {
 def parse_cluster_setting(name: str, value: object) -> str:
     """Return a setting's value in its stored form. None and "" mean that it is not set.
 
-    Line breaks become spaces. Raises a `SettingError` whose message starts with `name`.
+    Line breaks become spaces. Raises `FieldError`.
     """
     if name not in CLUSTER_SETTINGS:
         advice = f"expected one of {', '.join(CLUSTER_SETTINGS)}"
         if suggestion := suggest_name(name, CLUSTER_SETTINGS):
             advice = f"did you mean {suggestion}?"
-        raise SettingError(f"{name}: there is no such cluster-wide setting; {advice}")
+        raise FieldError(name, f"there is no such cluster-wide setting; {advice}")
     if not isinstance(value, str | None):
-        raise SettingError(f"{name}: expected text, found {value!r}")
+        raise FieldError(name, f"expected text, found {value!r}")
     setting, text = CLUSTER_SETTINGS[name], " ".join((value or "").split())
     if unprintable := [character for character in text if not character.isprintable()]:
-        raise SettingError(f"{name}: expected printable text, found {unprintable[0]!r}")
+        raise FieldError(name, f"expected printable text, found {unprintable[0]!r}")
     if (size := len(text.encode())) > setting.max_bytes:
-        raise SettingError(f"{name}: expected at most {setting.max_bytes} bytes, found {size}")
+        raise FieldError(name, f"expected at most {setting.max_bytes} bytes, found {size}")
     try:
         return setting.parse(text) if text else ""
     except SettingError as error:
-        raise SettingError(f"{name}: {error}") from None
+        raise FieldError(name, str(error)) from None
 
 
 def read_cluster_settings(config: Store, now: int) -> dict[str, str]:

@@ -53,6 +53,7 @@ from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
+from priomon_node.web.channels import ChannelsApi
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.chunked import ChunkedResponse
 from priomon_node.web.endpoints import ROUTES, endpoint, number_parameter, read_json_body
@@ -496,38 +497,6 @@ class Api:
             "may_change": _is_admin(request),
         }
 
-    @endpoint("POST /v1/alerts/test")
-    async def test_channels(self, request: Request) -> Json:
-        """Send a test notification: {"channel": NAME}, or {} for all channels."""
-        name = (await read_json_body(request)).get("channel")
-        dispatcher = self._program.messenger
-        if not dispatcher.channels:
-            advice = "add one with `priomon alerts notify`"
-            raise HTTPException(404, f"this agent has no channel; {advice}")
-        selected = [
-            channel
-            for channel, entry in zip(dispatcher.channels, self._channels(request), strict=True)
-            if name is None or name in (str(channel), channel.name, entry["id"], entry["label"])
-        ]
-        if not selected:
-            available = ", ".join(map(str, dispatcher.channels))
-            raise HTTPException(404, f"unknown channel {name!r}; available: {available}")
-        await dispatcher.send_test(selected)
-        entries = zip(dispatcher.channels, self._channels(request), strict=True)
-        return {"channels": [entry for channel, entry in entries if channel in selected]}
-
-    @endpoint("POST /v1/alerts/channels")
-    async def change_channels(self, request: Request) -> Json:
-        """Change the cluster's channels: {"add": "ntfy:TOPIC"} or {"remove": "ntfy:TOPIC"}."""
-        match await read_json_body(request):
-            case {"add": str(channel)}:
-                self._program.shared.add_channel(channel)
-            case {"remove": str(channel)}:
-                self._program.shared.remove_channel(channel)
-            case _:
-                raise HTTPException(400, 'expected {"add": channel} or {"remove": channel}')
-        return {"channels": self._channels(request)}
-
     @endpoint("POST /v1/alerts/rules")
     async def change_rules(self, request: Request) -> Json:
         """Change a rule: {"rule": "memory_full", "above": 90} or {"remove": "memory_full"}.
@@ -669,6 +638,7 @@ def create_app(
     api = Api(program, tokens, events, leave)
     features = [
         api,
+        ChannelsApi(program),
         ChecksApi(program),
         HeartbeatsApi(program),
         SettingsApi(program),

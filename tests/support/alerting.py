@@ -11,6 +11,7 @@ from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.data_keys import DataKeys
 from priomon_node.logs import Log
 from priomon_node.network.keys import Key, Keyring
+from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import BUILT_IN_RULES, Rule
 from tests.support.virtual_cluster import VirtualCluster, call_each_second
 
@@ -24,7 +25,8 @@ class FakeChannel:
     """A channel that records its messages, and raises `error` for senders in `failing_senders`."""
 
     def __init__(self, name="phone"):
-        self.name = self.target = name
+        self.name = self.target = self.receipt_name = name
+        self.filter = AlertFilter()
         self.messages = []
         self.attempt_times = []
         self.failing_senders = set()

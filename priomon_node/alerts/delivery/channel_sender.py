@@ -51,6 +51,13 @@ class ChannelSender:
         self._paused_until = 0  # from the server's Retry-After header
         self._is_unreachable = False
 
+    def set_channel(self, channel: Channel) -> None:
+        """Use a changed version of the channel. A new address starts without the old failures."""
+        if channel != self.channel:
+            self.result, self._paused_until, self._is_unreachable = None, 0, False
+            self.outbox.clear_failures()
+        self.channel = channel
+
     async def send(
         self,
         parts: Sequence[Part],

@@ -11,7 +11,7 @@ import asyncio
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from hashlib import blake2b
+from functools import partial
 
 from priomon_core.cluster.incidents import CLUSTER, MACHINES
 from priomon_core.cluster.outbox import Notification, Outbox, Reminders
@@ -23,11 +23,12 @@ from priomon_node.alerts.delivery.channel import Message, Part, SubprocessTransp
 from priomon_node.alerts.delivery.channel_sender import ChannelSender
 from priomon_node.alerts.delivery.message import compose_message, describe, make_test_part
 from priomon_node.alerts.delivery.policy import SendPolicy
+from priomon_node.alerts.delivery.routing import Router
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.concurrency import sleep_until_tick
 from priomon_node.logs import Log
 from priomon_node.machines import Json
-from priomon_node.settings.channels import Channel
+from priomon_node.settings.channels import Channel, short_hash
 from priomon_node.settings.rules import REMINDER
 
 TICK_SECONDS = 1.0
@@ -52,6 +53,7 @@ class Dispatcher:
         transport: Transport | None = None,
     ) -> None:
         self.senders: dict[Channel, ChannelSender] = {}
+        self.router = Router(evaluator)
         self._agent = agent
         self._evaluator = evaluator
         self._log = log
@@ -72,22 +74,29 @@ class Dispatcher:
         A channel that is configured in both places counts as the cluster's.
         """
         self._channels[audience] = channels
-        unused, self.senders = self.senders, {}
-        kinds: Counter[str] = Counter()
-        for channel in dict.fromkeys([*self._channels[MACHINES], *self._channels[CLUSTER]]):
-            scope, name = CLUSTER, _short_hash(f"{channel.name}:{channel.target}")
-            if channel not in self._channels[CLUSTER]:
-                kinds[channel.name] += 1
-                scope, name = MACHINES, _short_hash(f"{channel.name} {kinds[channel.name]}")
-            if channel in unused and unused[channel].outbox.channel == name:
-                self.senders[channel] = unused.pop(channel)
-            else:
-                self.senders[channel] = self._create_sender(channel, name, scope)
-        for channel, sender in unused.items():
+        unused = {sender.outbox.channel: sender for sender in self.senders.values()}
+        self.senders = {}
+        for channel, name, scope in self._name_channels():
+            sender = unused.pop(name, None) or self._create_sender(channel, name, scope)
+            sender.set_channel(channel)
+            sender.outbox.accepts = partial(self.router.accepts, channel.filter)
+            self.senders[channel] = sender
+        for sender in unused.values():
             owed = sender.outbox.owed(self._agent.now_ns())
-            if owed and sender.outbox.failures and channel not in self.senders:
+            if owed and sender.outbox.failures and sender.channel not in self.senders:
                 sender.log_lost(self._describe(owed))
             sender.outbox.close()
+
+    def _name_channels(self) -> Iterator[tuple[Channel, str, str]]:
+        """Yield each channel with the name of its receipts, and its scope."""
+        shared = {channel: channel for channel in self._channels[CLUSTER]}
+        kinds: Counter[str] = Counter()
+        for channel in dict.fromkeys([*self._channels[MACHINES], *shared]):
+            if channel in shared:
+                yield shared[channel], shared[channel].receipt_name, CLUSTER
+            else:
+                kinds[channel.name] += 1
+                yield channel, short_hash(f"{channel.name} {kinds[channel.name]}"), MACHINES
 
     def _create_sender(self, channel: Channel, name: str, scope: str) -> ChannelSender:
         agent, evaluator = self._agent, self._evaluator
@@ -226,8 +235,3 @@ def _as_repeat(item: Notification) -> Notification:
     """Return a reminder as a copy of the last notification, whose labels it must keep."""
     episode = item.episode._replace(severity=item.receipt.severity or item.episode.severity)
     return item._replace(kind=Kind.FIRING, episode=episode)
-
-
-def _short_hash(text: str) -> str:
-    """Return a name for a channel's receipts that does not reveal its address."""
-    return blake2b(text.encode(errors="backslashreplace"), digest_size=4).hexdigest()

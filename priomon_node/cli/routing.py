@@ -1,0 +1,78 @@
+"""Asks an agent how it routes alerts, for `priomon alerts test` and `priomon doctor`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING
+from urllib.parse import urlencode
+
+import click
+
+from priomon_core.formatting import format_names
+from priomon_node.cli.common import format_columns, print_result
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client, Json
+
+RELEASES_WITHOUT_FILTERS = ("0.1.", "0.2.", "0.3.")
+
+
+def require_filters(agent: Client) -> None:
+    """Fail if the agent is too old to filter alerts or to edit a channel."""
+    status = agent.request("GET", "/v1/status", "version")
+    if status["version"].startswith(RELEASES_WITHOUT_FILTERS):
+        raise click.ClickException(
+            "this agent can only add and remove channels, and sends every alert to all of them; "
+            "upgrade it to PrioMon 0.4 or later"
+        )
+
+
+def show_route(agent: Client, alert: Mapping[str, str], as_json: bool) -> bool:
+    """Print the channels that an alert would go to, and return whether there are any."""
+    require_filters(agent)
+    response = agent.request("GET", f"/v1/alerts/route?{urlencode(alert)}", "alert")
+    for warning in response["warnings"]:
+        click.echo(f"Warning: {warning}", err=True)
+    print_result(as_json, response, _format_route(response["alert"], response["channels"]))
+    return any(channel["accepts"] for channel in response["channels"])
+
+
+def _format_route(alert: Json, channels: list[Json]) -> str:
+    subject = " on ".join(filter(None, (alert["subject"], alert["node"])))
+    name = f"{alert['rule']} for {subject}" if subject else alert["rule"]
+    if alert["severity"] == "off":
+        return f"{name} is off, so it would go nowhere"
+    count = sum(channel["accepts"] for channel in channels)
+    heading = f"{name} ({alert['severity']}) would go to {count} of {len(channels)} channels"
+    rows = [
+        ("yes" if channel["accepts"] else "no", channel["label"], f"gets {channel['filter_text']}")
+        for channel in channels
+    ]
+    return f"{heading}\n{format_columns(rows)}".rstrip()
+
+
+def routing_findings(agent: Client, status: Json) -> Iterator[tuple[bool | None, str, str]]:
+    """Yield the findings of `doctor` about alerts that would go nowhere."""
+    if "channels" not in status:  # the first releases do not report them
+        return
+    if not status["channels"]:
+        yield None, "Alerts go nowhere", "add a channel with `priomon alerts notify`"
+        return
+    if status["version"].startswith(RELEASES_WITHOUT_FILTERS):
+        return
+    response = agent.request("GET", "/v1/alerts/unrouted", "unrouted")
+    for warning in response["warnings"]:
+        yield None, f"Check the filter of {warning}", ""
+    groups: dict[tuple[str, str], list[str]] = {}
+    for entry in response["unrouted"]:
+        key = entry["severity"], format_names(entry["subjects"])
+        groups.setdefault(key, []).append(entry["rule"])
+    advice = "widen a filter or add a channel with `priomon alerts notify`, or switch the rule off"
+    for (severity, subjects), rules in sorted(groups.items()):
+        yield (
+            None,
+            f"No channel gets these {severity} alerts about {subjects}: {', '.join(rules)}",
+            advice,
+        )
+    if not groups:
+        yield True, "Every alert goes to at least one channel", ""

@@ -1,0 +1,110 @@
+"""Tests the commands for filters against a real HTTP server, and the examples in the docs."""
+
+import json
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from priomon_core.description import format_description
+from priomon_core.identity import Address, Identity
+from priomon_node import machines
+from tests.support.agent_server import Service, run
+
+PAGE = Path(__file__).parents[3] / "docs/notifications.md"
+
+
+@pytest.fixture
+def agent(still_agent):
+    agent = still_agent()
+    about = format_description(agent.metrics, {"role": "db"}, "0.4.0")
+    agent.add_node(Identity("db-1", 2, Address("10.0.0.9", 7946), about), 1, ())
+    return agent
+
+
+@pytest.fixture
+def priomon(agent, tmp_path):
+    """Return a function that runs a command line against the agent."""
+    token = tmp_path / "token"
+    token.touch(0o600)
+    token.write_text("s3cret")
+    with Service(agent, "s3cret").running() as service:
+        yield lambda line: run(*shlex.split(line), "--url", service.url, "--token-file", str(token))
+
+
+@pytest.mark.parametrize("heading", ["Routing", "Changing an address"])
+def test_examples_in_the_docs_print_what_they_show(priomon, heading):
+    section = PAGE.read_text("utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    examples = re.findall(r"^\$ priomon (.*)\n((?:[^$`].*\n)*)", section, re.MULTILINE)
+    assert examples
+    for line, output in examples:
+        result = priomon(line)
+        assert (result.exit_code, result.output) == (0, output)
+
+
+def test_filter_is_replaced_kept_and_cleared(priomon):
+    def filter_after(arguments):
+        (channel,) = json.loads(priomon(f"alerts notify {arguments} --json").stdout)
+        return channel["filter"]
+
+    assert filter_after("ntfy:a --rules down --rules away") == {"rules": ["down", "away"]}
+    assert filter_after("ntfy --severity critical") == {"severity": ["critical"]}
+    assert filter_after("ntfy:a") == filter_after("ntfy:b --replace ntfy") != {}
+    assert filter_after("ntfy:b --all") == {}
+    assert "matches no cluster-wide channel" in priomon("alerts notify pager --all").stderr
+    assert priomon("alerts notify --severity critical").exit_code == 2
+
+
+def test_typo_in_a_filter_gives_a_warning(priomon):
+    warnings = priomon("alerts notify ntfy:a --rules disk_ful,check_* --subjects role=bd").stderr
+    assert warnings.splitlines() == [
+        "Warning: there is no rule disk_ful; did you mean disk_full?",
+        "Warning: nothing is known by the name or tag role=bd; did you mean role=db?",
+    ]
+
+
+def test_route_uses_the_severity_of_the_machines_rule(priomon):
+    priomon("alerts notify ntfy:a --severity critical")
+    priomon("alerts rule memory_full critical --nodes role=db")
+    priomon("alerts rule down off --nodes db-1")
+    assert priomon("alerts test --rule memory_full --node db-1").exit_code == 0
+    assert priomon("alerts test --rule memory_full --node me").exit_code == 1
+    assert priomon("alerts test --rule memory_full --node me --severity critical").exit_code == 0
+    off = priomon("alerts test --rule down --node db-1")
+    assert (off.exit_code, off.stdout) == (1, "down for db-1 is off, so it would go nowhere\n")
+    assert "rule: expected one of" in priomon("alerts test --rule donw").stderr
+
+
+def test_doctor_names_the_alerts_that_go_nowhere(priomon, monkeypatch):
+    monkeypatch.setattr("priomon_node.cli.doctor._check_reachability", lambda *_: ())
+    assert "? Alerts go nowhere" in priomon("doctor").stdout
+    priomon("alerts notify ntfy:a --severity warning")
+    priomon("alerts notify ntfy:b --subjects role=db,shpo")
+    report = priomon("doctor").stdout
+    critical = "array_degraded, disk_defects, disk_full, down"
+    assert f"? No channel gets these critical alerts about me: {critical}\n" in report
+    assert "nothing is known by the name or tag shpo" in report
+    priomon("alerts notify ntfy:b --severity critical")
+    assert "✓ Every alert goes to at least one channel" in priomon("doctor").stdout
+
+
+def test_filter_is_not_sent_to_an_older_agent(priomon, monkeypatch):
+    monkeypatch.setattr(machines, "__version__", "0.3.0")
+    assert "upgrade it to PrioMon 0.4" in priomon("alerts notify ntfy:a --rules down").stderr
+    assert "no notification channel is set" in priomon("alerts notify").stdout
+
+
+class TestWithOlderMember:
+    @pytest.fixture
+    def agent(self, agent):
+        about = format_description(agent.metrics, {}, "0.3.0")
+        agent.add_node(Identity("old", 2, Address("10.0.0.8", 7946), about), 1, ())
+        return agent
+
+    def test_filter_gives_a_lasting_warning(self, priomon, monkeypatch):
+        monkeypatch.setattr("priomon_node.cli.doctor._check_reachability", lambda *_: ())
+        warning = "ignore filters, and may send any alert to ntfy. Upgrade old."
+        assert warning not in priomon("alerts notify ntfy:a").output + priomon("doctor").stdout
+        assert warning in priomon("alerts notify ntfy:a --severity critical").stderr
+        assert warning in priomon("doctor").stdout
