@@ -422,7 +422,7 @@ def _format_channel(status: dict[str, Any]) -> str:
     name: str = status.get("label", status["channel"])
     name += ", on all machines" if status.get("id") else ", on this machine"
     if status.get("filter"):
-        name += f", only {status['filter_text'].removeprefix('all ')}"
+        name += f", only {status['filter_text']}"
     if status["arrived"] is None:  # this agent has not used the channel, but others may have
         return name
     outcome = "worked" if status["arrived"] else "failed"

@@ -22,12 +22,14 @@ class AlertFilter(NamedTuple):
     subjects: tuple[str, ...] = ()  # patterns of names or tags
 
     def __str__(self) -> str:
-        words = [" or ".join(self.severity) or "all", "alerts"]
+        if self.is_empty:
+            return "all alerts"
+        words = [" or ".join(self.severity), "alerts"]
         if self.rules:
             words += ["of", " or ".join(self.rules)]
         if self.subjects:
             words += ["about", " or ".join(self.subjects)]
-        return " ".join(words)
+        return " ".join(words).lstrip()
 
     @property
     def is_empty(self) -> bool:

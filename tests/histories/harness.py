@@ -42,7 +42,7 @@ from priomon_node.settings.agent import load
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.histories.conditions import CRON_GRACE_SECONDS, CRON_INTERVAL_SECONDS, RULE_WAIT_SECONDS
-from tests.histories.history import MOUNT_POINTS, SETTINGS_CHANNEL, SHARED_CHANNELS
+from tests.histories.history import FILTERS, MOUNT_POINTS, SETTINGS_CHANNEL, SHARED_CHANNELS
 from tests.support.app_client import call_app
 from tests.support.inspected_site import inline_workers, item
 from tests.support.virtual_cluster import VirtualLoop
@@ -147,6 +147,11 @@ class Cluster:
                 request = "POST", "/v1/silences", {"nodes": target, "seconds": seconds}
             case "add", _, channel:
                 request = "POST", "/v1/alerts/channels", {"add": channel_url(channel)}
+            case "filter", _, channel, name:
+                label, address = f"http {channel}.invalid", channel_url(channel)
+                address = address.replace("//", f"//:{round(self.loop.now)}@")
+                body = {"set": label, "filter": FILTERS[name], "address": address}
+                request = "POST", "/v1/alerts/channels", body
             case "remove", _, "disk_full":
                 request = "POST", "/v1/alerts/rules", {"rule": "disk_full", "severity": "off"}
             case "remove", _, "shop" | "backup" as name:

@@ -30,6 +30,7 @@ it makes no sense, so any part of a history is a history too.
     ("silence", MACHINE, TARGET, SECONDS)  this and the next two are an admin's request to MACHINE
     ("add", MACHINE, CHANNEL)
     ("remove", MACHINE, NAME)        a channel, check, heartbeat, rule, or machine that is off
+    ("filter", MACHINE, CHANNEL, NAME)  give a channel one of the `FILTERS`, and a new password
     ("rename", MACHINE, NAME)        give a machine that is off another name, and start it
     ("change_key", KIND, HOW)        the next stage of a "rotation", or a "replacement" in one step,
                                      which agents apply by "reload" or "restart"
@@ -44,6 +45,13 @@ MOUNT_POINTS = ("/", "/var")
 SHARED_CHANNELS = ("chat", "pager")
 SETTINGS_CHANNEL = "mail"  # in the settings file of every machine
 CHANNELS = (*SHARED_CHANNELS, SETTINGS_CHANNEL)
+FILTERS = {
+    "all": {},
+    "critical": {"severity": "critical"},
+    "warning": {"severity": "warning"},
+    "outages": {"rules": ["down", "check_d*"]},
+    "site b": {"subjects": ["location=b", "shop", "/var"]},
+}
 
 # Small clusters are more frequent, because they have more special cases and cost less.
 CLUSTERS = {
@@ -110,7 +118,14 @@ class _Generator:
                 steps.append(("settle",))
             elif seconds := random.choice(PAUSES_SECONDS):
                 steps.append(("wait", seconds))
+        self.insert_filters(steps)
         return History(self.cluster, steps)
+
+    def insert_filters(self, steps):
+        """Change the filter of one channel at random times, and often before the first step."""
+        positions = [self.random.randint(0, len(steps)) for _ in range(self.pick(0, 0, 1, 2))]
+        for position in sorted([*positions, *self.pick((), (0,))], reverse=True):
+            steps.insert(position, ("filter", self.machine(), "chat", self.pick(*FILTERS)))
 
     def pick(self, *options):
         return self.random.choice(options)

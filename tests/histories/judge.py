@@ -16,6 +16,8 @@ are these, each with the kinds of violation that break it:
 5. Without crashes and without network or channel faults, each due incident promptly gives one
    notification and one resolution per channel, apart from reminders and rising severity.
    (duplicate, slow alert, slow resolution)
+6. An incident is due on a channel only if it passes the channel's filter. A channel gets no other
+   alerts or reminders, but it follows what it was told about to its end. (ignored filter)
 """
 
 import math
@@ -30,6 +32,7 @@ from tests.histories.conditions import (
     find_conditions,
     find_unreachable,
 )
+from tests.histories.routing import may_pass, must_pass
 from tests.histories.truth import SPREAD_SECONDS, SYNC_SECONDS, Fact
 
 DEADLINE_SECONDS = 15 * 60
@@ -169,6 +172,9 @@ class Judge:
             self._unreported.pop(key, None)
         if self._silences(incident):
             return
+        if not must_pass(truth, channel, incident) and not self._is_firing(incident, channel):
+            self._unreported.pop(key, None)
+            return
         senders = truth.senders(channel)
         # An observer that cannot reach the channel passes the incident on to one that can.
         able = {each for each in condition.observers if senders & each.contacts.keys()}
@@ -264,11 +270,16 @@ class Judge:
             ):
                 return "ignored silence"
         last = self._received.get((incident, channel))
+        was_calm = last is None or truth.last_fault < last.time - SYNC_SECONDS
+        # After a fault, a sender may not know that the channel has had the resolution.
+        is_followed = last is not None and (last.is_firing or not was_calm)
+        needs_filter = item.get("is_reminder") or not is_followed
+        if needs_filter and not may_pass(truth, channel, sender, incident, item["severity"]):
+            return "ignored filter"
         if last is None or last.is_firing != is_firing:
             return None
         has_risen = is_firing and (last.severity, item["severity"]) == ("warning", "critical")
         is_news = has_risen or item.get("is_reminder") or item.get("was_missed")
-        was_calm = truth.last_fault < last.time - SYNC_SECONDS
         return "duplicate" if was_calm and not is_news else None
 
     def _has_long_known(self, machine, fact):

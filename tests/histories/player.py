@@ -113,11 +113,19 @@ class Player:
                 return state(name) == "running" and target not in truth.silences
             case "add", name, channel:
                 return state(name) == "running" and channel not in truth.added
+            case "filter", name, channel, _ if state(name) == "running":
+                # Otherwise only the clocks could tell which change is the last.
+                earlier = [
+                    truth.added[channel],
+                    *(fact for _, fact in truth.filters.get(channel, ())),
+                ]
+                is_informed = all(truth.machines[name] in fact.holders for fact in earlier)
+                return is_informed and channel not in truth.removed
             case "remove", name, removed if state(name) == "running":
                 if removed in truth.added:
                     return state(removed) == "new" and truth.machines[name] in truth.configured
                 return state(removed) in off and truth.machines[name].is_permanent
-            case "stop" | "suspend" | "backup" | "remove", name, *_:
+            case "stop" | "suspend" | "backup" | "remove" | "filter", name, *_:
                 return state(name) == "running"
         return True
 
@@ -134,7 +142,7 @@ class Player:
                 self._next_backup = self.now + CLOCK_ERROR_SECONDS
                 if cluster.ping(name, "backup", outcome):
                     record(step)
-            case "silence" | "add" | "remove", *_:
+            case "silence" | "add" | "remove" | "filter", *_:
                 if cluster.administer(step):
                     record(step)
             case "start", name:

@@ -47,6 +47,7 @@ RESOLVED = resolved("a2", "memory_full", "a1")
 LONG = ("wait", 1000)
 OUTAGE = [("break", channel, "refuses") for channel in CHANNELS]
 REPAIR = [("mend", channel) for channel in CHANNELS]
+FILTER = ("filter", "a1", "chat", "critical")
 SPLIT = [("isolate", "a3"), ("wait", 60)]
 
 CASES = {
@@ -55,6 +56,21 @@ CASES = {
     "one channel is left out": (
         [*FULL, firing("a2", "memory_full", "a1", channels=["chat", "mail"]), LONG],
         {"slow alert", "lost alert"},
+    ),
+    "a filter leaves a channel out": (
+        [FILTER, *FULL, firing("a2", "memory_full", "a1", channels=["pager", "mail"]), LONG],
+        set(),
+    ),
+    "a filter is ignored": ([FILTER, *TOLD], {"ignored filter"}),
+    "a new filter holds back a resolution": (
+        [
+            *TOLD,
+            FILTER,
+            *FREED,
+            resolved("a2", "memory_full", "a1", channels=["pager", "mail"]),
+            LONG,
+        ],
+        {"slow resolution", "lost resolution"},
     ),
     "no resolution": ([*TOLD, *FREED, LONG], {"slow resolution", "lost resolution"}),
     "the sender dies before it can tell a peer": (

@@ -21,6 +21,23 @@ CASES = {
         ),
         {"heartbeat_failed", "down"},
     ),
+    "an array gets worse and recovers while the filter changes on the other side": (
+        History(
+            "a1 a2 a3",
+            [
+                ("filter", "a1", "chat", "critical"),
+                ("array", "a3", "warning"),
+                ("wait", 60),
+                ("isolate", "a3"),
+                ("array", "a3", "failing"),
+                ("filter", "a1", "chat", "outages"),
+                ("wait", 90),
+                ("heal",),
+                ("array", "a3", "ok"),
+            ],
+        ),
+        {"array_degraded"},
+    ),
     "the only agent with a rule dies": (
         History("a1 a2 a3", [("memory", "a2", 85), ("wait", 40), ("crash", "a3"), ("wait", 420)]),
         {"memory_full", "down"},

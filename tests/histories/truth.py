@@ -113,6 +113,7 @@ class Truth:
         self.added = dict.fromkeys(CONFIGURATION, setup)
         self.removed = {}  # the facts of removals, by name
         self.silences = {}  # by target
+        self.filters = {}  # the name and the fact of each version, by channel
         self.broken = {}  # how each channel fails, and for which machines; none means all
         self.packet_loss = 0.0
         self.without_dns = set()  # names
@@ -236,6 +237,9 @@ class Truth:
                 self.silences[target] = Silence(self.now + seconds, fact)
             case "add", name, channel:
                 self.added[channel] = self.new_fact([machines[name]], is_configuration=True)
+            case "filter", name, channel, version:
+                fact = self.new_fact([machines[name]], is_configuration=True)
+                self.filters.setdefault(channel, []).append((version, fact))
             case "remove", name, removed:
                 is_configuration = removed not in machines
                 self.removed[removed] = self.new_fact([machines[name]], is_configuration)

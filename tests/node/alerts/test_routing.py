@@ -72,7 +72,7 @@ class RoutedSite(Site):
         self.rules = dict.fromkeys(NAMES, QUICK | {"reminder": {"for": "2m"}})
         self.set_filter(severity="critical")
         self.start(*NAMES)
-        self.wait(15)
+        self.wait(180)  # reminders wait for machines that may be booting
 
     def set_filter(self, **fields):
         self.pager.filter = AlertFilter.from_json(fields)
@@ -173,18 +173,18 @@ def test_new_address_gets_what_the_old_one_has_missed(site):
 
 def test_edited_channel_keeps_its_id_filter_and_receipts_on_all_agents(virtual_loop):
     cluster = SharedConfigCluster(virtual_loop)
-    cluster.start("a", "b")
+    cluster.start("n0", "n1")
     cluster.wait(5)
     critical = AlertFilter(("critical",))
-    first = cluster.shared["a"].set_channel("https://:old@pager.example/", critical)
-    (key,) = cluster.shared["a"].channels
-    cluster.shared["a"].set_channel(key, address="https://:new@pager.example/")
-    cluster.shared["a"].add_channel("https://:new@pager.example/")
-    cluster.shared["a"].add_channel(first.line)
+    first = cluster.shared["n0"].set_channel("https://:old@pager.example/", critical)
+    (key,) = cluster.shared["n0"].channels
+    cluster.shared["n0"].set_channel(key, address="https://:new@pager.example/")
+    cluster.shared["n0"].add_channel("https://:new@pager.example/")
+    cluster.shared["n0"].add_channel(first.line)
     cluster.wait(3)
-    channels = dict(cluster.shared["b"].channels)
+    channels = dict(cluster.shared["n1"].channels)
     edited, (added_again,) = channels.pop(key), channels.values()
     assert (edited.line, edited.filter) == ("https://:new@pager.example/", critical)
     assert edited.receipt_name == first.receipt_name != added_again.receipt_name
     with pytest.raises(SettingError, match="another channel has this address"):
-        cluster.shared["b"].set_channel(key, address=first.line)
+        cluster.shared["n1"].set_channel(key, address=first.line)

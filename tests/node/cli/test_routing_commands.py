@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from priomon_core.description import format_description
-from priomon_core.identity import Address, Identity
+from priomon_core.state.description import THIS_RELEASE, format_description
+from priomon_core.state.identity import Address, Identity
 from priomon_node import machines
 from tests.support.agent_server import Service, run
 
@@ -18,7 +18,7 @@ PAGE = Path(__file__).parents[3] / "docs/notifications.md"
 @pytest.fixture
 def agent(still_agent):
     agent = still_agent()
-    about = format_description(agent.metrics, {"role": "db"}, "0.4.0")
+    about = format_description(agent.metrics, {"role": "db"})
     agent.add_node(Identity("db-1", 2, Address("10.0.0.9", 7946), about), 1, ())
     return agent
 
@@ -98,7 +98,7 @@ def test_filter_is_not_sent_to_an_older_agent(priomon, monkeypatch):
 class TestWithOlderMember:
     @pytest.fixture
     def agent(self, agent):
-        about = format_description(agent.metrics, {}, "0.3.0")
+        about = format_description(agent.metrics, {}, THIS_RELEASE._replace(version="0.3.0"))
         agent.add_node(Identity("old", 2, Address("10.0.0.8", 7946), about), 1, ())
         return agent
 

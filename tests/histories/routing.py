@@ -1,0 +1,46 @@
+"""The specification of routing: what a channel with a filter may get, and what it must get."""
+
+from tests.histories.conditions import UNREACHABLE
+from tests.histories.truth import SPREAD_SECONDS
+
+# The severity of the other rules depends on the circumstances.
+SEVERITIES = {
+    **dict.fromkeys(("memory_full", "container_failing", "check_unknown"), "warning"),
+    **dict.fromkeys(("disk_full", "check_down", "cut-off"), "critical"),
+    **dict.fromkeys(("heartbeat_failed", "heartbeat_late"), "critical"),
+}
+
+
+def may_pass(truth, channel, sender, incident, severity):
+    """Return whether a sender may have a version of a channel's filter that an alert passes."""
+    return any(_passes(each, incident, severity) for each in _versions(truth, channel, sender))
+
+
+def must_pass(truth, channel, incident):
+    """Return whether an incident passes every version of a filter that an agent may be using."""
+    versions = {each for machine in truth.running for each in _versions(truth, channel, machine)}
+    if incident == UNREACHABLE:
+        return versions <= {"all"}
+    return all(_passes(each, incident, SEVERITIES.get(incident.rule)) for each in versions)
+
+
+def _versions(truth, channel, machine):
+    """Yield the filters that a machine may have for a channel, back to one that it surely has."""
+    for name, fact in reversed(truth.filters.get(channel, ())):
+        yield name
+        if truth.now - fact.copies.get(machine, truth.now) >= SPREAD_SECONDS:
+            return
+    yield "all"
+
+
+def _passes(name, incident, severity):
+    """Return whether an alert passes one of the `FILTERS` in history.py."""
+    match name:
+        case "critical" | "warning":
+            return severity == name
+        case "outages":
+            return incident.rule in ("down", "cut-off", "check_down")
+        case "site b":
+            is_there = incident.node.startswith("b") or incident.name in ("shop", "/var")
+            return is_there or incident.rule == "cut-off"
+    return True
