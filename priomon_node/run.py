@@ -452,6 +452,7 @@ class Program:
 
     def _publish_filesystems(self) -> None:
         self.shared_state.publish(self.samples.machine.disks, self.samples.missing)
+        self.shared_state.publish_storage_errors(self.samples.machine.missing)
 
     def _update_members(self) -> None:
         agent = self.agent

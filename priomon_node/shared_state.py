@@ -7,8 +7,14 @@ from collections.abc import Container, Iterable, Iterator, Mapping
 from typing import Any
 
 from priomon_core.config import SECOND
+from priomon_core.metrics import STORAGE
 from priomon_core.shared.checks import publish_check_failures, publish_local_checks
-from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
+from priomon_core.shared.filesystems import (
+    FileSystem,
+    publish_filesystem_errors,
+    publish_filesystems,
+    read_filesystems,
+)
 from priomon_node.agent import Agent
 from priomon_node.concurrency import sleep_until_tick
 from priomon_node.encrypted_table import EncryptedEntries
@@ -98,6 +104,15 @@ class SharedState:
         if filesystems or self._publish_at or replica.versions[replica.own]:
             publish_filesystems(status, filesystems, now)
             self._publish_at = now + PUBLISH_INTERVAL_NS
+
+    def publish_storage_errors(self, missing: Mapping[str, str]) -> None:
+        """Publish why storage metrics have no value. `missing` has the errors of all collectors."""
+        errors = {
+            metric.name: missing[metric.name]
+            for metric in self._agent.metrics
+            if metric.name in missing and metric.name.startswith(STORAGE.name)
+        }
+        publish_filesystem_errors(self._stores.status, errors, self._agent.now_ns())
 
     def publish_checks(self, checks: Mapping[str, HealthCheck]) -> None:
         """Publish the descriptions of this machine's own checks, and why any of them fail."""

@@ -12,12 +12,15 @@ from hashlib import blake2b
 from typing import NamedTuple
 
 from priomon_core.shared.entry import deduplicate
-from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.shared.status import StatusItem, StatusStore, clean_text
 from priomon_core.state.identity import truncate_utf8
 
 TOPIC = "fs"
 ERROR_BOUND = 0.5  # percentage points
 MAX_MOUNT_BYTES = 180  # the space in a key that remains after the longest machine name
+ERRORS_TOPIC = "fs_errors"
+ERRORS_IMPORTANCE = 50  # that of a file system that is half full
+MAX_ERROR_BYTES = 300
 
 
 class FileSystem(NamedTuple):
@@ -66,6 +69,20 @@ def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], 
             shown = measured
         items[mount] = StatusItem(_encode(shown), importance=shown.percent)
     status.publish(TOPIC, items, now)
+
+
+def read_filesystem_errors(status: StatusStore, machine: str) -> Mapping[str, str]:
+    """Return why storage metrics of a machine have no value. Agents before 0.4.0 publish none."""
+    return status.get(machine, ERRORS_TOPIC)
+
+
+def publish_filesystem_errors(status: StatusStore, errors: Mapping[str, str], now: int) -> None:
+    """Publish why storage metrics of the local machine have no value, by the metric's name."""
+    items = {
+        metric: StatusItem(clean_text(error, MAX_ERROR_BYTES), ERRORS_IMPORTANCE)
+        for metric, error in errors.items()
+    }
+    status.publish(ERRORS_TOPIC, items, now)
 
 
 def _differs(published: FileSystem, measured: FileSystem) -> bool:

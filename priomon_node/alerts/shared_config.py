@@ -215,7 +215,7 @@ class SharedConfig:
 
         `entry` has the keys of a settings file, plus the rule's name as `rule`. Fields that it
         leaves out keep their values, and None resets a field. Return a warning for each likely
-        typo in `nodes`. Raises `SettingError` or `SettingsError`.
+        typo in `nodes` or `subjects`. Raises `SettingError` or `SettingsError`.
         """
         self.apply()
         name = str(entry["rule"])
@@ -296,18 +296,24 @@ class SharedConfig:
             raise SettingError(f"no machine measures {rule.metric}; {advice}")
 
     def _find_typos(self, rule: Rule) -> Iterator[str]:
-        """Yield a warning for each name or tag in the rule's `nodes` that looks like a typo.
+        """Yield a warning for each name or tag in the rule's scope that looks like a typo.
 
         A name that differs from a known one only in its digits may be a machine that joins later.
         """
         machines = collect_machines(self._agent).values()
-        known = sorted({label for machine in machines for label in machine.labels})
-        stems = {_without_digits(name) for name in known}
-        for pattern in rule.nodes:
-            if is_pattern(pattern) or _without_digits(pattern) in stems:
-                continue
-            if suggestion := suggest_name(pattern, known):
-                yield f"no machine matches {pattern} yet; did you mean {suggestion}?"
+        labels = {label for machine in machines for label in machine.labels}
+        subjects = {subject.name for subject in self._evaluator.observer.subjects()}
+        subjects.update(each.mount for machine in machines for each in machine.filesystems)
+        for noun, patterns, known in (
+            ("no machine", rule.nodes, labels),
+            ("nothing", rule.subjects, subjects),
+        ):
+            stems = {_without_digits(name) for name in known}
+            for pattern in patterns:
+                if is_pattern(pattern) or _without_digits(pattern) in stems:
+                    continue
+                if suggestion := suggest_name(pattern, sorted(known)):
+                    yield f"{noun} matches {pattern} yet; did you mean {suggestion}?"
 
     def _new_key(self, identity: object, secret: bytes = b"") -> str:
         """Return the store key for a new entry, which is a hash of `identity`.

@@ -5,7 +5,7 @@ Code must not parse this text. Use an alert's rule, subject and `Reason` instead
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -117,11 +117,19 @@ def describe_own_view(own_name: str) -> str:
     return f"This is only the view of {own_name}, which cannot reach most of the cluster."
 
 
-def describe_not_measured(metrics: Sequence[str]) -> Statement:
-    """Return the alert text for a machine that cannot measure some metrics."""
-    return Statement(
-        "", f"can no longer measure {' and '.join(metrics)}", "See its log for the reason."
-    )
+def describe_not_measured(metrics: Sequence[str], storage_errors: Mapping[str, str]) -> Statement:
+    """Return the alert text for a machine that cannot measure some metrics.
+
+    `storage_errors` has the reasons for those that belong to file systems, by metric.
+    """
+    reasons = dict.fromkeys(storage_errors[name] for name in metrics if name in storage_errors)
+    others = [name for name in metrics if name not in storage_errors]
+    things = others.copy()
+    if reasons:
+        count = "a file system" if len(reasons) == 1 else f"{len(reasons)} file systems"
+        things.append(f"{count}: {'; '.join(reasons)}")
+    details = "See its log for the reason." if others else ""
+    return Statement("", f"can no longer measure {' and '.join(things)}", details)
 
 
 def describe_same_name() -> Statement:

@@ -194,7 +194,10 @@ def _check_members(
     ]
     if is_cut_off or (len(expected) > 1 and not alive):
         reached = f"{len(alive) or 'none'} of the {len(expected)} other machines"
-        advice = "check its network link, addresses, routes and firewall"
+        advice = (
+            "check its network link, addresses, routes and firewall; if the others are gone for "
+            "good, as after restoring a backup, remove each with `priomon forget NAME`"
+        )
         yield Finding(False, f"This machine is cut off: it reaches {reached}", advice)
         return
     if len(alive) == len(others):

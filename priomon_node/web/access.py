@@ -42,6 +42,7 @@ MAX_CONCURRENT_REQUESTS = 64  # event streams have their own limit, in streams.p
 COOKIE_PREFIX = "priomon"
 # Match this against single cookies: searching a whole header takes quadratic time.
 COOKIE_PATTERN = re.compile(rf"\b{COOKIE_PREFIX}[\w-]*=([\w-]+)")
+REMEMBER_SECONDS = 30 * 24 * 3600  # the login form names this time
 MAX_COOKIES = 32  # checked per request; each costs one hash per token
 PROXY_HEADER_PATTERN = re.compile("forwarded|via|x-(forwarded|real|client)-.*")
 
@@ -249,10 +250,13 @@ def cookie_value(token: str) -> str:
     return hmac(token.encode(), b"pages of PrioMon", sha256).hexdigest()
 
 
-def set_login_cookie(request: Request, response: Response, token: str) -> None:
-    """Log the browser in until it is closed."""
+def set_login_cookie(
+    request: Request, response: Response, token: str, remember: bool = False
+) -> None:
+    """Log the browser in until it is closed, or with `remember` for `REMEMBER_SECONDS`."""
+    max_age = REMEMBER_SECONDS if remember else None
     # Without a path, the cookie applies to the login page's folder, even under a proxy's prefix.
-    _set_cookie(request, response.headers, "", cookie_value(token), path=None)
+    _set_cookie(request, response.headers, "", cookie_value(token), path=None, max_age=max_age)
 
 
 def set_ticket_cookie(request: Request, headers: MutableHeaders, ticket: str) -> None:

@@ -123,7 +123,7 @@ class Pages:
         if self._tokens.permission_of(password) is None:
             with_error = _render(request, "login").replace('role="alert" hidden', 'role="alert"')
             return HTMLResponse(with_error, 401)
-        set_login_cookie(request, redirect, password)
+        set_login_cookie(request, redirect, password, remember="remember" in form)
         return redirect
 
 

@@ -4,6 +4,7 @@ import io
 
 import pytest
 
+from priomon_node.alerts.delivery.routing import Router
 from priomon_node.state import StateDirectory
 from tests.histories.harness import Cluster
 from tests.histories.history import History, generate
@@ -39,6 +40,12 @@ def test_agent_that_saves_nothing_is_caught(monkeypatch):
     monkeypatch.setattr(StateDirectory, "write", write_nothing)
     judge = play(History("a1", [("stop", "a1"), ("start", "a1"), ("cron", "hangs")]))
     assert "lost configuration" in {each.kind for each in judge.violations}
+
+
+def test_agent_that_ignores_a_filter_is_caught(monkeypatch):
+    monkeypatch.setattr(Router, "accepts", lambda *_: True)
+    judge = play(History("a1", [("filter", "a1", "chat", "critical"), ("memory", "a1", 99)]))
+    assert {each.kind for each in judge.violations} == {"ignored filter"}
 
 
 def test_agent_that_sends_twice_is_caught(monkeypatch):

@@ -77,7 +77,7 @@ def _subject_url(page_url: str, part: Part) -> str:
 def _title(parts: Sequence[Part]) -> str:
     worst = parts[0]
     count = len(parts)
-    title = worst.get("title") or worst["text"]
+    title = _headline(worst)
     if count == 1:
         return title
     if worst.get("was_missed"):
@@ -91,6 +91,17 @@ def _title(parts: Sequence[Part]) -> str:
         if worst["state"] == "firing":
             return f"{count} machines are down"
     return f"{title} (and {count - 1} more)"
+
+
+def _headline(part: Part) -> str:
+    """Return an alert's title without the reason after its colon: "shop is down", for a phone."""
+    title = part.get("title") or part["text"]
+    # Colons in a prefix such as "Resolved: ", or in a name, do not count.
+    start = max(len(prefix) for prefix in PREFIXES.values() if title.startswith(prefix))
+    names = (part["node"], part["subject"]["name"] if "subject" in part else "")
+    ends = [title.index(name, start) + len(name) for name in names if name in title[start:]]
+    start = max(ends, default=start)
+    return title[:start] + title[start:].partition(": ")[0]
 
 
 def make_test_part(sender: str) -> Part:

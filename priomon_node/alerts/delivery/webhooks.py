@@ -8,6 +8,7 @@ which also satisfies services that count characters.
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -24,6 +25,8 @@ MAX_DISCORD_BYTES = 2000
 MAX_CHAT_BYTES = 4000  # fits Slack, Mattermost, Telegram and Google Chat
 MAX_TEAMS_ALERTS = 20  # Teams limits the whole request to 28 kB
 GOTIFY_PRIORITIES = {"critical": 8, "warning": 5, "resolved": 2}
+# A reason that starts with any other word may start with a name, whose case must not change.
+SENTENCE_START = re.compile(r"\A(?:an?|its?|no|the|nothing|waiting|confirming)(?= )")
 
 
 def message_level(message: Message) -> str:
@@ -50,6 +53,14 @@ def shorten_text(message: Message, max_bytes: int, escape: Escape = str) -> str:
     return shortened
 
 
+def text_below_title(message: Message, max_bytes: int = sys.maxsize) -> str:
+    """Return the text for a service that also shows the title, which the text must not repeat."""
+    text = shorten_text(message, max_bytes)
+    if repeat := re.match(rf"{re.escape(message['title'])}[.:]\s+(?=\S)", text):
+        text = text[repeat.end() :]
+    return SENTENCE_START.sub(lambda word: word[0].capitalize(), text)
+
+
 def _chat_text(message: Message, escape: Escape, max_bytes: int = MAX_CHAT_BYTES) -> str:
     """Return the text for a chat service, with the link to the web page on its last line."""
     link = f"\n{message['url']}" if message["url"] else ""
@@ -70,7 +81,7 @@ def _google_chat(message: Message) -> Body:
 
 def _gotify(message: Message) -> Body:
     priority = GOTIFY_PRIORITIES[message_level(message)]
-    body: Body = {**message, "message": message["text"], "priority": priority}
+    body: Body = {**message, "message": text_below_title(message), "priority": priority}
     if message["url"]:
         body["extras"] = {"client::notification": {"click": {"url": message["url"]}}}
     return body
@@ -81,8 +92,8 @@ def _teams(message: Message) -> Body:
 
     The generic keys stay, because other Power Automate flows have similar URLs and may read them.
     """
-    text = shorten_text(message, MAX_CHAT_BYTES)
-    blocks = [_plain_block(message["title"], "Bolder"), *map(_plain_block, text.splitlines())]
+    lines = text_below_title(message, MAX_CHAT_BYTES).splitlines()
+    blocks = [_plain_block(message["title"], "Bolder"), *map(_plain_block, lines)]
     card: Body = {"type": "AdaptiveCard", "version": "1.2", "body": blocks}
     if message["url"]:
         card["actions"] = [
@@ -91,7 +102,7 @@ def _teams(message: Message) -> Body:
     attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
     return {
         **message,
-        "text": text,
+        "text": shorten_text(message, MAX_CHAT_BYTES),
         "alerts": message["alerts"][:MAX_TEAMS_ALERTS],
         "type": "message",
         "attachments": [attachment],

@@ -7,7 +7,7 @@ twice the rule's `within`. This hysteresis keeps alerts from flapping.
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass
 
 from priomon_core.cluster.episodes import Evidence
@@ -53,6 +53,8 @@ class Conditions:
     holding: Container[str]  # the incidents to which hysteresis applies
     live_machines: Container[str]
     now: int  # ns
+    # Returns why a machine's storage metrics have no value, by the metric's name.
+    storage_errors: Callable[[str], Mapping[str, str]] = lambda machine: {}
 
     def observe_machine(self, rule: Rule, incident: str, machine: Machine) -> Observation:
         """Return whether a rule's condition holds for a machine as a whole."""
@@ -93,7 +95,8 @@ class Conditions:
         if not missing_seconds:
             return Clear(Reason.RECOVERED)
         since = self.now - max(missing_seconds.values()) * SECOND
-        return Holds(wording.describe_not_measured(list(missing_seconds)), since=since)
+        errors = self.storage_errors(machine.name)
+        return Holds(wording.describe_not_measured(list(missing_seconds), errors), since=since)
 
     def _observe_name(self, machine: Machine) -> Holds | Clear:
         # If two machines are called web, one renames itself to web@10.0.0.7:7946.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping
+from functools import partial
 
 from priomon_core.cluster.episodes import Evidence
 from priomon_core.cluster.incidents import DOWN, FILESYSTEM, Incident, Subject
@@ -63,7 +64,10 @@ class MetricRules:
         """Return the incidents that hold on the machines that have changed."""
         trends = {} if self.forecasts is None else self.forecasts.trends
         predicted = () if self.forecasts is None else self.forecasts.computed
-        self._conditions = Conditions(trends, predicted, view.active, view.machines, view.now)
+        errors = partial(filesystems.read_filesystem_errors, self._status)
+        self._conditions = Conditions(
+            trends, predicted, view.active, view.machines, view.now, errors
+        )
         self._unmeasured_since = {
             key: since
             for key, since in self._unmeasured_since.items()

@@ -115,7 +115,7 @@ def test_ntfy_gets_title_text_and_priority(hook):
     assert alert == {
         "topic": "my-topic",
         "title": "web-3 is down",
-        "message": DOWN["text"],
+        "message": "4 machines could not reach it.",
         "priority": 5,
         "tags": ["rotating_light"],
         "click": "http://10.0.0.1:7947/#machine=web-3",
@@ -444,7 +444,8 @@ def test_mail_without_tls_is_delivered_but_never_carries_a_password():
     assert "AUTH PLAIN" not in server.transcript
     assert "rcpt TO:<ann@example.org>" in server.transcript
     assert "Subject: web-3 is down\r\n" in server.transcript
-    assert f"{DOWN['text']}\r\n\r\nhttp://10.0.0.1:7947/#machine=web-3\r\n" in server.transcript
+    body = "4 machines could not reach it.\r\n\r\nhttp://10.0.0.1:7947/#machine=web-3\r\n"
+    assert f"\r\n\r\n{body}" in server.transcript
 
 
 def test_mail_over_tls_logs_in_with_a_utf8_password(tmp_path, monkeypatch):

@@ -29,7 +29,7 @@ from priomon_core.shared.status import StatusStore
 from priomon_core.shared.store import Writer
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity, origin_key
-from priomon_core.state.messages import Claim, State
+from priomon_core.state.messages import Claim, State, Update
 from priomon_node.alerts.evaluation.conditions import Conditions
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.filesystems import subject_of
@@ -43,6 +43,9 @@ from priomon_node.machines import Machine, Reading, build_overview
 from priomon_node.network.errors import UNREADABLE
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.settings.rules import Rule, group_rules
+from priomon_node.shared_state import SharedState
+from priomon_node.state import StateDirectory
+from tests.support.alerting import quiet_log
 from tests.support.virtual_cluster import VirtualLoop
 
 NOON = 1_800_000_000  # Unix seconds
@@ -310,6 +313,21 @@ def test_missing_metric_alert_skips_standard_swap_but_covers_gpu_and_custom_swap
     assert sorted(observer.notice_texts()) == [
         "b can no longer measure gpu. See its log for the reason.",
         "c can no longer measure swap. See its log for the reason.",
+    ]
+
+
+def test_alert_about_an_unmounted_disk_names_its_mount_point(
+    still_agent: Callable[..., Any],
+) -> None:
+    agent = still_agent((*BUILT_IN, replace(BUILT_IN[3], name="storage_films")))
+    errors = {"storage_films": "nothing is mounted at /films", "cpu": "not about storage"}
+    SharedState(agent, StateDirectory(None, quiet_log())).publish_storage_errors(errors)
+    agent.replica.values.store(agent.replica.own, Update(1, 0, ((4, ABSENT + 5),)), 0)
+    agent.replica.versions[agent.replica.own] = 1
+    observer = Observer(agent)
+    observer.wait(6)
+    assert observer.notice_texts() == [
+        "me can no longer measure a file system: nothing is mounted at /films."
     ]
 
 

@@ -9,6 +9,7 @@ from priomon_core.compat.notification_log import AlertDetails
 from priomon_core.config import SECOND
 from priomon_node.alerts.compat import describe_incident
 from priomon_node.alerts.delivery.message import compose_message
+from priomon_node.alerts.delivery.webhooks import text_below_title
 from priomon_node.alerts.evaluation.lifecycle import Alert
 from priomon_node.alerts.older_agents import describe_fullest_disk
 from priomon_node.settings.rules import Rule
@@ -26,6 +27,27 @@ def test_message_title_for_several_down_machines_depends_on_the_failure_reason(r
     part = {"rule": "down", "severity": "warning", "state": "firing", "text": "", "reason": reason}
     parts = [part | {"node": name} for name in "ab"]
     assert compose_message(parts, "lab", "web-1", "")["title"] == title
+
+
+@pytest.mark.parametrize(
+    ("subject", "title", "reason", "body"),
+    [
+        ("shop", "shop is down", ": HTTP 502. Since 10:00.", "HTTP 502. Since 10:00."),
+        ("shop", "Missed: shop is down", ": shop.example: refused.", "shop.example: refused."),
+        ("job", "Reminder: job is late", ": it has never reported.", "It has never reported."),
+        ("/mnt/a: b", "/mnt/a: b is 99% full", ". 1 GB free.", "1 GB free."),
+        ("local", "Resolved: DNS works again", ".", "Resolved: DNS works again."),
+    ],
+)
+def test_title_is_short_and_a_push_message_does_not_repeat_it(subject, title, reason, body):
+    text = title + reason
+    part = {"rule": "any", "node": "", "severity": "warning", "state": "firing", "text": text}
+    part |= {
+        "subject": {"kind": "check", "name": subject},
+        "title": text.split(". ")[0].rstrip("."),
+    }
+    message = compose_message([part], "lab", "web-1", "")
+    assert (message["title"], text_below_title(message), message["text"]) == (title, body, text)
 
 
 def test_title_keeps_a_mount_point_that_contains_a_period():

@@ -45,6 +45,23 @@ def test_killing_and_restarting_an_agent_each_send_one_notification(start, hook,
     assert len(titles) == 2
 
 
+def test_notification_links_to_the_public_url_that_another_agent_was_given(start, hook, tmp_path):
+    token_file = tmp_path / "token"
+    write_key(token_file, Key.generate())
+    options = ("--http-command-token-file", str(token_file), "--notify", f"http://{hook.address}/")
+    first = start("first", *options)
+    second = start("second", *options, "--seeds", first.address)
+
+    def priomon(agent, *arguments):
+        url = f"http://127.0.0.1:{agent.http}"
+        return run(*arguments, "--url", url, "--token-file", str(token_file)).stdout.strip()
+
+    priomon(first, "settings", "public_url", "https://example.org/monitor/")
+    until(lambda: priomon(second, "settings", "public_url"))
+    priomon(second, "alerts", "test")
+    assert hook.bodies[-1]["url"] == "https://example.org/monitor/#machine=second"
+
+
 def test_acknowledged_rules_channels_and_silences_survive_sigkill(start, hook, tmp_path):
     token_file = tmp_path / "token"
     write_key(token_file, Key.generate())

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from priomon_core.cluster.incidents import Subject
 from priomon_core.compat.notes import MAX_NOTE_BYTES
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
@@ -119,6 +120,13 @@ def test_set_rule_warns_about_a_mistyped_machine_name_but_not_about_one_yet_to_j
     ]
     assert shared.set_rule({"rule": "down", "severity": "off", "nodes": "n7"}) == []
     assert {rule.nodes for rule in shared.rules.values()} == {("1n",), ("n7",)}
+
+
+def test_set_rule_warns_about_a_mistyped_subject(cluster, monkeypatch):
+    shop = Subject.of_cluster("check", "shop")
+    monkeypatch.setattr(cluster.evaluators["n0"].observer, "subjects", lambda: [shop])
+    rule = {"rule": "check_down", "severity": "off", "subjects": "shop,shpo"}
+    assert cluster.shared["n0"].set_rule(rule) == ["nothing matches shpo yet; did you mean shop?"]
 
 
 @pytest.mark.parametrize(

@@ -33,7 +33,7 @@ def priomon(agent, tmp_path):
         yield lambda line: run(*shlex.split(line), "--url", service.url, "--token-file", str(token))
 
 
-@pytest.mark.parametrize("heading", ["Routing", "Changing an address"])
+@pytest.mark.parametrize("heading", ["Routing", "Changing an address", "On a phone"])
 def test_examples_in_the_docs_print_what_they_show(priomon, heading):
     section = PAGE.read_text("utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
     examples = re.findall(r"^\$ priomon (.*)\n((?:[^$`].*\n)*)", section, re.MULTILINE)

@@ -59,7 +59,7 @@ def test_agent_without_root_service_reports_its_degraded_array_and_the_repair(si
 
     site.host("n1").write("proc/mdstat", MDSTAT.format(working=3))
     message = site.wait_for_message(RESOLUTION_SECONDS)
-    assert message["title"] == "Resolved: md0 on n1 is active: 3 of 3 disks"
+    assert message["title"] == "Resolved: md0 on n1 is active"
     assert message["alerts"][0]["reason"] == "recovered"
 
 
@@ -223,7 +223,7 @@ def test_accepted_problem_alerts_again_when_it_gets_worse(site):
     assert health["state"] == "ok" and health["items"][0]["accepted"]
 
     site.report("n1", degraded(working=1))
-    assert site.wait_for_message()["title"] == "md0 on n1 is degraded: 1 of 3 disks"
+    assert site.wait_for_message()["title"] == "md0 on n1 is degraded"
     assert [each["applies"] for each in accepted(site)] == [False]
 
 

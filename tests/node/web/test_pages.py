@@ -91,6 +91,17 @@ def test_correct_password_sets_the_login_cookie(site: Callable[[Tokens], App]) -
     assert ask(app, "/", cookie=headers["set-cookie"].partition(";")[0])[0] == 200
 
 
+def test_login_outlasts_the_browser_only_if_the_box_is_ticked(
+    site: Callable[[Tokens], App],
+) -> None:
+    app = site(known(reader=Permission.READ))
+    (name,) = re.findall(
+        r'name="(\w+)" type="checkbox"> Stay logged in for 30 days', ask(app, "/")[2]
+    )
+    assert "Max-Age" not in ask(app, "/login", "password=reader")[1]["set-cookie"]
+    assert "Max-Age=2592000" in ask(app, "/login", f"password=reader&{name}=on")[1]["set-cookie"]
+
+
 def test_ticket_grants_temporary_read_access(
     site: Callable[[Tokens], App], monkeypatch: pytest.MonkeyPatch
 ) -> None:

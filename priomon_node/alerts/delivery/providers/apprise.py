@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.alerts.delivery.providers import ProviderError
-from priomon_node.alerts.delivery.webhooks import message_level, shorten_text
+from priomon_node.alerts.delivery.webhooks import message_level, text_below_title
 
 if TYPE_CHECKING:
     from priomon_node.alerts.delivery.channel import Message
@@ -41,6 +41,6 @@ def _notify(service: Any, message: Message) -> bool:
 
     title = message["title"]
     # Some services put the title into the body.
-    text = shorten_text(message, service.body_maxlen - len(title.encode()))
+    text = text_below_title(message, service.body_maxlen - len(title.encode()))
     kind = APPRISE_TYPES[message_level(message)]
     return bool(Apprise(service).notify(text, title, kind, body_format="text"))

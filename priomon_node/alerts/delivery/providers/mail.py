@@ -18,6 +18,7 @@ from priomon_core.formatting import escape_mail_header
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.alerts.delivery.providers import TIMEOUT_SECONDS, ProviderError, abort_if_outdated
+from priomon_node.alerts.delivery.webhooks import text_below_title
 from priomon_node.platform.trust import create_verifying_context
 from priomon_node.settings.values import is_loopback
 
@@ -156,7 +157,7 @@ def _compose_email(message: Message, sender: str, recipients: list[str]) -> Emai
     email["Date"] = formatdate()
     email["Message-ID"] = make_msgid(domain="priomon")
     email["Auto-Submitted"] = "auto-generated"
-    body = "\n\n".join(filter(None, [message["text"], message["url"]]))
+    body = "\n\n".join(filter(None, [text_below_title(message), message["url"]]))
     email.set_content(TERMINAL_CODES.sub("", body) + "\n")
     return email
 

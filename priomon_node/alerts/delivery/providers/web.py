@@ -22,7 +22,7 @@ from priomon_node.alerts.delivery.providers import (
     ProviderError,
     abort_if_outdated,
 )
-from priomon_node.alerts.delivery.webhooks import body_for, message_level, shorten_text
+from priomon_node.alerts.delivery.webhooks import body_for, message_level, text_below_title
 from priomon_node.platform.trust import create_verifying_context
 from priomon_node.redaction import redact
 
@@ -163,7 +163,7 @@ def ntfy(target: str, message: Message) -> Answer:
     body = {
         "topic": topic,
         "title": message["title"],
-        "message": shorten_text(message, MAX_NTFY_BYTES),
+        "message": text_below_title(message, MAX_NTFY_BYTES),
         "priority": NTFY_PRIORITIES[level],
         "tags": [NTFY_TAGS[level]],
     }
