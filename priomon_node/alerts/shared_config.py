@@ -31,7 +31,7 @@ from priomon_node.alerts.evaluation.rulebook import runs_older_release
 from priomon_node.encrypted_table import EncryptedEntries
 from priomon_node.machines import Json, cluster_metrics, collect_machines
 from priomon_node.network.keys import Keyring
-from priomon_node.settings.channels import Channel
+from priomon_node.settings.channels import Channel, short_hash
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import KEY_READERS, Rule, is_pattern, read_rule
 from priomon_node.settings.values import RawValue, SettingsError, collect_warnings, suggest_name
@@ -94,7 +94,8 @@ class SharedConfig:
             newest[identity] = key, item
             self._copies.setdefault(identity, []).append(key)
         items = sorted(newest.values(), key=lambda pair: pair[0])
-        self.channels = {key: item for key, item in items if isinstance(item, Channel)}
+        channels = {key: item for key, item in items if isinstance(item, Channel)}
+        self.channels = _separate_receipts(channels)
         self.rules = {key: item for key, item in items if isinstance(item, Rule)}
         self._dispatcher.set_channels(sorted(self.channels.values(), key=str), CLUSTER)
         self._evaluator.set_shared_rules(sorted(self.rules.values(), key=_precedence))
@@ -334,6 +335,19 @@ class SharedConfig:
     def _remove(self, keys: Iterable[str]) -> None:
         self.entries.remove(keys)
         self.apply()
+
+
+def _separate_receipts(channels: dict[str, Channel]) -> dict[str, Channel]:
+    """Return the channels with distinct receipts, or a message to one would count for another.
+
+    An older agent can add an address whose receipts another channel has kept.
+    """
+    separated, taken = dict(channels), set()
+    for key, channel in sorted(channels.items(), key=lambda pair: not pair[1].receipts):
+        if channel.receipt_name in taken:
+            separated[key] = replace(channel, receipts=short_hash(key))
+        taken.add(channel.receipt_name)
+    return separated
 
 
 def _is_rule(content: Json) -> bool:

@@ -188,3 +188,15 @@ def test_edited_channel_keeps_its_id_filter_and_receipts_on_all_agents(virtual_l
     assert edited.receipt_name == first.receipt_name != added_again.receipt_name
     with pytest.raises(SettingError, match="another channel has this address"):
         cluster.shared["n1"].set_channel(key, address=first.line)
+
+
+def test_address_that_an_older_agent_adds_again_gets_receipts_of_its_own(virtual_loop):
+    cluster = SharedConfigCluster(virtual_loop)
+    cluster.start("n0")
+    shared = cluster.shared["n0"]
+    shared.add_channel("ntfy:old")
+    moved = shared.set_channel("ntfy:old", address="ntfy:new")
+    shared.entries.write("alerting 00000000", '{"channel": "ntfy:old"}')
+    shared.apply()
+    names = {each.line: each.receipt_name for each in cluster.dispatchers["n0"].channels}
+    assert names["ntfy:new"] == moved.receipt_name != names["ntfy:old"]
