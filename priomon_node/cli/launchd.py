@@ -26,6 +26,7 @@ from priomon_node.cli.systemd import (
     require_permanent_installation,
 )
 from priomon_node.platform.exit_status import NO_RESTART_VARIABLE
+from priomon_node.platform.log_file import LOG_FILE_VARIABLE
 from priomon_node.platform.processes import is_root, user_name
 
 LABEL = "local.priomon"
@@ -39,7 +40,7 @@ POLL_SECONDS = 0.2
 STILL_STOPPING = 36  # the exit code of `launchctl bootout` while the agent shuts down (EINPROGRESS)
 
 START_SECONDS = 30.0  # unlike systemd, launchd does not wait until a service is ready
-LOG_COMMAND = f"tail -f ~/{LOG_FILE}"
+LOG_COMMAND = f"tail -F ~/{LOG_FILE}"
 STOP_COMMAND = f"sudo launchctl bootout {TARGET}"
 RESTART_COMMAND = f"sudo launchctl kickstart -k {TARGET}"
 
@@ -104,7 +105,7 @@ def render_plist(key_file: Path, arguments: Sequence[str]) -> bytes:
     environment[NO_RESTART_VARIABLE] = "2"  # invalid settings, which a restart would not fix
     if not IMPORT_ROOT.is_relative_to(sys.prefix):
         environment["PYTHONPATH"] = str(IMPORT_ROOT)
-    log_file = str(Path.home() / LOG_FILE)
+    log_file = environment[LOG_FILE_VARIABLE] = str(Path.home() / LOG_FILE)
     return plistlib.dumps(
         {
             "Label": LABEL,

@@ -228,11 +228,13 @@ def serve(
     The exit code is 2 for invalid settings and 1 for other errors.
     """
     from priomon_node.logs import Log
+    from priomon_node.platform.log_file import rotate_output
     from priomon_node.run import run as run_agent
 
     warnings: list[str] = []
     settings = load_or_exit(read, warnings.append)
     log = Log(settings.log_format, settings.log_level)
+    rotate_output()
     if warnings:
         log.warning("look at the settings", reason="; ".join(warnings))
 
