@@ -67,3 +67,11 @@ class PeerSampler:
                 if len(peers) == count:
                     break
         return peers
+
+    def spared(self) -> list[Peer]:
+        """Return the live peers that are spared because of a data budget."""
+        groups = self.groups
+        if len(groups.unmetered) == len(groups.current):
+            return []
+        peers = map(self._locate, set(groups.current).difference(groups.unmetered))
+        return [peer for peer in peers if peer is not None]

@@ -1,7 +1,8 @@
 """Keeps the stores of all nodes equal, by rumor mongering and anti-entropy (Demers et al., 1987).
 
 *Pushing.* A node that writes or learns an urgent entry sends it at once to `URGENT_FANOUT` random
-peers. Other entries wait for the next round and go together to `BULK_FANOUT` peers.
+peers, or to `ROUTINE_FANOUT` if a short delay does no harm. Other entries wait for the next round
+and go together to `BULK_FANOUT` peers.
 
 *Comparing* repairs what the pushes missed. A node sends one peer the hash of each store: in every
 round just after a change, and then less and less often. Where hashes differ, the two nodes split
@@ -30,6 +31,7 @@ from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer
 
 URGENT_FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
+ROUTINE_FANOUT = 3  # the comparisons of the next rounds reach the rest
 BULK_FANOUT = 3  # reaches 94% without loss
 EMPTY_HASH = RangeIndex().hash(Range())
 MAX_LISTED = 32  # a range with more entries is split
@@ -160,6 +162,10 @@ class Replicator:
         if not items:
             return
         peers = self._peers.sample(self._peers.groups.current, URGENT_FANOUT, exclude=source)
+        if all(self._stores[number].is_routine(entry) for number, entry in items):
+            # Nobody compares with a node that has a data budget, so it needs all of its copies.
+            spared = self._peers.spared()
+            peers[ROUTINE_FANOUT:] = [peer for peer in peers[ROUTINE_FANOUT:] if peer in spared]
         messages = pack(
             self._replica.key,
             (),

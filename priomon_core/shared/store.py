@@ -151,6 +151,10 @@ class Store:
         """Return whether a change is sent at once. Other changes wait for the next round."""
         return True
 
+    def is_routine(self, entry: Entry) -> bool:
+        """Return whether an urgent change may reach a few nodes some rounds later than the rest."""
+        return False
+
     # Reading
 
     def get(self, key: str, now: int) -> Entry | None:

@@ -23,6 +23,7 @@ from priomon_core.strategy import Outbox, Peer, Receiver
 MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store
 SILENCE_PREFIX = "silence "  # of keys in the configuration store
 OPEN_RUN, CLOSED_RUN = "open ", "run "  # the prefixes of the keys of runs in the ping store
+TIMER_RESET = "reset "  # the prefix of the keys that restart a job's timer
 # After a longer downtime, saved open incidents are not restored. This is how long the cluster
 # remembers that an incident was resolved.
 MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
@@ -145,6 +146,10 @@ class PingStore(Store):
     quota = 4096
     capacity = 2 * quota
     full_message = "the cluster has no room for the pings of more heartbeats"
+
+    def is_routine(self, entry: Entry) -> bool:
+        """A ping is routine unless it comes with a reset, as those that change a job's state do."""
+        return not entry.key.startswith(TIMER_RESET)
 
     def can_evict(self, entry: Entry) -> bool:
         """Only tombstones are evicted."""

@@ -2,8 +2,8 @@
 
 A heartbeat has these entries, each of which any agent may overwrite:
 
-    reset ID      the heartbeat was added, resumed or given a new schedule; the text is "added", or
-                  "reset" if the original entry was lost
+    reset ID      the heartbeat was added, resumed or given a new schedule, or a run has changed its
+                  state; the text is "added", or "reset" if the original entry was lost
     start ID      the latest run began; see compat.py
     end ID        the latest run ended; the text is "ok", "fail" or an exit code, or "resumed" if
                   resuming the heartbeat has cleared a failure
@@ -26,7 +26,7 @@ from typing import NamedTuple
 from priomon_core.errors import SettingError
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.store import Change, Store, StoreFullError
-from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN
+from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN, TIMER_RESET
 from priomon_node.heartbeats import compat
 from priomon_node.heartbeats.runs import (
     FAILURE,
@@ -139,12 +139,20 @@ class PingLog:
             old_runs.append(compat.old_end(end, stored))
         return match_runs([*stored, *filter(None, old_runs)], grace_seconds)
 
-    def record(self, job: str, ping: Run, grace_seconds: float, limit: int, now: int) -> None:
-        """Record a job's start or end, and keep its last `limit` runs."""
-        _, start_key, end_key = _keys(job)
+    def record(
+        self, job: str, ping: Run, grace_seconds: float, limit: int, now: int, is_up: bool = True
+    ) -> None:
+        """Record a job's start or end, and keep its last `limit` runs.
+
+        `is_up` is the job's state before the ping. An end that may change it also resets the timer,
+        which makes the ping reach all agents at once; see `PingStore.is_routine`.
+        """
+        reset_key, start_key, end_key = _keys(job)
         runs = add_ping(self.runs(job, grace_seconds, now), ping)
         runs = trim_runs(match_runs(runs, grace_seconds), limit)
         latest = {start_key: compat.START_OF_RUN} if ping.is_open else {end_key: ping.outcome}
+        if ping.has_ended and (ping.has_failed or not is_up):
+            latest[reset_key] = self._reset_text(reset_key, now)
         try:
             self._save(job, runs, latest, now)
         except StoreFullError:  # the job's state matters more than its list of runs
@@ -159,8 +167,7 @@ class PingLog:
     def reset(self, job: str, now: int) -> None:
         """Start waiting for the job's next ping from now."""
         reset_key, _, _ = _keys(job)
-        previous = self._store.get(reset_key, now)
-        self._store.put({reset_key: RESET if previous is None else previous.text}, now, None)
+        self._store.put({reset_key: self._reset_text(reset_key, now)}, now, None)
 
     def clear_problems(self, job: str, grace_seconds: float, now: int) -> None:
         """Clear a job's failed and open runs, so that they no longer raise an alert."""
@@ -178,6 +185,10 @@ class PingLog:
         """Remove all entries of a job."""
         self._store.remove(_keys(job), now)
         self._save(job, [], {}, now)
+
+    def _reset_text(self, reset_key: str, now: int) -> str:
+        previous = self._store.get(reset_key, now)
+        return RESET if previous is None else previous.text
 
     def _run_entries(self, job: str, now: int) -> list[Entry]:
         prefixes = (f"{OPEN_RUN}{job} ", f"{CLOSED_RUN}{job} ")
@@ -206,7 +217,7 @@ class PingLog:
 
 
 def _keys(job: str) -> tuple[str, str, str]:
-    return f"reset {job}", f"start {job}", f"end {job}"
+    return f"{TIMER_RESET}{job}", f"start {job}", f"end {job}"
 
 
 def _tombstone(key: str) -> Change:

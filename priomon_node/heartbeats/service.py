@@ -208,7 +208,8 @@ class HeartbeatService:
             )
         self._bucket_full_at[heartbeat.id] = full_at
         run, limit = self._create_run(heartbeat, event, details), run_limit(len(self.heartbeats))
-        self._log.record(heartbeat.id, run, heartbeat.grace_seconds, limit, now)
+        is_up = self.status(heartbeat).state == "up"
+        self._log.record(heartbeat.id, run, heartbeat.grace_seconds, limit, now, is_up)
         self._agent.flush()
 
     def _create_run(self, heartbeat: Heartbeat, event: str, details: PingDetails) -> Run:
@@ -269,6 +270,7 @@ class HeartbeatService:
             status = JobStatus("unknown", "this machine is cut off and may have missed pings")
         row = check_view(heartbeat.name, KIND, str(heartbeat.schedule), status.state, status.reason)
         row["since_seconds"] = status.since_seconds
+        row["depends"] = list(heartbeat.depends)
         with suppress(SettingError):  # the reason already says so
             row["every_seconds"] = typical_interval(heartbeat.schedule, time.time())
         return row

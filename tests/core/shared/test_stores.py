@@ -222,6 +222,23 @@ def test_later_change_wins_after_a_partition(earlier, later):
     cluster.until(lambda: config_texts(cluster, "rule") == {"later"}, 30)
 
 
+@pytest.mark.parametrize(
+    ("keys", "spared", "copies"), [(["end"], 0, 3), (["end", "reset"], 0, 6), (["end"], 7, 6)]
+)
+def test_routine_ping_has_fewer_copies_and_still_reaches_all(monkeypatch, keys, spared, copies):
+    cluster = running(8)
+    stores = stores_of(cluster, "n0")
+    del stores.peers.groups.unmetered[:spared]
+    outbox = []
+    with monkeypatch.context() as patch:
+        patch.setattr(stores.replicator, "_outbox", outbox)
+        stores.pings.put({f"{key} job": "ok" for key in keys}, cluster.now, None)
+    assert len(outbox) == copies
+    stores.peers.groups.unmetered[:] = stores.peers.groups.current
+    copies_of_store = [stores_of(cluster, name).pings for name in cluster.live()]
+    cluster.until(lambda: all(each.get("end job", cluster.now) for each in copies_of_store), 10)
+
+
 def test_anti_entropy_sends_only_the_entries_that_differ():
     cluster = running(2)
     common = [Entry(f"rule {i}", f"text {i}", i + 1, 1, FOREVER) for i in range(3000)]

@@ -191,6 +191,18 @@ def test_end_that_an_old_agent_receives_closes_the_run(cluster):
     assert cluster.runs() == [("3", None), ("ok", 30)]
 
 
+@pytest.mark.parametrize(
+    ("event", "is_up", "is_routine"),
+    [("ok", True, True), ("start", False, True), ("ok", False, False), ("3", True, False)],
+)
+def test_only_a_ping_that_cannot_change_the_state_is_routine(cluster, event, is_up, is_routine):
+    store = cluster.stores[0]
+    cluster.wait(60)
+    cluster.logs[0].record(JOB.id, Run("a1", event), GRACE, MAX_RUNS, cluster.now, is_up)
+    written = [entry for entry in store.dump(cluster.now) if entry.age == 0]
+    assert written and all(map(store.is_routine, written)) == is_routine
+
+
 def test_old_agents_find_the_entries_that_they_read(cluster):
     cluster.ping("start", "1")
     cluster.ping("3", "1", agent=0, after=30)
