@@ -288,7 +288,12 @@ class Program:
         )
         self.checks.uptime.restore(await self.state.read(UPTIME_FILE))
         self.check_recorder = CheckRecorder(
-            agent, self.checks.rows, self._sees_majority, self.checks.uptime, self.history
+            agent,
+            self.checks.rows,
+            self._sees_majority,
+            self.checks.uptime,
+            self.history,
+            self.checks.pop_slowest,
         )
         self.heartbeats = HeartbeatService(agent, self.data_keys.keyring, self._sees_majority)
         self.alerts.add_source(

@@ -43,6 +43,8 @@ class LocalCheck(NamedTuple):
     changed_at: float | None = None
     """When the check started to pass or to fail."""
     certificate_expires: float | None = None
+    failure_rate: float = 0.0
+    """The share of recent runs that failed, if the check fails intermittently, or else 0."""
 
 
 def read_check_failures(status: StatusStore, machine: str) -> tuple[tuple[str, str], ...]:
@@ -78,7 +80,8 @@ def _parse_details(texts: Mapping[str, str]) -> dict[str, LocalCheck]:
     checks = {}
     for name, text in texts.items():
         with suppress(*DECODE_ERRORS):
-            kind, target, warning, obstacle, every, response, changed, expiry, *_ = json.loads(text)
+            fields = json.loads(text)
+            kind, target, warning, obstacle, every, response, changed, expiry, *rest = fields
             checks[name] = LocalCheck(
                 kind=decode_text(kind),
                 target=decode_text(target),
@@ -88,6 +91,7 @@ def _parse_details(texts: Mapping[str, str]) -> dict[str, LocalCheck]:
                 response_seconds=decode_amount(response),
                 changed_at=decode_amount(changed),
                 certificate_expires=decode_amount(expiry),
+                failure_rate=min(decode_amount(rest[0]) or 0.0, 1.0) if rest else 0.0,
             )
     return checks
 

@@ -44,6 +44,7 @@ def _build_row(
     row = check_view(name, check.kind, check.target, state, reason)
     row["node"] = machine.name
     row["every_seconds"] = check.every_seconds
+    row["failure_rate"] = check.failure_rate
     row["certificate_expires"] = check.certificate_expires
     if state != "unknown" and check.changed_at is not None:
         row["since_seconds"] = max(0.0, time.time() - check.changed_at)
@@ -71,4 +72,12 @@ def _judge(
         return "unknown", check.obstacle or "no result yet"
     if reading.level >= reading.metric.level(FAILING_VALUE):
         return "down", dict(machine.check_failures).get(name, "")
-    return ("warning" if check.warning else "up"), check.warning
+    warnings = "; ".join(filter(None, (describe_flaky(check), check.warning)))
+    return ("warning" if warnings else "up"), warnings
+
+
+def describe_flaky(check: LocalCheck) -> str:
+    """Return a text such as "fails intermittently: 40% of the recent runs failed", or ""."""
+    if not check.failure_rate:
+        return ""
+    return f"fails intermittently: {check.failure_rate:.0%} of the recent runs failed"

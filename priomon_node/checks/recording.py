@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from priomon_core.cluster.freshness import CATCH_UP_NS
@@ -28,7 +28,8 @@ class CheckRecorder:
     """Records the states of all checks at regular intervals.
 
     `rows` returns the current states. They are trusted only while `sees_majority` returns True,
-    meaning that this agent can reach most machines.
+    meaning that this agent can reach most machines. `pop_slowest` returns the highest response
+    times of this machine's own probes since its last call, by check.
     """
 
     def __init__(
@@ -38,12 +39,14 @@ class CheckRecorder:
         sees_majority: Callable[[], bool],
         uptime: UptimeLog,
         history: History | None,
+        pop_slowest: Callable[[], Mapping[str, float]] = dict,
     ) -> None:
         self._agent = agent
         self._rows = rows
         self._sees_majority = sees_majority
         self._uptime = uptime
         self._history = history
+        self._pop_slowest = pop_slowest
         self._response_times: dict[str, set[float]] = {}  # of each check's machines, last time
         self._due_at = agent.started_ns + CATCH_UP_NS
 
@@ -56,10 +59,13 @@ class CheckRecorder:
         is_current = self._agent.last_round is not None and self._sees_majority()
         rows = self._rows() if is_current else ()
         self._uptime.record(rows, now / SECOND, time.time())
+        own_times = self._pop_slowest()
         if self._history is not None:
-            self._record_history(self._history, rows)
+            self._record_history(self._history, rows, own_times)
 
-    def _record_history(self, history: History, rows: Sequence[CheckView]) -> None:
+    def _record_history(
+        self, history: History, rows: Sequence[CheckView], own_times: Mapping[str, float]
+    ) -> None:
         """Record the median response time of each check, and each slower new one as a peak."""
         values, peaks = {}, {}
         previous, self._response_times = self._response_times, {}
@@ -72,8 +78,9 @@ class CheckRecorder:
             values[subject] = 100 * availability, _to_milliseconds(row["response_seconds"])
             times = {seconds for each in row["results"] if (seconds := each["response_seconds"])}
             self._response_times[row["name"]] = times
-            slowest = max(times - previous.get(row["name"], set()), default=None)
-            peaks[subject] = None, _to_milliseconds(slowest)
+            new_times = times - previous.get(row["name"], set())
+            slowest = max([own_times.get(row["name"], 0.0), *new_times])
+            peaks[subject] = None, _to_milliseconds(slowest or None)
         history.record_subjects(METRICS, values, peaks)
 
 

@@ -28,6 +28,7 @@ from priomon_node.checks.connectivity import ConnectivityTester
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.checks.dns_alerts import DnsAlerts
 from priomon_node.checks.local import local_check_rows
+from priomon_node.checks.local_alerts import LocalCheckAlerts
 from priomon_node.checks.probing import run_probe
 from priomon_node.checks.scheduler import Scheduler
 from priomon_node.checks.shared_rows import StateTimes, shared_check_row
@@ -79,6 +80,7 @@ class CheckService:
         self._scheduler = Scheduler(agent, self._probe, connectivity)
         self._policy = policy
         self._run_probe = probe or partial(run_probe, fallback=self.address_of_member)
+        self._slowest: dict[str, float] = {}  # seconds, by check
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
@@ -86,6 +88,7 @@ class CheckService:
             CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
         )
         evaluator.add_source(DnsAlerts(self._read, self._departed_ballots))
+        evaluator.add_source(LocalCheckAlerts(agent.node.stores.status))
 
     def set_policy(self, policy: NetworkPolicy) -> None:
         """Apply a new value of the setting `check_networks`."""
@@ -96,6 +99,11 @@ class CheckService:
     async def run(self) -> None:
         """Run the probes that `poll` has queued, until cancelled."""
         await self._scheduler.run()
+
+    def pop_slowest(self) -> Mapping[str, float]:
+        """Return this machine's highest response time for each check since the last call."""
+        slowest, self._slowest = self._slowest, {}
+        return slowest
 
     def poll(self) -> None:
         """Publish this machine's votes, and start the probes that are due. Call once a second."""
@@ -142,7 +150,10 @@ class CheckService:
         return checks, self._table.verdicts
 
     async def _probe(self, check: CheckDefinition) -> ProbeResult:
-        return await self._run_probe(check, self._policy)
+        result = await self._run_probe(check, self._policy)
+        if result.cause is None:
+            self._slowest[check.name] = max(result.seconds, self._slowest.get(check.name, 0.0))
+        return result
 
     def address_of_member(self, name: str) -> str | None:
         """Return the IP address at which this agent reaches the member of this name, or None."""

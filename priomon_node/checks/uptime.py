@@ -28,7 +28,8 @@ CheckKey = tuple[str, str]  # the machine of an own check or "", and the check's
 def availability_of(row: CheckView) -> float | None:
     """Return the share of requests that a check's target serves now, or None if that is unknown."""
     if row["state"] in ("up", "warning"):
-        return 1 - row["failure_rate"]
+        # A machine's own check is down after each failed run, which has been counted already.
+        return 1.0 if row["node"] is not None else 1 - row["failure_rate"]
     return 0.0 if row["state"] == "down" else None
 
 

@@ -13,6 +13,7 @@ from priomon_node.checks.connectivity import (
     lacks_default_route,
 )
 from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.probes.failure_window import FailureWindow
 from priomon_node.probes.result import Cause, ProbeResult
 
 MEDIAN_PROBES = 9  # the response time is the median of this many probes, which ignores outliers
@@ -20,41 +21,11 @@ REMEMBERED_PROBES = 30
 # A response time that differs from the median by both this factor and this time is an outlier.
 OUTLIER_FACTOR = 2.5  # ordinary noise rarely reaches this, so a steady check causes no gossip
 OUTLIER_SECONDS = 0.1
-# A target fails intermittently if this many of the last `FLAKY_WINDOW_PROBES` probes have failed.
-FLAKY_FAILURES = 3
-FLAKY_WINDOW_PROBES = 10
 
 _ABSTENTIONS = {
     Connectivity.OFFLINE: (Outcome.OFFLINE, "no public address answers this machine"),
     Connectivity.CUT_OFF: (Outcome.ABSTAINING, "this machine is cut off from the cluster"),
 }
-
-
-class FailureWindow:
-    """The results of the last probes, for telling whether a target fails intermittently.
-
-    A long run of failures is one event and not a pattern, so it counts as too few to be flaky.
-    """
-
-    def __init__(self) -> None:
-        self._failed: deque[bool] = deque(maxlen=FLAKY_WINDOW_PROBES)
-
-    @property
-    def failure_rate(self) -> float:
-        """The share of probes that failed if there are at least `FLAKY_FAILURES`, or else 0."""
-        failures = sum(self._failed)
-        return failures / len(self._failed) if failures >= FLAKY_FAILURES else 0.0
-
-    def add(self, has_failed: bool) -> None:
-        """Record the result of a probe."""
-        longest_run = [True] * (FLAKY_FAILURES - 1)
-        if not has_failed or list(self._failed)[-len(longest_run) :] != longest_run:
-            self._failed.append(has_failed)
-
-    def discard_current_failures(self) -> None:
-        """Forget the failures since the last success."""
-        while self._failed and self._failed[-1]:
-            self._failed.pop()
 
 
 class Voter:

@@ -48,7 +48,7 @@ class Inventory:
         self._read_facts = partial(read_system_facts, host.root, host.environment, settings.scope)
         self._is_container = bool(find_container(host.root, host.environment, settings.scope))
         self._worker = Worker()
-        queries = MachineQueries(agent, evaluator, client)
+        self.queries = queries = MachineQueries(agent, evaluator, client)
         history = None
         if settings.state_dir is not None and settings.history is not None:
             history = ContainerHistory(settings.state_dir / FOLDER_NAME)

@@ -17,6 +17,7 @@ from typing import Any
 from priomon_core.shared.checks import LocalCheck
 from priomon_node.concurrency import CommandError, run_command
 from priomon_node.measure import Value
+from priomon_node.probes.failure_window import FailureWindow
 from priomon_node.probes.guard import PublicRedirectGuard
 from priomon_node.probes.result import Cause, ProbeResult
 from priomon_node.redaction import redact
@@ -29,6 +30,7 @@ STAGGER_SECONDS = 0.5
 # A response time is published again when it differs by more than both of these.
 RESPONSE_TOLERANCE_RATIO = 0.25
 RESPONSE_TOLERANCE_SECONDS = 0.02
+OUTAGE_FAILURES = 3  # in a row; the rule `alarm` fires by then
 
 log = logging.getLogger(__name__)
 
@@ -47,6 +49,8 @@ class HealthCheck:
             from priomon_node.probes.prober import Prober  # most agents do not need it
 
             self._prober = Prober(target, definition.timeout, definition.http, use_proxy=True)
+        self._recent = FailureWindow()
+        self._failures = 0  # consecutive ones
         self._due = -math.inf  # in event loop time
         # Kept separate from the published failure reason, because a command may print secrets.
         self._stderr = ""
@@ -64,6 +68,7 @@ class HealthCheck:
             self._due = now + CHECK_INTERVAL_SECONDS
             result = await self._run()
             self._log_change(self.result or ProbeResult(None), result)
+            self._count(result)
             self.summary = self._summarize(result)
             self.result = result
         if self.result.cause == Cause.UNAVAILABLE:
@@ -101,6 +106,14 @@ class HealthCheck:
             "certificate": certificate,
         }
 
+    def _count(self, result: ProbeResult) -> None:
+        if result.cause == Cause.UNAVAILABLE:
+            return
+        self._failures = 0 if result.cause is None else self._failures + 1
+        self._recent.add(has_failed=result.cause is not None)
+        if self._failures >= OUTAGE_FAILURES:
+            self._recent.discard_current_failures()
+
     def _summarize(self, result: ProbeResult) -> LocalCheck:
         summary, now = self.summary, time.time()
         if self.result is None or (self.result.cause is None) != (result.cause is None):
@@ -116,6 +129,7 @@ class HealthCheck:
             warning = certificate.describe_expiry(now)
         return summary._replace(
             warning=warning,
+            failure_rate=round(self._recent.failure_rate, 2),
             obstacle=result.reason if result.cause == Cause.UNAVAILABLE else "",
             certificate_expires=None if certificate is None else max(0, certificate.not_after),
         )

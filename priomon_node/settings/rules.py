@@ -175,6 +175,8 @@ PART_RULES: dict[Rule, str] = {
     Rule(ARRAY_DEGRADED, "critical"): "a RAID array, ZFS pool or btrfs file system is damaged",
     Rule(DISK_DEFECTS, "critical"): "a disk's SMART data shows defects",
     Rule(HEALTH_UNKNOWN, wait=15 * MINUTE): "containers, units or disks can no longer be checked",
+    Rule("local_check_flaky", wait=5 * MINUTE): "a local check fails intermittently",
+    Rule("local_certificate_expires", wait=MINUTE): "a local check's certificate expires soon",
 }
 
 # These are about subjects that belong to no machine, such as checks.

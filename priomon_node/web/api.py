@@ -46,14 +46,15 @@ from priomon_node.machines import Json
 from priomon_node.measure import AccessDenied
 from priomon_node.network.invitations import InvitationError, Invitations
 from priomon_node.network.nat import answers_ping
-from priomon_node.network.peers import PeerClient
+from priomon_node.network.peers import PeerClient, live_peers
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.settings import deprecated
 from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
-from priomon_node.web import prometheus
+from priomon_node.web import check_maxima, prometheus
 from priomon_node.web.channels import ChannelsApi
+from priomon_node.web.check_maxima import Period
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.chunked import ChunkedResponse
 from priomon_node.web.endpoints import ROUTES, endpoint, number_parameter, read_json_body
@@ -338,23 +339,49 @@ class Api:
     async def get_check_history(self, request: Request) -> Json:
         """Return the history of a shared check or a heartbeat, in the same form as a node's.
 
-        `declared` is added, with the name, unit and scale of each metric.
+        `declared` is added, with the name, unit and scale of each metric. `maxima_from` lists the
+        probing machines whose records are included in the highest response times.
         """
         name = request.path_params["name"]
         rows = self._program.checks.rows()
         kinds = [subject_kind(row) for row in rows if (row["node"], row["name"]) == (None, name)]
+        period = _read_period(request)
         for kind in kinds or ("check", "heartbeat"):  # a removed one still has a history
-            result = await self._query_chart(subject_key(kind, name), request)
+            result = await self._query_chart(subject_key(kind, name), request, period)
             if kinds or result["metrics"] or result["events"]:
-                return result | {"node": name, "declared": describe_metrics()}
+                sources = await self._add_maxima(name, result, period)
+                return result | {
+                    "node": name,
+                    "declared": describe_metrics(),
+                    "maxima_from": sources,
+                }
         raise HTTPException(404, f"there is no shared check or heartbeat named {name!r}")
 
-    async def _query_chart(self, key: str, request: Request) -> Json:
+    async def _add_maxima(self, check: str, chart: Json, period: Period) -> list[str]:
+        program, series = self._program, chart["metrics"].get(check_maxima.METRIC)
+        if series is None or check not in program.checks.catalog.definitions:
+            return []
+        probing = {result["node"] for result in program.checks.row(check)["results"]}
+        known = [
+            self._agent.identity,
+            *(each for each in live_peers(self._agent) if not each.budget),
+        ]
+        machines = [each.name for each in known if each.name in probing]
+        queries = program.inventory.queries
+        return await check_maxima.add_maxima(
+            series, self._history, queries, machines, check, period
+        )
+
+    @endpoint("GET /v1/checks/{name}/maxima")
+    async def get_check_maxima(self, request: Request) -> Json:
+        """Return this machine's highest response times to an agent that draws a check's history."""
+        period = _read_period(request, latest=2 * time.time())  # the peer's clock may be ahead
+        maxima = await check_maxima.read_maxima(self._history, request.path_params["name"], period)
+        return {"node": self._agent.identity.name, "maxima": maxima}
+
+    async def _query_chart(self, key: str, request: Request, period: Period | None = None) -> Json:
         history = self._history
-        now = time.time()
-        seconds = number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS)
-        until = number_parameter(request, "until", now, now)
-        points = ceil(number_parameter(request, "points", 300, MAX_POINTS))
+        seconds, until, points = period or _read_period(request)
         metric = request.query_params.get("metric")
         return await history.query_node(key, until - seconds, until, points, metric)
 
@@ -581,6 +608,16 @@ def _encode_nodes(nodes: Iterator[Json]) -> Iterator[bytes]:
         yield separator + JSONResponse(batch).body[1:-1]  # without the list's brackets
         separator = b","
     yield b"]}"
+
+
+def _read_period(request: Request, latest: float | None = None) -> Period:
+    """Return the period in a request for history, which may end at `latest`, by default now."""
+    now = time.time()
+    return Period(
+        number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS),
+        number_parameter(request, "until", now, latest or now),
+        ceil(number_parameter(request, "points", 300, MAX_POINTS)),
+    )
 
 
 def _notices(program: Components) -> list[Json]:

@@ -311,6 +311,8 @@ class AlertEvaluator:
             rule_names, check = {rule, episode.rule or rule}, episode.check
         if rule.endswith(alarm_name("")):
             rule_names.add(ALARM)
+        if subject.node and subject.kind == "check":
+            check = subject.name
         subjects = [subject]
         if check:  # by name, on this machine or on all
             subjects += [Subject(subject.node, "check", check), Subject("", "check", check)]

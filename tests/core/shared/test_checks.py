@@ -30,7 +30,7 @@ def test_descriptions_survive_a_round_trip_and_invalid_ones_are_skipped():
 
     invalid = ["{", "{}", "7", '"text"', '["tcp"]', "[1,2]", '["tcp","","","",NaN]']
     invalid += [f'["tcp","","","",1,2,3,{number}]' for number in ("NaN", "-1", "1e308", '"4"')]
-    texts = [*invalid, '["tcp","db:1","","",1,2,3,4,"from a later release"]']
+    texts = [*invalid, '["tcp","db:1","","",1,2,3,4,0,"from a later release"]']
     status.publish(DETAILS_TOPIC, {str(i): StatusItem(text) for i, text in enumerate(texts)}, now=1)
     assert [check.target for check in read_local_checks(status, "a").values()] == ["db:1"]
 

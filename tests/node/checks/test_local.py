@@ -9,6 +9,8 @@ from priomon_core.shared.checks import LocalCheck, publish_check_failures, publi
 from priomon_node.alerts.silences import Silence
 from priomon_node.alerts.views import find_typo
 from priomon_node.checks.local import local_check_rows
+from priomon_node.checks.local_alerts import LocalCheckAlerts
+from priomon_node.checks.uptime import availability_of
 from priomon_node.machines import collect_machines
 from tests.support.alerting import SharedConfigCluster
 
@@ -67,6 +69,34 @@ def test_check_of_an_agent_that_publishes_no_details_has_a_row(cluster):
 def test_check_that_cannot_run_is_unknown(cluster):
     row = report(cluster, float("nan"), obstacle="the agent may not send pings")
     assert (row["state"], row["reason"]) == ("unknown", "the agent may not send pings")
+
+
+@pytest.mark.parametrize(
+    ("details", "rule", "reason"),
+    [
+        ({"failure_rate": 0.4}, "local_check_flaky", "40% of the recent runs failed"),
+        ({"warning": "it expires"}, "local_certificate_expires", "it expires"),
+    ],
+)
+def test_warning_is_an_alert_that_ends_only_when_the_check_passes(cluster, details, rule, reason):
+    evaluator = cluster.evaluators["n0"]
+    evaluator.add_source(LocalCheckAlerts(cluster.agents["n0"].node.stores.status))
+
+    def alerts():
+        active = (key for key, alert in evaluator.alerts.items() if alert.state != "resolved")
+        return [key for key in active if key.startswith(rule)]
+
+    cluster.wait(15)
+    row = report(cluster, 0.0, changed_at=1, **details)
+    assert row["state"] == "warning" and row["reason"].endswith(reason)
+    assert availability_of(row) == 1
+    (key,) = alerts()
+    assert evaluator.alerts[key].title.endswith(reason)
+    assert evaluator.is_silenced(key, [Silence("blog", 60, "", "")])
+    report(cluster, 1.0, REASON, changed_at=2)
+    assert alerts() == [key]
+    report(cluster, 0.0, changed_at=3)
+    assert alerts() == []
 
 
 def test_check_of_a_dead_machine_is_unknown(cluster):

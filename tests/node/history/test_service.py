@@ -41,6 +41,7 @@ from priomon_node.history.timeline import (
 )
 from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app
+from priomon_node.web.check_maxima import Period, read_maxima
 from priomon_node.web.streams import EventSource
 from tests.support.app_client import get
 
@@ -595,6 +596,21 @@ def test_peer_gets_the_saved_events_of_a_period_whose_blocks_are_unsaved(harness
     span = asyncio.run(harness.history.span(EXACT, START + 300))
     assert span is not None
     assert [event.kind for event in span.events] == ["started"]
+
+
+def test_own_probes_count_towards_the_maxima_that_peers_fetch(harness: Harness) -> None:
+    row: Any = check_view("shop", "http", "", "up") | {"response_seconds": 0.1}
+    harness.agent.last_round = 0
+    own_times = iter([{}, {"shop": 0.14}, {}, {}]).__next__
+    recorder = CheckRecorder(
+        harness.agent, lambda: [row], lambda: True, UptimeLog(), harness.history, own_times
+    )
+    harness.wait(60)
+    for _ in range(4):
+        recorder.poll()
+        harness.wait(5)
+    maxima = asyncio.run(read_maxima(harness.history, "shop", Period(20, START + 80, 2)))
+    assert maxima == {"high": pytest.approx([140, 100], rel=0.05)}
 
 
 def test_one_slow_probe_is_the_highest_response_time_but_not_the_mean(harness: Harness) -> None:

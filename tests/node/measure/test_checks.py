@@ -210,6 +210,20 @@ def test_http_metric_logs_in_and_accepts_a_self_signed_certificate(serve, tmp_pa
     assert asyncio.run(MetricSource(definition).read()) == 7
 
 
+@pytest.mark.parametrize(
+    ("results", "rate"),
+    [("+-+-+-++++", 0.3), ("+-+-++++++", 0), ("+----+---+", 0), ("-+-+-++++++", 0)],
+)
+def test_only_intermittent_failures_are_published_as_a_rate(monkeypatch, results, rate):
+    check = HealthCheck(define(check="https://blog.test/"))
+    probes = [ProbeResult(None if result == "+" else Cause.STATUS) for result in results]
+    monkeypatch.setattr(Prober, "probe", AsyncMock(side_effect=probes))
+    monkeypatch.setattr(checks, "CHECK_INTERVAL_SECONDS", 0)
+    for _ in results:
+        asyncio.run(check.read())
+    assert check.summary.failure_rate == rate
+
+
 def test_summary_has_no_secrets_and_changes_only_with_the_result(monkeypatch):
     check = HealthCheck(define(check="https://me:secret@blog.test/secret"))
     soon = Certificate("blog.test", 0, time.time() + 3600)
