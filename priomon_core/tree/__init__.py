@@ -8,7 +8,7 @@ Each line below imports only from the lines under it:
 
     strategy                      `Tree`: handles the node's inputs, and keeps its timer
     shape, sync                   parent and children; anti-entropy over new links
-    senders                       chooses the sender for a link
+    senders, sites                chooses the sender for a link; tells near peers from far ones
     shared, metered, throttled    one sender for each kind of link
     sender                        acknowledgements and retransmissions, which all kinds need
     neighbours                    the state that these parts have in common

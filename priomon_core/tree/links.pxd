@@ -6,11 +6,11 @@ from priomon_core.state cimport update_log
 from priomon_core.data_budget cimport Backoff, TokenBucket
 from priomon_core.state.messages cimport Delta, Pulse, Push, decode_age, encode_age, new_push
 from priomon_core.state.replica cimport Replica
-from priomon_core.state.table cimport varint_size, zero_row
+from priomon_core.state.table cimport hash_version, varint_size, zero_row
 from priomon_core.state.update_log cimport Entries, PeerGroup, new_entries
 
 cdef int PUSH_HEADER_BYTES, MAX_OUT_OF_ORDER, PARENT_TIMEOUT_PERIODS, NEW_ROOT_PERIODS
-cdef int SLACK_DIVISOR, MAX_SLACK_DIVISOR
+cdef int MAX_ADDED_HOPS, SLACK_DIVISOR, MAX_SLACK_DIVISOR
 cdef int _MAX_MISSING, _IDLE_PULSE_PERIODS, _ROOT_TIMEOUT_PERIODS, _NO_FREE_LINK_HOPS
 cdef Entries _NO_ENTRIES
 cdef object _IN_SYNC
@@ -68,6 +68,7 @@ cdef class Heartbeat:
     cdef readonly long long pulse_at
     cdef public long long period, grace
     cdef readonly bint declines
+    cdef public bint adds_hops
     cdef Replica _replica
     cdef long long _gossip_period, _number, _root_since, _lead, _slack
     cdef bint _had_updates

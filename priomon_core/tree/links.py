@@ -31,7 +31,7 @@ from priomon_core.state.messages import (
     new_push,
 )
 from priomon_core.state.replica import Replica
-from priomon_core.state.table import REQUEST_FLAG, varint_size, zero_row
+from priomon_core.state.table import REQUEST_FLAG, hash_version, varint_size, zero_row
 from priomon_core.state.update_log import Entries, PeerGroup, new_entries
 from priomon_core.strategy import Peer
 from priomon_core.tree.throttle import Throttle
@@ -50,6 +50,7 @@ SLACK_DIVISOR = 32  # updates should reach the parent at least 1/32 of a period 
 MAX_SLACK_DIVISOR = 8  # late updates make children push earlier by at most 1/8 of a period
 NEW_ROOT_PERIODS = 60  # for this long, a new root with a data budget sends pulses more often
 NO_FREE_LINK_HOPS = 127  # the hop count that a node reports when it accepts no more links
+MAX_ADDED_HOPS = 32  # several times the depth of a subtree; see sites.py
 NO_ROOT = 0xFFFFFFFF  # the largest key, so that even older releases prefer any other root
 
 # links.pxd declares these copies as C integers. Other modules could not import such names.
@@ -418,6 +419,7 @@ class Heartbeat:
         period: The time between two pulses, which is longer on a metered link.
         grace: How much later than usual a pulse may arrive because of slow network links.
         declines: Whether the node refuses to be the root.
+        adds_hops: Whether the node makes its path look longer, to find a nearer parent.
     """
 
     def __init__(self, replica: Replica, period: int) -> None:
@@ -426,6 +428,7 @@ class Heartbeat:
         self.period = period
         self.grace = 0
         self.declines = False
+        self.adds_hops = False
         self._replica = replica
         self._gossip_period = period
         self._number = 0  # the number of the last pulse that this node sent as the root
@@ -498,7 +501,10 @@ class Heartbeat:
         """Adopt the root's heartbeat (pulse) from the parent, which is `round_trip` ns away."""
         margin = max(round_trip * 2, self._gossip_period // SLACK_DIVISOR)
         self._lead = decode_age(pulse.lead) + margin
-        hops = min(pulse.hops + 1, _NO_FREE_LINK_HOPS - 1)
+        hops = pulse.hops + 1
+        if self.adds_hops:
+            hops += hash_version(self._replica.key, pulse.number) % MAX_ADDED_HOPS
+        hops = min(hops, _NO_FREE_LINK_HOPS - 1)
         self.pulse = Pulse(pulse.root, pulse.number, hops, pulse.busy, self._next_child_lead())
         self.pulse_at = now
 

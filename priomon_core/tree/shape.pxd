@@ -12,6 +12,7 @@ from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Heartbeat, Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders cimport Senders
+from priomon_core.tree.sites cimport Sites
 
 cdef int EXPLORE_PERIODS, FIRST_SEARCH_DIVISOR, PRUNE_COPIES, MIN_LINKS, NO_FREE_LINK_HOPS
 cdef long long NEVER
@@ -23,6 +24,7 @@ cdef class Shape:
     cdef Heartbeat _heartbeat
     cdef LinkIntervals _intervals
     cdef Senders _senders
+    cdef Sites _sites
     cdef RateLimit _early_sends
     cdef long long _parent_changed_at, _search_at, _search_pause
     cdef int _next_link_index
@@ -37,7 +39,7 @@ cdef class Shape:
     # Searching for a parent
     @cython.locals(may_be_root=bint)
     cdef bint needs_parent(self, long long now) except -1
-    @cython.locals(is_exploring=bint)
+    @cython.locals(nearby=list, is_exploring=bint)
     cdef search(self, object partners, long long now)
     cdef search_if_due(self, long long now)
     @cython.locals(is_soon=bint)
@@ -45,11 +47,14 @@ cdef class Shape:
     cdef bint _may_search(self, long long now) except -1
     cdef bint _try_search_early(self, long long now) except -1
     @cython.locals(replica=Replica, firm=bint)
-    cdef offer_to(self, object peers, bint compares=*)
+    cdef offer_to(self, object peers, long long now, bint compares=*)
     @cython.locals(own=Pulse)
     cdef Pulse _offered_pulse(self, long long peer_root)
-    @cython.locals(offered=Pulse, own=Pulse, link=Link, is_better=bint, is_newer=bint)
+    @cython.locals(offered=Pulse, link=Link, round_trip=cython.longlong, is_better=bint)
     cdef receive_offer(self, Summary message, object peer, long long now)
+    cdef bint _is_shortcut(self, Pulse offered, long long now) except -1
+    @cython.locals(replica=Replica, own=Pulse, is_newer=bint, outbox=list)
+    cdef _answer_offer(self, Pulse offered, long long sender, object peer)
     @cython.locals(own=Pulse, is_parent=bint, is_same_root=bint)
     cdef receive_pulse(self, Pulse pulse, Link link, long long now)
     @cython.locals(has_parent=bint)

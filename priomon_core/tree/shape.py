@@ -1,11 +1,12 @@
 """The shape of the tree: how a node chooses its parent, and accepts or prunes children.
 
 A node periodically advertises its latest pulse to a random peer in a `Summary`, and does so more
-often if the pulse is late. It grafts a link to a peer that has a newer pulse or a shorter path to
-the root, and a peer without a free link refuses. The first pulse over the new link makes that peer
-the parent. Only then is the old link pruned, so a lost datagram disconnects no node. A pulse from
-any other neighbour is a duplicate, and that link is pruned. A descendant never has a newer pulse
-than its ancestor, so a graft cannot close a cycle.
+often if the pulse is late. The peer answers this *offer* with its own pulse. A node grafts a link
+to a peer that has a newer pulse, or to a nearby peer (see sites.py) with a shorter path to the
+root, and a peer without a free link refuses. The first pulse over the new link makes that peer the
+parent. Only then is the old link pruned, so a lost datagram disconnects no node. A pulse from any
+other neighbour is a duplicate, and that link is pruned. A descendant never has a newer pulse than
+its ancestor, nor the same pulse with fewer hops, so a graft cannot close a cycle.
 
 If most nodes have no rate limit, a slow node steps down: it prunes its children and declines to be
 the root.
@@ -23,6 +24,7 @@ from priomon_core.strategy import Peer, Strategy
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders import Senders
+from priomon_core.tree.sites import Sites
 
 EXPLORE_PERIODS = 10  # after a parent change, look for a better parent each round for this long
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
@@ -47,6 +49,7 @@ class Shape:
         self._heartbeat = neighbours.heartbeat
         self._intervals = neighbours.intervals
         self._senders = senders
+        self._sites = Sites(neighbours)
         self._early_sends = early_sends
         self._next_link_index = 1
         self._parent_changed_at = 0
@@ -86,20 +89,24 @@ class Shape:
 
     def search(self, partners: Sequence[Peer], now: int) -> None:
         """Look for a better parent among the round's partners, and among more peers if urgent."""
-        self.offer_to(partners)
+        self._sites.forget_unanswered(now)
+        self.offer_to(partners, now)
+        nearby = self._sites.peers_to_ask(now)
+        if nearby and self._may_search(now):
+            self.offer_to(nearby, now, compares=False)
         if not partners:
             is_exploring = now - self._parent_changed_at < EXPLORE_PERIODS * self._neighbours.period
-            if is_exploring and self._may_search(now):
+            if (is_exploring or nearby) and self._may_search(now):
                 # This offer is not a probe, because every probe risks a false suspicion.
-                self.offer_to(self._strategy.choose())
+                self.offer_to(self._strategy.choose(), now)
         elif self._intervals.own and self.needs_parent(now):
             # The next search is far off, so try several peers at once.
-            self.offer_to([*self._strategy.choose(), *self._strategy.choose()], compares=False)
+            self.offer_to([*self._strategy.choose(), *self._strategy.choose()], now, compares=False)
 
     def search_if_due(self, now: int) -> None:
         """Look for a parent between rounds, if the time from `schedule_search` has come."""
         if now >= self._search_at and self._may_search(now):
-            self.offer_to(self._strategy.choose())
+            self.offer_to(self._strategy.choose(), now)
 
     def schedule_search(self, now: int) -> int:
         """Return the time of the next search between rounds, or `NEVER`. The pauses double."""
@@ -117,7 +124,7 @@ class Shape:
         """Return whether to look for a parent before the next round, and count that as a send."""
         return self.needs_parent(now) and self._early_sends.try_acquire(now)
 
-    def offer_to(self, peers: Sequence[Peer], compares: bool = True) -> None:
+    def offer_to(self, peers: Sequence[Peer], now: int, compares: bool = True) -> None:
         """Advertise this node's tree root and distance to it (its pulse), and ask for the peers'.
 
         With `compares`, the same message also starts an anti-entropy exchange if one is due.
@@ -129,6 +136,7 @@ class Shape:
             pulse = self._offered_pulse(self._heartbeat.pulse.root)
             summary = Summary(replica.key, checksum, pulse, asks=True, firm=firm)
             self._strategy.outbox.append((peer, summary))
+            self._sites.note_offer(peer, now)
 
     def _offered_pulse(self, peer_root: int) -> Pulse:
         """Return the heartbeat (pulse) to advertise to a non-neighbour whose root is `peer_root`.
@@ -142,17 +150,21 @@ class Shape:
         return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
 
     def receive_offer(self, message: Summary, peer: Peer, now: int) -> None:
-        """Handle a pulse (a tree root's heartbeat) that a peer advertises.
+        """Handle a pulse (a tree root's heartbeat) that a peer advertises, or sends as an answer.
 
-        If it is better than this node's pulse, adopt it or request a link to the peer. If it is
-        worse, reply with this node's pulse.
+        If it is better than this node's pulse, adopt it or request a link to the peer. Otherwise
+        answer with this node's pulse, if the peer asks for it.
         """
         offered = message.pulse
         if offered is None:
             return
-        own = self._heartbeat.pulse
         link = self._neighbours.links.get(peer)
+        round_trip = 0 if message.asks else self._sites.time_answer(peer, now)
+        if round_trip and link is not None:
+            link.round_trip = round_trip
         is_better = self._is_better(offered, message.sender, now)
+        if is_better and self._is_shortcut(offered, now):
+            is_better = round_trip > 0 and not self._sites.is_far(round_trip)
         if is_better and link is not None and link.interval:
             self.receive_pulse(offered, link, now)  # the link's next pulse may be minutes away
         elif is_better and link is None:
@@ -161,13 +173,35 @@ class Shape:
                 link = self._add_link(peer, message.sender, 0, now)
                 self._senders.of(link).begin(link, now)
             elif self._try_search_early(now) and self._may_search(now):
-                self.offer_to(self._strategy.choose())
+                # The peer has no free link, so asking it again at once would not help.
+                others = [other for other in self._strategy.choose() if other != peer]
+                self.offer_to(others, now)
         elif message.asks:
+            self._answer_offer(offered, message.sender, peer)
+
+    def _is_shortcut(self, offered: Pulse, now: int) -> bool:
+        """Return whether a better pulse would only shorten a working path to the same root.
+
+        A node with a data budget does not measure round trips, so it takes any shorter path.
+        """
+        if self._intervals.own or offered.root != self._heartbeat.pulse.root:
+            return False
+        return not self.needs_parent(now)
+
+    def _answer_offer(self, offered: Pulse, sender: int, peer: Peer) -> None:
+        """Send this node's pulse to a peer. Data budgets allow that only if it is news."""
+        replica = self._neighbours.replica
+        own = self._heartbeat.pulse
+        if self._intervals.own or replica.pace(sender):
             is_newer = own.root == offered.root and own.number > offered.number
-            if self._heartbeat.precedes(own.root, offered.root) or is_newer:
-                pulse = self._offered_pulse(offered.root)
-                answer = Summary(self._neighbours.replica.key, None, pulse)
-                self._strategy.outbox.append((peer, answer))
+            if not (is_newer or self._heartbeat.precedes(own.root, offered.root)):
+                return
+        outbox = self._strategy.outbox
+        checksum = None
+        if outbox and outbox[-1][0] == peer and isinstance(outbox[-1][1], Summary):
+            checksum = replica.checksum()  # one datagram also confirms that the hashes match
+            outbox.pop()
+        outbox.append((peer, Summary(replica.key, checksum, self._offered_pulse(offered.root))))
 
     def receive_pulse(self, pulse: Pulse, link: Link, now: int) -> None:
         """Handle a pulse (the root's heartbeat) that arrived over a tree link."""
@@ -200,6 +234,7 @@ class Shape:
         old_parent = self._neighbours.parent
         self._neighbours.parent = link
         self._parent_changed_at = now
+        self._sites.restart()
         self._set_pulse_period()
         self._neighbours.flow.promote_child(link.index)
         if old_parent is None:
@@ -301,7 +336,7 @@ class Shape:
         """Drop a link at the peer's request, and look for a new parent if necessary."""
         self.drop(link)
         if self._try_search_early(now):
-            self.offer_to(self._strategy.choose())
+            self.offer_to(self._strategy.choose(), now)
 
     def drop(self, link: Link) -> None:
         """Remove a link. If it led to the parent, start searching for a new one."""

@@ -210,7 +210,7 @@ class Tree(Strategy):
         self._changes_at_pulse = changes
         self._senders.push_parts(parts, True, now)
         if self._intervals.own:  # on metered nodes, separate trees would otherwise merge slowly
-            self._shape.offer_to(self.choose(), compares=False)
+            self._shape.offer_to(self.choose(), now, compares=False)
 
     def _schedule(self, now: int) -> None:
         """Set `deadline` to the next push to the parent, or earlier if other work is waiting."""

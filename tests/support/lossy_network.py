@@ -60,6 +60,7 @@ class LossyNetwork:
         self.random = Random(seed)
         self.loss = loss
         self.rough = rough
+        self.delay: Callable[[Address, Address], int] = lambda source, target: SECOND // 50
         self.now = 0
         self.nodes: dict[Address, LossyNode] = {}
         self.history: dict[int, list[dict[int, int]]] = {}
@@ -172,7 +173,9 @@ class LossyNetwork:
             self.sent.append((type(message).__name__, len(payload)))
             for _ in range(self.random.choice((1, 1, 1, 2)) if self.rough else 1):
                 if self.random.random() >= self.loss:
-                    delay = self.random.randrange(SECOND) if self.rough else SECOND // 50
+                    delay = self.delay(member.identity.address, peer)
+                    if self.rough:
+                        delay = self.random.randrange(SECOND)
                     arrive = lambda to=peer, data=payload: self._arrive(  # noqa: E731
                         to, member.identity.address, data
                     )

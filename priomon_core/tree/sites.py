@@ -1,0 +1,110 @@
+"""Keeps the tree's links within sites, so that an update crosses a line between sites about once.
+
+A node times the answers to its offers. A peer is *far* if the round trip to it is several times
+that to the nearest peer, and otherwise it belongs to the node's *site*. A node whose parent is far
+is a *gateway*. Each site needs only one, and the root's site needs none.
+
+A node with a working parent moves only to a peer of its own site, and only for a shorter path to
+the root, because that rule prevents cycles. So a gateway makes its own path look longer for a
+while: it adds a random number of hops to each pulse. Of two gateways, the one that added more then
+finds a shorter path through the other's subtree. The last gateway of a site finds none, and tries
+less and less often.
+"""
+
+from __future__ import annotations
+
+from priomon_core.config import SECOND
+from priomon_core.strategy import Peer
+from priomon_core.tree.neighbours import Neighbours
+
+FAR_FACTOR = 4  # a far peer's round trip exceeds the shortest one by this factor, plus the margin
+FAR_MARGIN_NS = 5 * SECOND // 1000  # smaller differences may come from a busy processor
+MAX_NEAR_PEERS = 8  # the nearest peers that a node remembers
+ANSWER_TIMEOUT_PERIODS = 2  # after this long, an offer counts as lost
+ATTEMPT_PERIODS = 12  # how long a gateway looks for a parent in its own site
+CONFIRM_PERIODS = 2  # it first measures the parent again, because one round trip may be an outlier
+MAX_PAUSE_PERIODS = 1024  # between two attempts
+
+
+class Sites:
+    """Tells near peers from far ones, and runs a gateway's search. All times are in ns."""
+
+    def __init__(self, neighbours: Neighbours) -> None:
+        self._neighbours = neighbours
+        self._period = neighbours.period
+        self._asked_at: dict[Peer, int] = {}  # the latest unanswered offer to each peer
+        self._asked_twice: set[Peer] = set()  # an answer may belong to either offer (Karn's rule)
+        self._near: dict[Peer, int] = {}  # the latest round trip to each of the nearest peers
+        self._max_near_round_trip = 0  # 0 until a peer has answered
+        self.restart()
+
+    # Measuring
+
+    def note_offer(self, peer: Peer, now: int) -> None:
+        """Record that this node has asked a peer for its pulse."""
+        if peer in self._asked_at:
+            self._asked_twice.add(peer)
+        self._asked_at[peer] = now
+
+    def time_answer(self, peer: Peer, now: int) -> int:
+        """Record a peer's answer to an offer. Return the round trip, or 0 if it is unknown."""
+        if peer not in self._asked_at or peer in self._asked_twice:
+            return 0
+        round_trip = max(1, now - self._asked_at.pop(peer))
+        near = self._near
+        near[peer] = round_trip
+        if len(near) > MAX_NEAR_PEERS:
+            del near[max(near, key=near.__getitem__)]
+        self._update_site()
+        return round_trip
+
+    def forget_unanswered(self, now: int) -> None:
+        """Stop waiting for late answers. Call once per round.
+
+        A silent peer counts as twice as far as before, so a dead peer soon leaves the site.
+        """
+        for peer, asked_at in list(self._asked_at.items()):
+            if now - asked_at >= ANSWER_TIMEOUT_PERIODS * self._period:
+                del self._asked_at[peer]
+                self._asked_twice.discard(peer)
+                if peer in self._near:
+                    self._near[peer] = min(2 * self._near[peer], now - asked_at)
+                    self._update_site()
+
+    def _update_site(self) -> None:
+        self._max_near_round_trip = 0
+        if self._near:
+            self._max_near_round_trip = FAR_FACTOR * min(self._near.values()) + FAR_MARGIN_NS
+
+    def is_far(self, round_trip: int) -> bool:
+        """Return whether a peer with this round trip is in another site."""
+        return 0 < self._max_near_round_trip < round_trip
+
+    # Gateways
+
+    def restart(self) -> None:
+        """Allow an attempt at once. Call this before following a new parent."""
+        self._neighbours.heartbeat.adds_hops = False
+        self._attempt_at = -1  # the start of the latest attempt
+        self._pause = ATTEMPT_PERIODS * self._period
+
+    def peers_to_ask(self, now: int) -> list[Peer]:
+        """Return the parent and the near peers while a gateway searches. Call once per round."""
+        neighbours = self._neighbours
+        parent = neighbours.parent
+        neighbours.heartbeat.adds_hops = False
+        if parent is None or parent.interval or not self.is_far(parent.round_trip):
+            return []
+        duration = ATTEMPT_PERIODS * self._period
+        if self._attempt_at < 0 or now >= self._attempt_at + duration + self._pause:
+            self._attempt_at = now
+            self._pause = min(2 * self._pause, MAX_PAUSE_PERIODS * self._period)
+        elapsed = now - self._attempt_at
+        if elapsed >= duration:
+            return []
+        neighbours.heartbeat.adds_hops = elapsed >= CONFIRM_PERIODS * self._period
+        peers = [parent.peer]
+        for peer, round_trip in self._near.items():
+            if peer not in neighbours.links and not self.is_far(round_trip):
+                peers.append(peer)
+        return [peer for peer in peers if peer not in self._asked_at]
