@@ -149,6 +149,10 @@ class CheckService:
         self._state_times.update(checks, self._table.verdicts, self._agent.now_ns())
         return checks, self._table.verdicts
 
+    def verdicts(self) -> Mapping[str, Verdict]:
+        """Return the current verdict on each shared check that is not paused."""
+        return self._read()[1]
+
     async def _probe(self, check: CheckDefinition) -> ProbeResult:
         result = await self._run_probe(check, self._policy)
         if result.cause is None:

@@ -9,6 +9,7 @@ fetched it from a peer.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from priomon_node.checks.compat import convert_hourly_counters
@@ -36,8 +37,7 @@ def availability_of(row: CheckView) -> float | None:
 def parse_records(content: Mapping[str, Any]) -> dict[CheckKey, Record]:
     """Parse the content of uptime.json, or the result of `UptimeLog.export`."""
     return {
-        (str(node), str(name)): Record.from_json(intervals, days)
-        for node, name, intervals, days in content["checks"]
+        (str(node), str(name)): Record.from_json(*lists) for node, name, *lists in content["checks"]
     }
 
 
@@ -99,7 +99,7 @@ class UptimeLog:
     def export(self, unix_now: float) -> dict[str, Any]:
         """Return all records as JSON, for a peer to `merge`."""
         checks = [
-            [*key, *Record(record.recent_intervals(int(unix_now)), record.days).to_json()]
+            [*key, *replace(record, intervals=record.recent_intervals(int(unix_now))).to_json()]
             for key, record in self._records.items()
         ]
         return {"unix_seconds": unix_now, "checks": checks}
@@ -119,6 +119,11 @@ class UptimeLog:
             self._summaries[key] = self._records.get(key, Record()).summarize(int(unix_now))
         row["uptime"], row["observed_seconds"], row["days"] = self._summaries[key]
         return row
+
+    def copy_record(self, name: str) -> Record:
+        """Return a copy of a shared check's record, which another thread may read."""
+        record = self._records.get(("", name), Record())
+        return Record(list(record.intervals), dict(record.days), list(record.outages))
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning if there are too many checks to record the uptime of all of them."""

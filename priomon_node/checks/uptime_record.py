@@ -3,6 +3,8 @@
 A record has a counter for each of the last 90 days (UTC), and a list of intervals that says exactly
 which parts of the last 24 hours were observed. Time is counted only if no interval covers it yet,
 whether this agent observed it or a peer did. Merging is therefore idempotent.
+
+A record also lists the latest outages. Merging forms the union of two such lists.
 """
 
 from __future__ import annotations
@@ -15,6 +17,8 @@ DAY_SECONDS = 86_400
 DAYS = 90
 SHOWN_DAYS = 30
 MAX_INTERVALS = 200
+MAX_OUTAGES = 50
+OUTAGE_GAP_SECONDS = 60  # outages that are at most this far apart count as one
 DIGITS = 6
 
 
@@ -29,6 +33,13 @@ class Interval(NamedTuple):
         """Return the seconds of uptime and downtime in this interval."""
         seconds = self.end - self.start
         return Totals(seconds * self.availability, seconds * (1 - self.availability))
+
+
+class Outage(NamedTuple):
+    """A period in Unix seconds in which the check was observed to be down."""
+
+    start: int
+    end: int
 
 
 class Totals(NamedTuple):
@@ -65,6 +76,7 @@ class Record:
 
     intervals: list[Interval] = field(default_factory=list)  # ordered, and without overlaps
     days: dict[int, Totals] = field(default_factory=dict)  # by days since 1970
+    outages: list[Outage] = field(default_factory=list)  # ordered, and without overlaps
 
     def add(self, interval: Interval, now: int) -> None:
         """Count the parts of an interval that are not yet covered. `now` is in Unix seconds."""
@@ -73,6 +85,8 @@ class Record:
             for day in range(part.start // DAY_SECONDS, (part.end - 1) // DAY_SECONDS + 1):
                 (piece,) = _clip([part], day * DAY_SECONDS, (day + 1) * DAY_SECONDS)
                 self.days[day] = _sum((self.days.get(day, Totals()), piece.totals()))
+        if interval.availability == 0 and interval.start < interval.end:
+            self._add_outages([Outage(interval.start, interval.end)])
         self._limit_size(now)
 
     def merge(self, other: Record, now: int) -> None:
@@ -86,6 +100,7 @@ class Record:
         for day, totals in other.days.items():
             if totals.observed > self.days.get(day, Totals()).observed:
                 self.days[day] = totals
+        self._add_outages(other.outages)
         self._limit_size(now)
 
     def recent_intervals(self, now: int) -> list[Interval]:
@@ -108,15 +123,21 @@ class Record:
         )
 
     def to_json(self) -> list[Any]:
-        """Return [[[start, end, availability], ...], [[day, seconds up, seconds down], ...]]."""
+        """Return the lists of intervals, days and outages.
+
+        Their items are [start, end, availability], [day, seconds up, seconds down], [start, end].
+        """
         return [
             [[start, end, round(share, DIGITS)] for start, end, share in self.intervals],
             [[day, round(up), round(down)] for day, (up, down) in self.days.items()],
+            [list(outage) for outage in self.outages],
         ]
 
     @classmethod
-    def from_json(cls, intervals: Iterable[Any], days: Iterable[Any]) -> Record:
-        """Parse the two lists that `to_json` returns. Raises `ValueError` or `TypeError`."""
+    def from_json(
+        cls, intervals: Iterable[Any], days: Iterable[Any], outages: Iterable[Any] = ()
+    ) -> Record:
+        """Parse the lists that `to_json` returns. Raises `ValueError` or `TypeError`."""
         record = cls()
         previous_end = 0
         for start, end, share in intervals:
@@ -128,7 +149,17 @@ class Record:
             if int(up) < 0 or int(down) < 0:
                 raise ValueError(f"expected seconds, found {up!r} and {down!r}")
             record.days[int(day)] = Totals(float(up), float(down))
+        record._add_outages(Outage(int(start), int(end)) for start, end in outages)
         return record
+
+    def _add_outages(self, outages: Iterable[Outage]) -> None:
+        joined: list[Outage] = []
+        for start, end in sorted([*self.outages, *outages]):
+            if joined and start <= joined[-1].end + OUTAGE_GAP_SECONDS:
+                joined[-1] = Outage(joined[-1].start, max(end, joined[-1].end))
+            else:
+                joined.append(Outage(start, end))
+        self.outages = joined[-MAX_OUTAGES:]
 
     def _uncovered_parts(self, interval: Interval) -> Iterator[Interval]:
         start, end, share = interval

@@ -106,7 +106,7 @@ def test_record_of_a_check_has_a_fixed_size(harness):
     for _ in range(250):
         harness.spend(20, row("up"))
         harness.seconds += DAY
-    [(_, _, intervals, days)] = harness.log.saved_file.content()["checks"]
+    [(_, _, intervals, days, _)] = harness.log.saved_file.content()["checks"]
     assert (len(intervals), len(days)) == (MAX_INTERVALS, DAYS)
 
 

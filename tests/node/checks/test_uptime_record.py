@@ -4,7 +4,13 @@ from random import Random
 
 import pytest
 
-from priomon_node.checks.uptime_record import DAY_SECONDS, MAX_INTERVALS, Interval, Record
+from priomon_node.checks.uptime_record import (
+    DAY_SECONDS,
+    MAX_INTERVALS,
+    MAX_OUTAGES,
+    Interval,
+    Record,
+)
 
 MIDNIGHT = 20_000 * DAY_SECONDS
 STEP = 600
@@ -53,6 +59,23 @@ def test_flapping_check_keeps_its_totals_in_a_bounded_record():
     summary = record.summarize(now + 10)
     assert len(record.intervals) == MAX_INTERVALS
     assert (summary.uptime["1d"], summary.observed_seconds["1d"]) == (0.75, 3000)
+
+
+def test_downtime_is_listed_as_outages_and_a_brief_recovery_does_not_split_one():
+    record = Record()
+    steps = [(0, 50, 1), (50, 55, 0), (55, 90, 0), (90, 120, 1), (120, 130, 0), (130, 400, 0.5)]
+    for step in [*steps, (400, 410, 0)]:
+        record.add(Interval(*step), 410)
+    assert transferred(record).outages == [(50, 130), (400, 410)]
+
+
+def test_old_outages_come_from_a_peer_and_the_latest_are_kept():
+    ours, theirs = Record(), Record()
+    starts = range(MIDNIGHT, MIDNIGHT + 60 * DAY_SECONDS, DAY_SECONDS)
+    for number, start in enumerate(starts):
+        (ours, theirs)[number % 2].add(Interval(start, start + 100, 0), start + 100)
+    ours.merge(transferred(theirs), starts.stop)
+    assert [outage.start for outage in ours.outages] == list(starts[-MAX_OUTAGES:])
 
 
 @pytest.mark.parametrize(
