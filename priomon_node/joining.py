@@ -33,6 +33,7 @@ _KINDS = (
     ("heartbeat ", " 0", "heartbeat", "heartbeats"),
     ("silence ", "", "silence", "silences"),
     ("setting ", "", "setting", "settings"),
+    ("maintenance ", "", "planned silence", "planned silences"),
     ("accepted ", "", "accepted problem", "accepted problems"),
 )
 

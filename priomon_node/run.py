@@ -296,9 +296,9 @@ class Program:
             self.checks.pop_slowest,
         )
         self.heartbeats = HeartbeatService(agent, self.data_keys.keyring, self._sees_majority)
-        self.alerts.add_source(
-            HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
-        )
+        job_alerts = HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
+        self.alerts.add_source(job_alerts)
+        self.alerts.dependencies.sources.append(job_alerts.dependencies)
         self.checks.row_sources.append(self.heartbeats.rows)
         self.heartbeats.outputs.restore(await self.state.read(OUTPUT_FILE))
         self.job_output = OutputExchange(
@@ -655,6 +655,7 @@ class Program:
                 waiter.cancel()
             self.stop.set()
             self.service_manager.notify("STOPPING=1")
+            await self.messenger.finish()
             self.agent.leave()  # do not wait for the last HTTP requests
             await asyncio.wait([server], timeout=HTTP_SHUTDOWN_TIMEOUT_SECONDS)
 

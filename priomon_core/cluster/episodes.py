@@ -55,6 +55,7 @@ class Episode(NamedTuple):
     rule_version: str = ""  # the version of the rule that fired, if machines differ in it
     rule: str = ""  # the rule's name, if it is not the incident's
     check: str = ""  # the name of the machine's own check that has failed, if any
+    cause: str = ""  # the open incident that explained it when it last fired, if any
     reason: str = ""  # why it fires, or why it has ended
     problem: str = ""  # the title of its notification
     title: str = ""  # the title of its resolution, once it has ended
@@ -95,7 +96,7 @@ class Episode(NamedTuple):
                 bool(is_due),
                 bool(is_own_view),
                 Evidence(*map(int, evidence)),
-                *map(str, texts[:7]),
+                *map(str, texts[:8]),
             )
         except DECODE_ERRORS:
             return None
@@ -151,6 +152,7 @@ def fire(episode: Episode, observed: Firing, unix_now: int) -> Episode:
         )
     return episode._replace(
         is_due=episode.is_due or new.is_due,
+        cause=new.cause,
         is_own_view=episode.is_own_view and new.is_own_view,
         rule_version=new.rule_version if observed.adopts_rule else episode.rule_version,
     )

@@ -125,6 +125,10 @@ class Outbox:
             if item.receipt.is_firing or self.accepts(item.incident, item.episode)
         ]
 
+    def receipt(self, incident: str) -> Receipt:
+        """Return what the channel was last sent about an incident."""
+        return self._ledger.receipt(incident, self.channel, self._scope)[0]
+
     def _is_history(self, incident: str, episode: Episode, added_at: int) -> bool:
         """Return whether an incident ended before the channel was added, or was skipped."""
         skipped, _ = self._ledger.receipt(incident, self._skips, self._scope)

@@ -70,6 +70,8 @@ class Vote(NamedTuple):
     """The response time of the latest probe, if it is far from `seconds`."""
     failure_rate: float = 0.0
     """The share of recent probes that failed, if the target fails intermittently, or else 0."""
+    member: str = ""
+    """The member to whose address the target's host name resolves, if any."""
 
     @property
     def latest_seconds(self) -> float | None:
@@ -129,9 +131,12 @@ def _encode(stamp: str, vote: Vote) -> str:
         vote.certificate_expires,
         "".join(letter for letter, is_set in flags.items() if is_set),
     ]
-    optional = {"outlier": vote.outlier_seconds, "failures": vote.failure_rate}
-    if any(optional.values()):
-        fields.append({key: round(value, 4) for key, value in optional.items() if value})
+    amounts = {"outlier": vote.outlier_seconds, "failures": vote.failure_rate}
+    optional: dict[str, object] = {key: round(value, 4) for key, value in amounts.items() if value}
+    if vote.member:
+        optional["member"] = vote.member
+    if optional:
+        fields.append(optional)
     text = encode_json(fields)
     return URGENT_MARK + text if vote.is_urgent else text
 
@@ -159,6 +164,7 @@ def _decode(text: str) -> tuple[str, Vote] | None:
             lacks_dns="d" in flags,
             outlier_seconds=decode_amount(optional.get("outlier")),
             failure_rate=min(decode_amount(optional.get("failures")) or 0.0, 1.0),
+            member=decode_text(optional.get("member", "")),
         )
     except DECODE_ERRORS:
         return None

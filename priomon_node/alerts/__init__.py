@@ -3,7 +3,10 @@
 evaluation/                                finds out which alerts fire, and records their episodes
 delivery/                                  sends each channel what it is owed
 wording                                    the text of alerts
-shared_config, silences, notices, views    cluster-wide settings, and the HTTP API's data
+shared_config                              cluster-wide channels and rules
+silences, maintenance                      mute alerts now, or on a schedule
+dependencies                               what each check and job depends on
+notices, views                             the data of the page and the HTTP API
 service                                    wires these parts together
 
 priomon_core/cluster has the model: episodes, receipts, and who sends what.

@@ -55,6 +55,10 @@ class Silence(NamedTuple):
         """Return whether the silence's `nodes` pattern matches a machine's name or a tag."""
         return matches([self.nodes], [node, *tags])
 
+    def covers_all_of(self, subject: Subject, tags: Sequence[str]) -> bool:
+        """Return whether this silence mutes every alert of a machine, check or job."""
+        return not (self.subject or self.rule) and self.covers(subject.node or subject.name, tags)
+
     def covers_alert(
         self, rule_names: Collection[str], subject: Subject, tags: Sequence[str]
     ) -> bool:
@@ -69,13 +73,28 @@ class Silence(NamedTuple):
 
 
 def active_silences(node: HasStores, now: int) -> list[Silence]:
-    """Return the silences that are in effect at `now` (ns)."""
+    """Return the silences at `now` (ns), apart from planned ones; see maintenance.py."""
     silences = []
     for entry in node.stores.config.find(SILENCE_PREFIX, now):
         target, _, rule = entry.key.removeprefix(SILENCE_PREFIX).partition(RULE_MARK)
         nodes, _, subject = target.partition(SUBJECT_MARK)
         silences.append(Silence(nodes, entry.life, entry.text.strip(), subject, rule))
     return silences
+
+
+def validate_silence(silence: Silence) -> None:
+    """Raise `SettingError` if a silence cannot be stored."""
+    key, reason = silence.key, silence.reason
+    if not (key + reason).isprintable():
+        raise SettingError("a silence cannot contain line breaks or other control characters")
+    key_excess = len(key.encode()) - MAX_KEY_BYTES
+    if key_excess > 0:
+        raise SettingError(
+            f"the silence's target is {key_excess} bytes too long; use a shorter pattern"
+        )
+    reason_excess = len((key + reason).encode()) - MAX_SILENCE_BYTES
+    if reason_excess > 0:
+        raise SettingError(f"the reason is {reason_excess} bytes too long")
 
 
 def start_silence(
@@ -88,19 +107,10 @@ def start_silence(
     rule: str = "",
 ) -> None:
     """Start a silence, or replace the one with the same target. Raises `SettingError`."""
-    key = Silence(nodes, seconds, reason, subject, rule).key
-    if not (key + reason).isprintable():
-        raise SettingError("a silence cannot contain line breaks or other control characters")
-    key_excess = len(key.encode()) - MAX_KEY_BYTES
-    if key_excess > 0:
-        raise SettingError(
-            f"the silence's target is {key_excess} bytes too long; use a shorter pattern"
-        )
-    reason_excess = len((key + reason).encode()) - MAX_SILENCE_BYTES
-    if reason_excess > 0:
-        raise SettingError(f"the reason is {reason_excess} bytes too long")
+    silence = Silence(nodes, seconds, reason, subject, rule)
+    validate_silence(silence)
     # The store treats an entry with an empty text as removed.
-    node.stores.config.put({key: reason or " "}, now, round(max(1.0, seconds) * SECOND))
+    node.stores.config.put({silence.key: reason or " "}, now, round(max(1.0, seconds) * SECOND))
 
 
 def end_silence(node: HasStores, nodes: str, now: int, subject: str = "", rule: str = "") -> None:

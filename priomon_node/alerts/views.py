@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence, Set
+from operator import itemgetter
 
 from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.config import SECOND
@@ -12,9 +14,10 @@ from priomon_node.agent import Agent
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.filesystems import subject_of
+from priomon_node.alerts.maintenance import list_plans, silences_in_effect
 from priomon_node.alerts.notices import subject_json
 from priomon_node.alerts.shared_config import SharedConfig
-from priomon_node.alerts.silences import Silence, active_silences
+from priomon_node.alerts.silences import Silence
 from priomon_node.machines import Json, Machine, cluster_metrics, collect_machines
 from priomon_node.settings.rules import alarm_name, is_pattern, matches, severity_rank
 from priomon_node.settings.values import suggest_name
@@ -30,7 +33,7 @@ def list_alerts(agent: Agent, evaluator: AlertEvaluator) -> list[Json]:
     sent, and then {by, seconds}: the sender's name and the notification's age.
     """
     now = agent.now_ns()
-    silences = active_silences(agent.node, now)
+    silences = evaluator.silences()
     evaluator.ledger.refresh(now)
     names = agent.former_names | {each.key: each.name for each in agent.replica.latest.identities()}
     entries = []
@@ -39,6 +42,8 @@ def list_alerts(agent: Agent, evaluator: AlertEvaluator) -> list[Json]:
         if sent := evaluator.ledger.last_notification(incident):
             notification = {"by": names.get(sent.writer), "seconds": (now - sent.at) / SECOND}
         entry: Json = {
+            "id": incident,
+            "cause": evaluator.causes.root(incident),
             "rule": alert.rule.name,
             "node": alert.node,
             "subject": subject_json(alert.subject),
@@ -107,16 +112,39 @@ def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) 
     ]
 
 
-def list_silences(agent: Agent, node: str | None = None) -> list[Json]:
-    """Return all silences, or those that match the machine `node`, with the fields of `Silence`."""
-    silences = active_silences(agent.node, agent.now_ns())
+def list_silences(agent: Agent, node: str | None = None) -> Json:
+    """Return {silences, maintenance}: what is muted now, and what is planned.
+
+    With `node`, return only those that match this machine.
+    """
+    now, unix_now = agent.now_ns(), time.time()
+    silences = silences_in_effect(agent.node, now, unix_now)
+    plans = list_plans(agent.node.stores.config, now)
     if node is not None:
         tags: list[str] = []
         for machine in collect_machines(agent).values():
             if machine.name == node:
                 tags += machine.labels[1:]
         silences = [silence for silence in silences if silence.covers(node, tags)]
-    return [silence._asdict() for silence in silences]
+        plans = [plan for plan in plans if plan.silence.covers(node, tags)]
+    planned = [
+        plan.silence._asdict()
+        | {
+            "id": plan.id,
+            "at": plan.at,
+            "cron": plan.cron or None,
+            "timezone": plan.timezone,
+            "starts_unix_seconds": window.start,
+            "ends_unix_seconds": window.end,
+            "is_active": window.start <= unix_now,
+        }
+        for plan in plans
+        if (window := plan.window(unix_now))
+    ]
+    return {
+        "silences": [silence._asdict() for silence in silences],
+        "maintenance": sorted(planned, key=itemgetter("starts_unix_seconds", "nodes")),
+    }
 
 
 def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:

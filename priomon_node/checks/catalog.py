@@ -62,8 +62,8 @@ class CheckCatalog:
         self.apply([definition])
         return self.get(definition.name)
 
-    def edit(self, name: str, changes: Mapping[str, Any]) -> CheckDefinition:
-        """Change some fields of a check, and return it as stored.
+    def with_changes(self, name: str, changes: Mapping[str, Any]) -> CheckDefinition:
+        """Return a check with some fields changed, without storing it.
 
         None or "" resets a field to its default. A mapping of headers is merged in the same way.
         Raises `DefinitionError` or `SettingError`.
@@ -75,7 +75,7 @@ class CheckCatalog:
             kept = current.get("headers", {}).items()
             fields["headers"] = {key: value for key, value in kept if key.lower() not in changed}
             fields["headers"] |= _blank_to_none(headers)
-        return self.put(parse_definition(fields, name))
+        return parse_definition(fields, name)
 
     def remove(self, name: str) -> None:
         """Remove a check. Raises `UnknownCheckError`."""

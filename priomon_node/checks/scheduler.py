@@ -18,6 +18,7 @@ from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.checks.connectivity import ConnectivityTester, Probe, is_unanswered, needs_test
 from priomon_node.checks.definitions import CheckDefinition
+from priomon_node.checks.hosts import MemberHosts
 from priomon_node.checks.voter import Voter
 
 # From the start of one probe to that of an extra one. An outage must last this long to count.
@@ -59,13 +60,14 @@ class Scheduler:
         self._verdicts: Mapping[str, Verdict] = {}
         self._queue: asyncio.Queue[_Job] = asyncio.Queue()
 
-    def votes(self) -> dict[str, tuple[str, Vote]]:
+    def votes(self, hosts: MemberHosts) -> dict[str, tuple[str, Vote]]:
         """Return (definition revision, this machine's vote) by name for each probed check."""
-        return {
-            name: (job.check.revision, job.voter.vote)
-            for name, job in self._jobs.items()
-            if job.voter.vote is not None
-        }
+        votes = {}
+        for name, job in self._jobs.items():
+            if job.voter.vote is not None:
+                member = hosts.resolved_member(job.check, job.voter.addresses)
+                votes[name] = job.check.revision, job.voter.vote._replace(member=member)
+        return votes
 
     def update(
         self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
@@ -106,10 +108,11 @@ class Scheduler:
     ) -> None:
         """Probe a check early if another machine's new result disagrees with this machine's.
 
-        After a failure, the other checks of the same host are probed early too, so that one
-        notification covers them all.
+        After a failure, the other checks of the same host and those that it depends on are
+        probed early too, so that one notification covers them all.
         """
         failing_hosts = set()
+        suspected: set[str] = set()
         recovered = set()
         for name, verdict in verdicts.items():
             previous = self._verdicts.get(name)
@@ -117,11 +120,12 @@ class Scheduler:
                 continue
             if _new_voters(previous, verdict, Outcome.RETRYING, Outcome.FAILING):
                 failing_hosts.add(checks[name].target.host)
+                suspected.update(checks[name].depends)
             if _new_voters(previous, verdict, Outcome.PASSING):
                 recovered.add(name)
         for name, job in self._jobs.items():
             if job.voter.outcome == Outcome.PASSING:
-                if job.check.target.host in failing_hosts:
+                if job.check.target.host in failing_hosts or name in suspected:
                     job.expedite()
             elif job.voter.outcome == Outcome.FAILING and name in recovered:
                 job.expedite()

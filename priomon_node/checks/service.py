@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 
-from priomon_core.cluster.incidents import Incident
+from priomon_core.cluster.incidents import Incident, Subject
 from priomon_core.cluster.verdict import Ballot, Status, Verdict
 from priomon_core.cluster.votes import (
     Outcome,
@@ -21,15 +21,17 @@ from priomon_core.config import SECOND
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_node.checks.alerts import CheckAlerts, down_incident
+from priomon_node.checks.alerts import CHECK, CheckAlerts, down_incident
 from priomon_node.checks.candidates import is_running, location_of
 from priomon_node.checks.catalog import CheckCatalog
 from priomon_node.checks.connectivity import ConnectivityTester
 from priomon_node.checks.definitions import CheckDefinition
 from priomon_node.checks.dns_alerts import DnsAlerts
+from priomon_node.checks.hosts import MemberHosts
 from priomon_node.checks.local import local_check_rows
 from priomon_node.checks.local_alerts import LocalCheckAlerts
 from priomon_node.checks.probing import run_probe
+from priomon_node.checks.recording import subject_kind
 from priomon_node.checks.scheduler import Scheduler
 from priomon_node.checks.shared_rows import StateTimes, shared_check_row
 from priomon_node.checks.uptime import UptimeLog
@@ -84,6 +86,8 @@ class CheckService:
         self._saw_majority = True
         self._published: object = None  # the inputs of the last `_publish`
         self._state_times = StateTimes()
+        self._hosts = MemberHosts()
+        evaluator.dependencies.sources.append(self._declare_dependencies)
         evaluator.add_source(
             CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
         )
@@ -124,7 +128,7 @@ class CheckService:
 
     def _publish(self) -> None:
         agent = self._agent
-        votes = self._scheduler.votes()
+        votes = self._scheduler.votes(self._hosts)
         generation = agent.identity.generation
         inputs = votes, generation, self._policy
         if inputs == self._published:
@@ -145,13 +149,32 @@ class CheckService:
         if checks or self._table.verdicts:  # an agent without checks skips this work
             evaluator = self._evaluator
             is_resuming = evaluator.freshness.is_resuming(self._agent.now_ns())
-            self._table.update(checks, evaluator.machines, self._may_judge(), is_resuming)
+            self._table.update(
+                checks,
+                evaluator.machines,
+                self._may_judge(),
+                is_resuming,
+                evaluator.outages.transient,
+            )
         self._state_times.update(checks, self._table.verdicts, self._agent.now_ns())
         return checks, self._table.verdicts
 
     def verdicts(self) -> Mapping[str, Verdict]:
         """Return the current verdict on each shared check that is not paused."""
         return self._read()[1]
+
+    def _declare_dependencies(self) -> dict[Subject, list[str]]:
+        """Return the names that each check depends on, starting with the member that it probes."""
+        checks, verdicts = self.catalog.definitions, self._table.verdicts
+        if checks:
+            self._hosts.update(self._evaluator.machines)
+        return {
+            Subject.of_cluster(CHECK, name): [
+                *self._hosts.members_of(check, verdicts.get(name)),
+                *check.depends,
+            ]
+            for name, check in checks.items()
+        }
 
     async def _probe(self, check: CheckDefinition) -> ProbeResult:
         result = await self._run_probe(check, self._policy)
@@ -234,13 +257,27 @@ class CheckService:
         rows += local_check_rows(self._agent, self._evaluator.machines.values())
         for source in self.row_sources:
             rows += source()
-        return [self.uptime.fill(row, time.time()) for row in rows]
+        return self._complete(rows)
+
+    def _complete(self, rows: list[CheckView]) -> list[CheckView]:
+        """Fill in the fields that all kinds of rows have in common, and return the rows."""
+        evaluator = self._evaluator
+        silences = evaluator.silences()
+        for row in rows:
+            subject = Subject.of_cluster(subject_kind(row), row["name"])
+            if row["node"] is None:
+                causes = evaluator.dependencies.direct_causes(subject)
+                row["depends_on"] = [cause.node or cause.name for cause in causes]
+            owner = subject if row["node"] is None else Subject(row["node"])
+            row["in_maintenance"] = evaluator.is_in_maintenance(owner, silences)
+            self.uptime.fill(row, time.time())
+        return rows
 
     def row(self, name: str) -> CheckView:
         """Return the row of a shared check. Raises `UnknownCheckError`."""
         _, verdicts = self._read()
         row = self._describe(self.catalog.get(name), verdicts.get(name))
-        return self.uptime.fill(row, time.time())
+        return self._complete([row])[0]
 
     async def first_results(self, name: str) -> CheckView:
         """Return the row of a new or changed check once all its machines have probed it.

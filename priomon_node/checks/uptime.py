@@ -2,8 +2,8 @@
 
 Uptime is the time that a check was up, divided by the time that it was up or down. A warning counts
 as up, except for the share of probes that fail intermittently. Time in which the check was unknown
-or paused is left out. So is time in which this agent was not running, until uptime_backfill.py has
-fetched it from a peer.
+or paused, or failed during maintenance, is left out. So is time in which this agent was not
+running, until uptime_backfill.py has fetched it from a peer.
 """
 
 from __future__ import annotations
@@ -28,6 +28,8 @@ CheckKey = tuple[str, str]  # the machine of an own check or "", and the check's
 
 def availability_of(row: CheckView) -> float | None:
     """Return the share of requests that a check's target serves now, or None if that is unknown."""
+    if row["in_maintenance"] and (row["state"] == "down" or row["failure_rate"]):
+        return None
     if row["state"] in ("up", "warning"):
         # A machine's own check is down after each failed run, which has been counted already.
         return 1.0 if row["node"] is not None else 1 - row["failure_rate"]

@@ -6,7 +6,7 @@ none of them. Its verdicts count only the machines that it reaches, and trigger 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from functools import partial
 
 from priomon_core.cluster.verdict import Verdict, collect_ballots, decide
@@ -19,6 +19,8 @@ from priomon_core.cluster.votes import (
 )
 from priomon_core.config import SECOND
 from priomon_core.shared.status import StatusStore
+from priomon_core.state.identity import origin_key
+from priomon_core.state.messages import State
 from priomon_node.agent import Agent
 from priomon_node.checks.candidates import Shortlists, is_running
 from priomon_node.checks.definitions import CheckDefinition
@@ -52,14 +54,16 @@ class VerdictTable:
         machines: Mapping[str, Machine],
         sees_majority: bool,
         is_resuming: bool = False,
+        transient: Set[int] = frozenset(),
     ) -> None:
         """Recompute the verdicts if anything that they depend on has changed.
 
-        `checks` and `machines` must be new objects after each change.
+        `checks` and `machines` must be new objects after each change. `transient` has the keys of
+        the machines that are not permanent.
         """
         if checks is not self._checks or machines is not self._machines:
             self._checks, self._machines = checks, machines
-            self._shortlists.update(checks, machines, sees_majority)
+            self._shortlists.update(checks, _without_sleepers(machines, transient), sees_majority)
             self._generations = {
                 name: machine.generation
                 for name, machine in machines.items()
@@ -95,6 +99,19 @@ class VerdictTable:
         self._live_since = {name: self._live_since.get(name, now) for name in live}
         recent = {name for name, since in self._live_since.items() if now - since < SYNC_TIME_NS}
         return recent - {self._agent.identity.name}
+
+
+def _without_sleepers(
+    machines: Mapping[str, Machine], transient: Set[int]
+) -> Mapping[str, Machine]:
+    """Leave out the laptops and guests that do not answer, so that they cannot delay a verdict."""
+    if not transient:
+        return machines
+    return {
+        name: machine
+        for name, machine in machines.items()
+        if machine.state == State.ALIVE or origin_key(name, machine.generation) not in transient
+    }
 
 
 def _current_vote(

@@ -38,6 +38,10 @@ class CheckView(TypedDict):
     paused: bool
     depends: list[str]
     """The names of the machines, checks and heartbeats that this one was told to depend on."""
+    depends_on: list[str]
+    """The names in `depends` that exist, and the member that is the check's target."""
+    in_maintenance: bool
+    """Whether a silence covers the check, or something that it depends on."""
     public: str | None
     """The name on the public status page, or None if the check is not shown there."""
     group: str | None
@@ -68,6 +72,8 @@ def check_view(name: str, kind: str, target: str, state: CheckState, reason: str
         "every_seconds": None,
         "paused": state == "paused",
         "depends": [],
+        "depends_on": [],
+        "in_maintenance": False,
         "public": None,
         "group": None,
         "response_seconds": None,

@@ -37,6 +37,8 @@ class Voter:
         self.last_result: ProbeResult | None = None
         self.is_public: bool | None = None
         """Whether the target has a public address, or None until its name has been resolved."""
+        self.addresses: Sequence[str] = ()
+        """The addresses that were tried when the target's name was last resolved."""
         self._check = check
         self._failures = 0  # consecutive ones
         self._is_lookup_untested = False
@@ -76,6 +78,7 @@ class Voter:
             return  # one such failure is no reason to hand the check to another machine
         if result.addresses:
             self.is_public = has_public_address(result)
+            self.addresses = result.addresses
         self._is_lookup_untested = result.cause == Cause.RESOLVER and connectivity is None
         if result.cause is None:
             self._failures = 0

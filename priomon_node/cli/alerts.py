@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from priomon_core.cluster.incidents import Incident
 from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
-from priomon_node.cli.common import Duration, agent_options, complete_machine_name
+from priomon_node.cli.common import agent_options, complete_machine_name
 from priomon_node.cli.routing import require_filters, show_route
+from priomon_node.cli.silence import format_plan, format_silence, require_subjects, silence
 
 if TYPE_CHECKING:
     from priomon_node.client import Client
@@ -68,7 +70,8 @@ def list_alerts(agent: Client, as_json: bool) -> None:
     """Show the alerts, the silences and the channels."""
     response = agent.request("GET", "/v1/alerts", "alerts")
     lines = [*map(_format_alert, response["alerts"])]
-    lines += map(_format_silence, response["silences"])
+    lines += map(format_silence, response["silences"])
+    lines += map(format_plan, response.get("maintenance", ()))
     if not any(alert["state"] == "firing" for alert in response["alerts"]):
         lines.insert(0, "no alerts are firing")
     lines += map(_format_channel, response["channels"])
@@ -204,7 +207,7 @@ def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | No
     if not (fields or remove):
         raise click.UsageError(f"say what to change, such as `priomon alerts rule {name} off`")
     if "subjects" in fields:
-        _require_subjects(agent)
+        require_subjects(agent)
     body: dict[str, Any] = {"rule": name, **fields}
     earlier_rules = []
     if not remove and fields.get("metric") and (fields.get("above") or fields.get("below")):
@@ -327,83 +330,7 @@ def test(agent: Client, channel: str | None, as_json: bool, **labels: str | None
         raise click.exceptions.Exit(1)
 
 
-@alerts.command(
-    "silence",
-    epilog=examples(
-        "priomon alerts silence 'db-*' --for 2h --reason upgrade",
-        "priomon alerts silence role=web --for 30m",
-        "priomon alerts silence media /srv/photos --for 7d",
-        "priomon alerts silence nightly-backup --for 2d",
-        "priomon alerts silence 'db-*' --end",
-    ),
-)
-@click.argument("nodes", shell_complete=complete_machine_name)
-@click.argument("subject", required=False, default="")
-@click.option("--rule", default="", help="Silence only this rule, such as memory_full.")
-@click.option(
-    "--for",
-    "seconds",
-    type=Duration(),
-    default="1h",
-    show_default=True,
-    help="The duration of the silence, such as 30m or 2h.",
-)
-@click.option("--reason", default="", help="A note that is shown with the silence.")
-@click.option("--end", is_flag=True, help="End the silence early.")
-@agent_options
-def silence(
-    agent: Client,
-    nodes: str,
-    subject: str,
-    rule: str,
-    seconds: float,
-    reason: str,
-    end: bool,
-    as_json: bool,
-) -> None:
-    """Mute the notifications of machines or checks for a while.
-
-    NODES is the name of a machine, check or heartbeat, a pattern such as 'db-*', or a tag such as
-    role=web. SUBJECT silences only one part of a machine, such as a mount point or a container. The
-    silence applies on all agents. The web page still shows the alerts.
-    """
-    body: dict[str, Any] = {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason}
-    if subject or rule:
-        _require_subjects(agent)
-        body |= {"subject": subject, "rule": rule}
-    silences = agent.request("POST", "/v1/silences", "silences", body)["silences"]
-    if as_json:
-        click.echo(json.dumps(silences))
-    elif end:
-        click.echo(f"{_format_target(body)} is no longer silenced")
-    else:
-        click.echo(_format_silence(body | {"reason": ""}))
-
-
-def _require_subjects(agent: Client) -> None:
-    """Fail if the agent is too old (before 0.3) to limit a rule or silence to a subject.
-
-    A subject is a part of a machine, such as a mount point. An old agent would ignore the subject
-    and apply the change to the whole machine.
-    """
-    if not all("subjects" in rule for rule in agent.request("GET", "/v1/alerts", "rules")["rules"]):
-        raise click.ClickException(
-            "this agent can only act on whole machines; upgrade it to PrioMon 0.3 or later"
-        )
-
-
-def _format_target(silence: dict[str, Any]) -> str:
-    target: str = silence["nodes"]
-    if silence.get("subject"):
-        target = f"{silence['subject']} on {target}"
-    if silence.get("rule"):
-        target = f"{silence['rule']} for {target}"
-    return target
-
-
-def _format_silence(silence: dict[str, Any]) -> str:
-    line = f"{_format_target(silence)} is silenced for {format_duration(silence['seconds'])}"
-    return f"{line}: {silence['reason']}" if silence["reason"] else line
+alerts.add_command(silence)
 
 
 def _format_alert(alert: dict[str, Any]) -> str:
@@ -413,6 +340,9 @@ def _format_alert(alert: dict[str, Any]) -> str:
         line = f"resolved {format_duration(alert['ended_seconds'])} ago: {alert['text']}"
     if notification := alert["told"]:
         line += f" (notified {format_duration(notification['seconds'])} ago)"
+    if alert.get("cause"):
+        cause = Incident.parse(alert["cause"]).subject
+        line += f" (depends on {cause.node or cause.name})"
     if alert["silenced"]:
         line += " (silenced)"
     return line

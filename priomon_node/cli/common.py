@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from functools import wraps
@@ -157,3 +158,18 @@ def format_columns(rows: Sequence[Sequence[str]]) -> str:
     """Align rows in columns that are as wide as their longest cell."""
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     return "\n".join("  ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+
+
+def local_timezone() -> str:
+    """Return the IANA name of this machine's time zone. Raises `click.UsageError` if unknown."""
+    from tzlocal import get_localzone_name
+
+    with suppress(LookupError, ValueError, OSError):
+        if name := get_localzone_name():
+            return name
+    if time.timezone == 0 and not time.daylight:  # as in a container without time zone files
+        return "UTC"
+    raise click.UsageError(
+        "cannot determine the name of this machine's time zone; "
+        "give it with an option such as --timezone Europe/Berlin"
+    )

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import sys
-import time
 from collections.abc import Sequence
-from contextlib import suppress
 from datetime import datetime
 from urllib.parse import quote, urlsplit
 
@@ -14,11 +12,11 @@ import click
 from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.cli import examples
 from priomon_node.cli.alerts import DefaultListGroup
-from priomon_node.cli.common import agent_options, format_columns, print_result
+from priomon_node.cli.common import agent_options, format_columns, local_timezone, print_result
 from priomon_node.cli.heartbeat_run import run
 from priomon_node.cli.heartbeat_setup import describe_setup
 from priomon_node.client import Client, ClientError, Json
-from priomon_node.heartbeats.schedule import strip_command
+from priomon_node.settings.cron import strip_command
 from priomon_node.settings.values import is_loopback
 
 ADD_TIMEOUT_SECONDS = 40.0  # the agent may wait for `SYNC_TIMEOUT_SECONDS` before it answers
@@ -107,7 +105,7 @@ def add(
         )
     if fields["cron"] is not None:
         fields["cron"] = strip_command(fields["cron"])  # which may contain a password
-        fields["timezone"] = fields["timezone"] or _local_timezone()
+        fields["timezone"] = fields["timezone"] or local_timezone()
     if fields["token"] == "-":
         fields["token"] = sys.stdin.readline()
     # Agents of release 0.3.0 accept keys that they do not know only if the value is None.
@@ -265,18 +263,3 @@ def _format_due(entry: Json) -> str:
     if seconds < 0:
         return f"{format_duration(-seconds)} overdue"
     return f"due in {format_duration(seconds)}"
-
-
-def _local_timezone() -> str:
-    """Return the IANA name of this machine's time zone. Raises `click.UsageError` if unknown."""
-    from tzlocal import get_localzone_name
-
-    with suppress(LookupError, ValueError, OSError):
-        if name := get_localzone_name():
-            return name
-    if time.timezone == 0 and not time.daylight:  # as in a container without time zone files
-        return "UTC"
-    raise click.UsageError(
-        "cannot determine the name of this machine's time zone; "
-        "give it with an option such as --timezone Europe/Berlin"
-    )

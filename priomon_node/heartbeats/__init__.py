@@ -2,7 +2,6 @@
 
 definitions      a heartbeat's name, token and schedule
 schedule         when the next ping is due
-timezones        the time zone of a cron schedule
 runs             matches the end of each run to its start
 pings            the pings and runs of each job, replicated to all agents
 compat           the pings of release 0.3.0

@@ -90,6 +90,10 @@ class HeartbeatAlerts:
             return Unknown("the job reports to a machine that this one cannot reach")
         return Holds(_describe_late(heartbeat, status), may_report=view.is_permanent)
 
+    def dependencies(self) -> dict[Subject, tuple[str, ...]]:
+        """Return the names that each job depends on."""
+        return {_subject(name): each.depends for name, each in self._service.heartbeats.items()}
+
     def subjects(self) -> Iterator[Subject]:
         """Return all heartbeats."""
         return map(_subject, self._service.heartbeats)

@@ -17,11 +17,11 @@ from priomon_node.heartbeats.schedule import (
     Cron,
     Interval,
     Schedule,
-    strip_command,
     typical_interval,
 )
-from priomon_node.heartbeats.timezones import parse_timezone
+from priomon_node.settings.cron import strip_command
 from priomon_node.settings.durations import read_duration
+from priomon_node.settings.timezones import parse_timezone
 from priomon_node.settings.values import RawValue, list_of
 
 KIND = "heartbeat"

@@ -27,13 +27,11 @@ from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, MemberError, QueryError, SettingError
 from priomon_core.failure.explain import format_explanation
 from priomon_core.reads import parse_level
-from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.store import StoreFullError
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import nat_group_of
 from priomon_node import machines
 from priomon_node.alerts import views
-from priomon_node.alerts.silences import Silence, end_silence, start_silence
 from priomon_node.checks.definitions import DefinitionError
 from priomon_node.checks.recording import describe_metrics, subject_kind
 from priomon_node.data_usage import DataUsage, ResourceUsage
@@ -49,7 +47,6 @@ from priomon_node.network.nat import answers_ping
 from priomon_node.network.peers import PeerClient, live_peers
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.settings import deprecated
-from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import check_maxima, prometheus
@@ -64,6 +61,7 @@ from priomon_node.web.overview import Overview
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
 from priomon_node.web.settings import SettingsApi
+from priomon_node.web.silences import SilencesApi
 from priomon_node.web.streams import EventSource, Stream, event_stream, live_updates
 
 if TYPE_CHECKING:
@@ -518,7 +516,7 @@ class Api:
         """Return the alerts, silences, channels and rules, and whether the caller is an admin."""
         return {
             "alerts": views.list_alerts(self._agent, self._program.alerts),
-            "silences": views.list_silences(self._agent, None),
+            **views.list_silences(self._agent),
             "channels": self._channels(request),
             "rules": self._rules(),
             "may_change": _is_admin(request),
@@ -544,49 +542,6 @@ class Api:
             case _:
                 raise HTTPException(400, 'expected {"rule": name, ...} or {"remove": name}')
         return {"rules": self._rules(), "warnings": warnings}
-
-    @endpoint("GET /v1/silences")
-    def list_silences(self, request: Request) -> Json:
-        """Return all silences, or with ?node=web-3 those that cover one node."""
-        return {
-            "silences": views.list_silences(self._agent, request.query_params.get("node")),
-            "may_change": _is_admin(request),
-        }
-
-    @endpoint("POST /v1/silences")
-    async def change_silence(self, request: Request) -> Json:
-        """Add a silence: {"nodes": "db-*", "seconds": 7200, "reason": "upgrade"}.
-
-        "subject" and "rule" narrow it down. 0 seconds ends the silence.
-        """
-        body = await read_json_body(request)
-        nodes = body.get("nodes")
-        seconds = body.get("seconds")
-        reason = body.get("reason", "")
-        if not (
-            isinstance(nodes, str)
-            and nodes
-            and isinstance(seconds, int | float)
-            and isinstance(reason, str)
-        ):
-            expected = '{"nodes": pattern, "seconds": number, "reason": text}'
-            raise HTTPException(400, f"expected {expected}")
-        if not 0 <= seconds <= MAX_LIFE_SECONDS:
-            expected = f"0 to {MAX_LIFE_SECONDS}"
-            raise HTTPException(400, f"seconds: expected {expected}, found {seconds}")
-        subject = normalize_mount_point(str(body.get("subject") or ""))
-        rule = str(body.get("rule") or "")
-
-        agent = self._agent
-        if seconds == 0:
-            end_silence(agent.node, nodes, agent.now_ns(), subject, rule)
-        else:
-            silence = Silence(nodes, seconds, reason, subject, rule)
-            if typo := views.find_typo(agent, self._program.alerts, silence):
-                raise HTTPException(404, typo)
-            start_silence(agent.node, nodes, seconds, reason, agent.now_ns(), subject, rule)
-        agent.flush()
-        return {"silences": views.list_silences(agent, None)}
 
     def _channels(self, request: Request) -> list[Json]:
         program = self._program
@@ -678,6 +633,7 @@ def create_app(
         ChannelsApi(program),
         ChecksApi(program),
         HeartbeatsApi(program),
+        SilencesApi(program),
         SettingsApi(program),
         InventoryApi(program, api.require_machine),
     ]

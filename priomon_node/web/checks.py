@@ -27,6 +27,7 @@ from priomon_node.settings.values import SettingsError, suggest_name, truncate_p
 from priomon_node.web.endpoints import endpoint, read_json_body
 
 if TYPE_CHECKING:
+    from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
     from priomon_node.checks.catalog import CheckCatalog
     from priomon_node.checks.service import CheckService
     from priomon_node.heartbeats.service import HeartbeatService
@@ -38,6 +39,7 @@ MAX_DEFINITIONS_BYTES = 4 * MAX_CHECKS * MAX_RECORD_BYTES
 class Components(Protocol):
     """The parts of a running agent that these endpoints use."""
 
+    alerts: AlertEvaluator
     checks: CheckService
     heartbeats: HeartbeatService
 
@@ -77,6 +79,7 @@ class ChecksApi:
         if name is None:
             definition = replace(definition, name=self._choose_name(definition))
         self._reject_heartbeat_name(definition.name)
+        self._program.alerts.dependencies.validate(definition.name, definition.depends)
         catalog = self._service.catalog
         if catalog.definitions.get(definition.name, definition) != definition and not may_replace:
             raise HTTPException(
@@ -112,7 +115,9 @@ class ChecksApi:
             raise HTTPException(409, f"{name} is a heartbeat; change it with `priomon heartbeat`")
         if changes.pop("name", name) != name:
             raise FieldError("name", "a check cannot be renamed; add another one")
-        catalog.edit(name, changes)
+        edited = catalog.with_changes(name, changes)
+        self._program.alerts.dependencies.validate(name, edited.depends)
+        catalog.put(edited)
         return {"check": await self._service.first_results(name)}
 
     @endpoint("DELETE /v1/checks/{name}")
@@ -163,6 +168,9 @@ class ChecksApi:
                 problems = "; ".join(truncate_problems(error.problems))
                 raise HTTPException(400, f"{name}: {problems}") from None
         self._reject_heartbeat_name(*checks)
+        depends = {definition.name: definition.depends for definition in definitions}
+        removed = self._service.catalog.definitions if prune else ()
+        self._program.alerts.dependencies.refuse_new_cycles(depends, removed)
         return self._service.catalog.apply(definitions, prune, dry_run)._asdict()
 
     def _find_row(self, request: Request) -> CheckView:

@@ -25,6 +25,7 @@ from priomon_node.web.endpoints import endpoint, read_json_body
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
+    from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
     from priomon_node.checks.service import CheckService
     from priomon_node.heartbeats.service import HeartbeatService
     from priomon_node.shared_state import SharedState
@@ -39,6 +40,7 @@ class Components(Protocol):
     """The parts of a running agent that these endpoints use."""
 
     agent: Agent
+    alerts: AlertEvaluator
     checks: CheckService
     heartbeats: HeartbeatService
     job_output: OutputExchange
@@ -74,10 +76,12 @@ class HeartbeatsApi:
         keeps its token.
         """
         fields = await read_json_body(request)
-        name = parse_heartbeat(fields, time.time()).name  # report mistakes without waiting
+        heartbeat = parse_heartbeat(fields, time.time())  # report mistakes without waiting
+        name = heartbeat.name
         await self._wait_until_in_sync()
         if name in self._program.checks.catalog.definitions:
             raise HTTPException(409, f"name: a check is named {name}; choose another name")
+        self._program.alerts.dependencies.validate(name, heartbeat.depends)
         is_new = name not in self._service.heartbeats
         added = self._describe(request, self._service.put(fields))
         return {"heartbeat": added, "is_new": is_new, "fallbacks": self._find_fallbacks()}

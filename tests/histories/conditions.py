@@ -261,8 +261,10 @@ def _down(truth, majority, machine):
     accusers = [group for group in majority.possible if machine not in group]
     if machine.is_laptop:
         accusers = [group for group in accusers if not group <= truth.configured]
-    # A machine that missed the clean stop takes it for a crash.
-    if is_away and absence < AWAY_SECONDS - CLOCK_ERROR_SECONDS:
+    # A machine that missed the clean stop takes it for a crash. A cause is reported early.
+    has_dependants = truth.host is not None and machine.name.startswith(truth.host)
+    may_be_cause = has_dependants and truth.last_trouble_of_dependants > truth.now - 60
+    if is_away and absence < AWAY_SECONDS - CLOCK_ERROR_SECONDS and not may_be_cause:
         accusers = [group for group in accusers if not group <= machine.departure.holders]
     condition = Condition(bool(accusers), machine.is_running, lag=90, wait=2)
     outside = {each for each in majority.observers if machine not in each.contacts}

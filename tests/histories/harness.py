@@ -42,7 +42,13 @@ from priomon_node.settings.agent import load
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.histories.conditions import CRON_GRACE_SECONDS, CRON_INTERVAL_SECONDS, RULE_WAIT_SECONDS
-from tests.histories.history import FILTERS, MOUNT_POINTS, SETTINGS_CHANNEL, SHARED_CHANNELS
+from tests.histories.history import (
+    FILTERS,
+    MOUNT_POINTS,
+    PHONE_CHANNEL,
+    SETTINGS_CHANNEL,
+    SHARED_CHANNELS,
+)
 from tests.support.app_client import call_app
 from tests.support.inspected_site import inline_workers, item
 from tests.support.virtual_cluster import VirtualLoop
@@ -57,6 +63,8 @@ MAX_CLOCK_ERROR_SECONDS = 2.0
 DISK_BLOCKS = 25_000_000
 ADMIN_TOKEN = "histories-admin-token-0123456789abcdef"
 SHOP_ADDRESS = "10.9.9.1"  # no socket is ever opened to it
+SHOP = {"target": "https://shop.invalid/", "every": "10s", "timeout": "5s"}
+CRON = {"every": f"{CRON_INTERVAL_SECONDS}s", "grace": f"{CRON_GRACE_SECONDS}s"}
 # Housekeeping that has no bearing on alerts, and is left out to save CPU time.
 UNRELATED_CHECKS = ("slow lines", "data budget", "uptime", "own address", "health checks")
 
@@ -64,7 +72,7 @@ current_host = contextvars.ContextVar("current_host", default=None)
 
 
 def channel_url(name):
-    return f"http://{name}.invalid/"
+    return f"http://{name}.invalid/{'message' if name == PHONE_CHANNEL else ''}"  # as for Gotify
 
 
 @contextmanager
@@ -119,17 +127,15 @@ class Cluster:
             self.wait(0.3)
         self.wait(3 * PERIOD_SECONDS)
         host = self.host("a1")
-        shop = {"target": "https://shop.invalid/", "every": "10s", "timeout": "5s"}
         requests = [
             *[("/v1/alerts/channels", {"add": channel_url(name)}) for name in SHARED_CHANNELS],
             ("/v1/alerts/rules", {"rule": "down", "severity": "off", "nodes": ["laptop*"]}),
             ("/v1/alerts/rules", {"rule": "disk_full", "for": f"{RULE_WAIT_SECONDS}s"}),
-            ("/v1/check-definitions", {"checks": {"shop": shop}}),
+            ("/v1/check-definitions", {"checks": {"shop": SHOP}}),
         ]
         for path, body in requests:
             host.expect("POST", path, body)
-        cron = {"every": f"{CRON_INTERVAL_SECONDS}s", "grace": f"{CRON_GRACE_SECONDS}s"}
-        for name, schedule in {"backup": {"every": "300d"}, "cron": cron}.items():
+        for name, schedule in {"backup": {"every": "300d"}, "cron": CRON}.items():
             response = host.expect("POST", "/v1/heartbeats", {"name": name, **schedule})
             self._ping_paths[name] = response["heartbeat"]["ping_path"]
         self.wait(10)
@@ -145,6 +151,14 @@ class Cluster:
         match step:
             case "silence", _, target, seconds:
                 request = "POST", "/v1/silences", {"nodes": target, "seconds": seconds}
+            case "plan", _, target, delay, seconds:
+                body = {"nodes": target, "seconds": seconds, "at": f"in {delay}s"}
+                request = "POST", "/v1/silences", body
+            case "depend", name, host:
+                job = {"name": "cron", **CRON, "depends": [host]}
+                self.hosts[name].expect("POST", "/v1/heartbeats", job)
+                body = {"checks": {"shop": {**SHOP, "depends": [host]}}}
+                request = "POST", "/v1/check-definitions", body
             case "add", _, channel:
                 request = "POST", "/v1/alerts/channels", {"add": channel_url(channel)}
             case "filter", _, channel, name:
@@ -487,6 +501,7 @@ class Host:
         self._program, self._app = program, create_app(program, tokens, EventSource(), lambda: None)
 
     async def _stop(self):
+        await self._program.messenger.finish()
         self._program.agent.leave()
         await self._program.supervisor.stop()
         await self._program.save()

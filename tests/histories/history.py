@@ -19,6 +19,7 @@ it makes no sense, so any part of a history is a history too.
     ("crash", MACHINE), ("stop", MACHINE), ("suspend", MACHINE)
     ("start", MACHINE)               start or resume a machine, or let a new one join
     ("crash_sender", SECONDS)        crash the sender of the next message, this long after it
+    ("stop_sender",)                 stop it cleanly, before it has the channel's response
     ("damage", MACHINE, PATTERN)     truncate state files of a machine that is off
     ("isolate", MACHINE, ...)        give these machines a network of their own
     ("heal",)                        end all partitions
@@ -27,7 +28,9 @@ it makes no sense, so any part of a history is a history too.
     ("break", CHANNEL, HOW, MACHINE, ...)  it "refuses" or "hangs", for these or for all machines
     ("mend", CHANNEL)
 
-    ("silence", MACHINE, TARGET, SECONDS)  this and the next two are an admin's request to MACHINE
+    ("silence", MACHINE, TARGET, SECONDS)  this and the next steps are an admin's request to MACHINE
+    ("plan", MACHINE, TARGET, DELAY, SECONDS)  a silence that starts later
+    ("depend", MACHINE, HOST)        as the first step: "shop" and "cron" depend on a machine
     ("add", MACHINE, CHANNEL)
     ("remove", MACHINE, NAME)        a channel, check, heartbeat, rule, or machine that is off
     ("filter", MACHINE, CHANNEL, NAME)  give a channel one of the `FILTERS`, and a new password
@@ -43,6 +46,7 @@ from typing import NamedTuple
 MEMORY_LEVELS = (40, 85, 99)
 MOUNT_POINTS = ("/", "/var")
 SHARED_CHANNELS = ("chat", "pager")
+PHONE_CHANNEL = "pager"  # it gets one alert per cause, and the others are plain webhooks
 SETTINGS_CHANNEL = "mail"  # in the settings file of every machine
 CHANNELS = (*SHARED_CHANNELS, SETTINGS_CHANNEL)
 FILTERS = {
@@ -119,6 +123,7 @@ class _Generator:
             elif seconds := random.choice(PAUSES_SECONDS):
                 steps.append(("wait", seconds))
         self.insert_filters(steps)
+        self.insert_hosting(steps)
         return History(self.cluster, steps)
 
     def insert_filters(self, steps):
@@ -126,6 +131,20 @@ class _Generator:
         positions = [self.random.randint(0, len(steps)) for _ in range(self.pick(0, 0, 1, 2))]
         for position in sorted([*positions, *self.pick((), (0,))], reverse=True):
             steps.insert(position, ("filter", self.machine(), "chat", self.pick(*FILTERS)))
+
+    def insert_hosting(self, steps):
+        """Often let the site and the job run on a machine, which may go down for maintenance."""
+        if self.random.random() < 0.65:
+            return
+        host, pause = self.machine(), ("wait", self.pick(5, 30, 70))
+        outage = [(self.pick("crash", "stop"), host), ("shop", "hangs"), ("cron", "hangs"), pause]
+        repair = [("start", host), ("cron", "runs"), *self.pick([], [("shop", "works")])]
+        plan = [("plan", self.machine(), host, self.pick(10, 30), self.pick(60, 180)), pause]
+        scenes = self.pick([], [outage], [outage, repair], [outage, repair], [plan, outage, repair])
+        positions = sorted(self.random.randint(0, len(steps)) for _ in scenes)
+        for position, scene in reversed(list(zip(positions, scenes, strict=True))):
+            steps[position:position] = scene
+        steps.insert(0, ("depend", "a1", host))
 
     def pick(self, *options):
         return self.random.choice(options)

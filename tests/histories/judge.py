@@ -18,6 +18,8 @@ are these, each with the kinds of violation that break it:
    (duplicate, slow alert, slow resolution)
 6. An incident is due on a channel only if it passes the channel's filter. A channel gets no other
    alerts or reminders, but it follows what it was told about to its end. (ignored filter)
+7. A channel for people gets no alert whose cause it has got. The alert is due again once that cause
+   is resolved. A silence covers what depends on its target. (ignored cause, ignored silence)
 """
 
 import math
@@ -32,6 +34,8 @@ from tests.histories.conditions import (
     find_conditions,
     find_unreachable,
 )
+from tests.histories.dependencies import has_known_host, possible_causes, possible_hosts
+from tests.histories.history import PHONE_CHANNEL
 from tests.histories.routing import may_pass, must_pass
 from tests.histories.truth import SPREAD_SECONDS, SYNC_SECONDS, Fact
 
@@ -175,6 +179,12 @@ class Judge:
         if not must_pass(truth, channel, incident) and not self._is_firing(incident, channel):
             self._unreported.pop(key, None)
             return
+        causes = possible_causes(truth, incident) if channel == PHONE_CHANNEL else ()
+        if any(self._tracks[cause].has_fired for cause in causes):
+            self._unreported.pop(key, None)
+        is_explained = any(self._is_firing(cause, channel) for cause in causes)
+        if is_explained and not self._is_firing(incident, channel):
+            return
         senders = truth.senders(channel)
         # An observer that cannot reach the channel passes the incident on to one that can.
         able = {each for each in condition.observers if senders & each.contacts.keys()}
@@ -221,13 +231,27 @@ class Judge:
         )
 
     def _silences(self, incident):
-        """Return the silences that may cover an incident."""
-        return [
-            silence
+        """Return the silences that may cover an incident, by target."""
+        now = self.truth.now
+        targets = "*", incident.node or incident.name, *possible_hosts(self.truth, incident)
+        return {
+            target: silence
             for target, silence in self.truth.silences.items()
-            if self.truth.now < silence.end + SPREAD_SECONDS
-            and (target in ("*", incident.node or incident.name) or incident == UNREACHABLE)
-        ]
+            if silence.start - SPREAD_SECONDS < now < silence.end + SPREAD_SECONDS
+            and (target in targets or incident == UNREACHABLE)
+        }
+
+    def _is_sure_of_silence(self, sender, incident):
+        truth = self.truth
+        targets = ["*", incident.node or incident.name]
+        if has_known_host(truth, sender, incident) and truth.machines[truth.host] in sender.members:
+            targets.append(truth.host)
+        return any(
+            silence.start + SPREAD_SECONDS < truth.now < silence.end - SPREAD_SECONDS
+            and truth.has_long_known(sender, silence.fact)
+            for target, silence in self._silences(incident).items()
+            if target in targets
+        )
 
     # Messages
 
@@ -235,7 +259,7 @@ class Judge:
         """Judge a message that has arrived on a channel."""
         truth = self.truth
         sender = truth.machines[message["sender"]]
-        if channel in truth.removed and self._has_long_known(sender, truth.removed[channel]):
+        if channel in truth.removed and truth.has_long_known(sender, truth.removed[channel]):
             self.report("revived configuration", f"{sender.name} sent a message to {channel}")
         for item in message["alerts"]:
             subject = item["subject"]
@@ -264,11 +288,14 @@ class Judge:
         is_removal = item["reason"] != "recovered" and track.may_be_removed
         if not is_firing and not is_removal and (belief or not track.has_cleared):
             return "false resolution"
-        for silence in self._silences(incident):
-            if truth.now < silence.end - SPREAD_SECONDS and self._has_long_known(
-                sender, silence.fact
-            ):
-                return "ignored silence"
+        if self._is_sure_of_silence(sender, incident):
+            return "ignored silence"
+        if (
+            is_firing
+            and not item.get("is_reminder")
+            and self._knows_cause(channel, sender, incident)
+        ):
+            return "ignored cause"
         last = self._received.get((incident, channel))
         was_calm = last is None or truth.last_fault < last.time - SYNC_SECONDS
         # After a fault, a sender may not know that the channel has had the resolution.
@@ -282,8 +309,15 @@ class Judge:
         is_news = has_risen or item.get("is_reminder") or item.get("was_missed")
         return "duplicate" if was_calm and not is_news else None
 
-    def _has_long_known(self, machine, fact):
-        return self.truth.now - fact.copies.get(machine, math.inf) >= SPREAD_SECONDS
+    def _knows_cause(self, channel, sender, incident):
+        """Return whether a sender is sure that a channel has got an incident's cause."""
+        truth, cause = self.truth, Incident("down", self.truth.host)
+        last = self._received.get((cause, channel))
+        if channel != PHONE_CHANNEL or last is None or not has_known_host(truth, sender, incident):
+            return False
+        is_sure, _ = self._tracks[cause].beliefs.get(sender, (False, 0))
+        has_got_it = last.is_firing and last.severity == "critical"
+        return is_sure and has_got_it and truth.has_long_known(sender, last.fact)
 
     # Configuration
 
@@ -292,11 +326,11 @@ class Judge:
         truth = self.truth
         for name, fact in truth.added.items():
             if name in truth.removed:
-                if name in names and self._has_long_known(machine, truth.removed[name]):
+                if name in names and truth.has_long_known(machine, truth.removed[name]):
                     self.report("revived configuration", f"{machine.name} lists {name}")
             elif name in names:
                 continue
-            elif self._has_long_known(machine, fact):
+            elif truth.has_long_known(machine, fact):
                 self.report("lost configuration", f"{machine.name} does not list {name}")
             elif machine in fact.damaged and not warnings:
                 self.report("silent loss", f"{machine.name} has lost {name}, and does not say so")

@@ -84,7 +84,9 @@ class Player:
             case "sleep", seconds:
                 self._sleep(seconds)
             case "crash_sender", seconds:
-                self._crash_sender(seconds)
+                self._end_sender("crash", seconds)
+            case ("stop_sender",):
+                self._end_sender("stop", 0)
             case "change_key", kind, how:
                 self._change_key(kind, how)
             case _:
@@ -109,8 +111,10 @@ class Player:
                 return state(name) not in ("running", "removed")
             case "damage" | "rename", name, _:
                 return state(name) in off
-            case "silence", name, target, _:
+            case "silence" | "plan", name, target, *_:
                 return state(name) == "running" and target not in truth.silences
+            case "depend", _, host:
+                return self.now == 0 and state(host) == "running"
             case "add", name, channel:
                 return state(name) == "running" and channel not in truth.added
             case "filter", name, channel, _ if state(name) == "running":
@@ -142,7 +146,7 @@ class Player:
                 self._next_backup = self.now + CLOCK_ERROR_SECONDS
                 if cluster.ping(name, "backup", outcome):
                     record(step)
-            case "silence" | "add" | "remove" | "filter", *_:
+            case "silence" | "plan" | "depend" | "add" | "remove" | "filter", *_:
                 if cluster.administer(step):
                     record(step)
             case "start", name:
@@ -211,7 +215,7 @@ class Player:
         for name in names:
             self.perform(("start", name))
 
-    def _crash_sender(self, seconds):
+    def _end_sender(self, how, seconds):
         self._last_sender = None
         end = self.now + MAX_MESSAGE_WAIT_SECONDS
         while self._last_sender is None and self.now < end:
@@ -219,7 +223,7 @@ class Player:
             self._run_services()
         if (sender := self._last_sender) is not None:
             self._wait(seconds)
-            self.perform(("crash", sender))
+            self.perform((how, sender))
 
     def _change_key(self, kind, how):
         self.cluster.change_keys(kind)

@@ -38,6 +38,24 @@ CASES = {
         ),
         {"array_degraded"},
     ),
+    "an agent is stopped while it sends": (
+        History("a1 a2", [("backup", "a1", "failure"), ("stop_sender",)]),
+        {"heartbeat_failed"},
+    ),
+    "a site hangs briefly as the laptops that probe it leave": (
+        History(
+            "a1 laptop1 laptop2",
+            [
+                ("shop", "hangs"),
+                ("wait", 15),
+                ("isolate", "laptop1", "laptop2"),
+                ("wait", 62),
+                ("shop", "works"),
+                ("settle",),
+            ],
+        ),
+        {"check_down", "cut-off"},
+    ),
     "the only agent with a rule dies": (
         History("a1 a2 a3", [("memory", "a2", 85), ("wait", 40), ("crash", "a3"), ("wait", 420)]),
         {"memory_full", "down"},

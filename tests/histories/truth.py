@@ -90,6 +90,7 @@ class Fact:
 
 @dataclass
 class Silence:
+    start: float
     end: float
     fact: Fact
 
@@ -114,6 +115,8 @@ class Truth:
         self.removed = {}  # the facts of removals, by name
         self.silences = {}  # by target
         self.filters = {}  # the name and the fact of each version, by channel
+        self.host = self.host_fact = None  # the machine on which the site and the job depend
+        self.last_trouble_of_dependants = -math.inf
         self.broken = {}  # how each channel fails, and for which machines; none means all
         self.packet_loss = 0.0
         self.without_dns = set()  # names
@@ -162,6 +165,10 @@ class Truth:
         """Return the machines that are sure to know a channel, and can reach it."""
         knowing = self.running if channel == SETTINGS_CHANNEL else self.added[channel].holders
         return {machine for machine in knowing if self.failure(channel, machine) is None}
+
+    def has_long_known(self, machine, fact):
+        """Return whether a machine has had the time to act on a fact."""
+        return self.now - fact.copies.get(machine, math.inf) >= SPREAD_SECONDS
 
     def in_sync(self, machine):
         """Return the machines that have had the time to synchronize with a machine."""
@@ -234,7 +241,13 @@ class Truth:
                 self.broken.pop(channel, None)
             case "silence", name, target, seconds:
                 fact = self.new_fact([machines[name]], is_configuration=True)
-                self.silences[target] = Silence(self.now + seconds, fact)
+                self.silences[target] = Silence(LONG_AGO, self.now + seconds, fact)
+            case "plan", name, target, delay, seconds:
+                fact = self.new_fact([machines[name]], is_configuration=True)
+                self.silences[target] = Silence(self.now + delay, self.now + delay + seconds, fact)
+            case "depend", name, host:
+                self.host = host
+                self.host_fact = self.new_fact([machines[name]], is_configuration=True)
             case "add", name, channel:
                 self.added[channel] = self.new_fact([machines[name]], is_configuration=True)
             case "filter", name, channel, version:
@@ -316,6 +329,8 @@ class Truth:
             machine.has_been_nearly_full |= 80 <= memory < 95
             if any(each.is_permanent for each in machine.contacts):
                 machine.has_slept_alone = False
+        if self.shop != "works" or self.now - self.cron_pinged[0] > 45 or len(self.groups) > 1:
+            self.last_trouble_of_dependants = self.now
         is_split = len({each.network for each in running}) > 1
         if is_split or self.broken or self.packet_loss or self.without_dns:
             self.last_fault = self.now

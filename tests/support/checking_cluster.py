@@ -94,7 +94,9 @@ class CheckingCluster(VirtualCluster):
         super().__init__(loop, DetectionSettings(), GossipSettings())
         self.internet = FakeInternet()
         self.channel = FakeChannel()
+        self.channels = [self.channel]  # used when an agent starts
         self.keyring = KEYRING
+        self.evaluators = {}
         self.services = {}
         self.policies = defaultdict(NetworkPolicy)  # by machine; used when it starts
         self._tasks = {}
@@ -104,9 +106,9 @@ class CheckingCluster(VirtualCluster):
         super().start(*names, **options)
         for name in names:
             agent = self.agents[name]
-            evaluator = AlertEvaluator(agent, BUILT_IN_RULES, ignore_report)
+            evaluator = self.evaluators[name] = AlertEvaluator(agent, BUILT_IN_RULES, ignore_report)
             dispatcher = Dispatcher(
-                agent, evaluator, [self.channel], quiet_log(), str, FakeTransport()
+                agent, evaluator, self.channels, quiet_log(), str, FakeTransport()
             )
             service = self.services[name] = CheckService(
                 agent,

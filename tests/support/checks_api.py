@@ -33,6 +33,7 @@ class ChecksClient:
         program = SimpleNamespace(
             agent=cluster.agents[name],
             heartbeats=self.heartbeats,
+            alerts=cluster.evaluators[name],
             checks=cluster.services[name],
             shared_state=SimpleNamespace(commit=self._commit),
         )

@@ -50,6 +50,7 @@ class Part(TypedDict):
     is_reminder: NotRequired[bool]
     was_missed: NotRequired[bool]  # it began and ended before the channel could be reached
     is_own_view: NotRequired[bool]  # it comes from a machine without a majority
+    cause: NotRequired[dict[str, str]]  # {rule, kind, name} of the alert that explains it
 
 
 class Message(TypedDict):

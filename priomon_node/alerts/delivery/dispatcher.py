@@ -21,6 +21,11 @@ from priomon_node.agent import Agent
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.channel import Message, Part, SubprocessTransport, Transport
 from priomon_node.alerts.delivery.channel_sender import ChannelSender
+from priomon_node.alerts.delivery.inhibition import (
+    Inhibitor,
+    accepts_unless_explained,
+    gets_every_alert,
+)
 from priomon_node.alerts.delivery.message import compose_message, describe, make_test_part
 from priomon_node.alerts.delivery.policy import SendPolicy
 from priomon_node.alerts.delivery.routing import Router
@@ -32,6 +37,7 @@ from priomon_node.settings.channels import Channel, short_hash
 from priomon_node.settings.rules import REMINDER
 
 TICK_SECONDS = 1.0
+FINISH_TIMEOUT_SECONDS = 3.0  # shorter than a lease, which is not renewed meanwhile
 # These channels consider an alert resolved unless it is repeated.
 REPEATING_CHANNELS = ("alertmanager",)
 REPEAT_INTERVAL_NS = 60 * SECOND
@@ -60,6 +66,8 @@ class Dispatcher:
         self._page_url = page_url
         self._transport = transport or SubprocessTransport()
         self._channels: dict[str, Sequence[Channel]] = {MACHINES: (), CLUSTER: ()}  # by scope
+        self._sending: set[asyncio.Task[None]] = set()
+        self._is_finishing = False
         self.set_channels(channels)
         evaluator.problem_sources.append(self._describe_failures)
 
@@ -79,7 +87,10 @@ class Dispatcher:
         for channel, name, scope in self._name_channels():
             sender = unused.pop(name, None) or self._create_sender(channel, name, scope)
             sender.set_channel(channel)
-            sender.outbox.accepts = partial(self.router.accepts, channel.filter)
+            accepts = partial(self.router.accepts, channel.filter)
+            if not gets_every_alert(channel):
+                accepts = partial(accepts_unless_explained, self._evaluator.ledger, accepts)
+            sender.outbox.accepts = accepts
             self.senders[channel] = sender
         for sender in unused.values():
             owed = sender.outbox.owed(self._agent.now_ns())
@@ -110,7 +121,7 @@ class Dispatcher:
         async with asyncio.TaskGroup() as tasks:
             while True:
                 await sleep_until_tick(TICK_SECONDS)
-                if not self.senders or self._agent.last_round is None:
+                if not self.senders or self._agent.last_round is None or self._is_finishing:
                     continue
                 policy = SendPolicy(self._agent, self._evaluator)
                 for sender in self.senders.values():
@@ -118,14 +129,25 @@ class Dispatcher:
                 if self._agent.node.outbox:  # a lease
                     self._agent.flush()
 
+    async def finish(self) -> None:
+        """Start no more messages, and let those under way arrive, so that none is sent again."""
+        self._is_finishing = True
+        if self._sending:
+            await asyncio.wait(self._sending, timeout=FINISH_TIMEOUT_SECONDS)
+
     def _dispatch(
         self, sender: ChannelSender, policy: SendPolicy, tasks: asyncio.TaskGroup
     ) -> None:
         """Start the message or the probe that is due for one channel, if any."""
         reminders = self._reminders(sender.channel)
         may_send = policy.allows_repeat if _is_repeating(sender.channel) else policy.allows
-        if items := sender.outbox.poll(may_send, reminders, self._agent.now_ns()):
-            tasks.create_task(self._send(sender, items, reminders))
+        now = self._agent.now_ns()
+        if not gets_every_alert(sender.channel):
+            may_send = Inhibitor(self._evaluator, sender.outbox, may_send, now).allows
+        if items := sender.outbox.poll(may_send, reminders, now):
+            task = tasks.create_task(self._send(sender, items, reminders))
+            self._sending.add(task)
+            task.add_done_callback(self._sending.discard)
         elif sender.start_probe():
             tasks.create_task(sender.probe())
 
@@ -176,7 +198,7 @@ class Dispatcher:
         for item in items:
             alert = evaluator.alerts.get(item.incident)
             if alert is not None and item.episode.is_firing and evaluator.holds(item.incident):
-                details = evaluator.details(alert)
+                details = evaluator.details(item.incident)
                 episode = item.episode._replace(problem=alert.title, details=details)
                 item = item._replace(episode=episode._replace(reason=alert.reason.value))
             parts.append(describe(item, time.time()))

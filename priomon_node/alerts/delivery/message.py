@@ -150,6 +150,9 @@ def describe(item: Notification, unix_now: float) -> Part:
         part["was_missed"] = True
     if episode.is_own_view:
         part["is_own_view"] = True
+    if episode.cause:
+        cause = Incident.parse(episode.cause)
+        part["cause"] = {"rule": cause.rule, **subject_json(cause.subject)}
     return part
 
 

@@ -10,7 +10,6 @@ from priomon_core.cluster.receipts import Kind
 from priomon_core.cluster.recorder import MAX_BATCH_WAIT_NS
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_node.alerts.silences import active_silences
 
 
 class SendPolicy:
@@ -20,7 +19,7 @@ class SendPolicy:
         self._evaluator = evaluator
         self._own_name = agent.identity.name
         self._now = agent.now_ns()
-        self._silences = active_silences(agent.node, self._now)
+        self._silences = evaluator.silences()
         self._isolated_since = evaluator.freshness.isolated_since
 
     def allows(self, item: Notification) -> bool:

@@ -139,10 +139,14 @@ SERVICES: dict[str, Callable[[Message], Body]] = {
 }
 
 
+def find_service(url: str) -> Callable[[Message], Body] | None:
+    """Return the function that builds the body for a service's URL, or None for any other URL."""
+    path = urlsplit(url).path.rstrip("/")
+    builders = (build for pattern, build in SERVICES.items() if re.search(f"{pattern}$", path))
+    return next(builders, None)
+
+
 def body_for(url: str, message: Message) -> Body:
     """Return the JSON body that the service at `url` expects."""
-    path = urlsplit(url).path.rstrip("/")
-    for pattern, build in SERVICES.items():
-        if re.search(f"{pattern}$", path):
-            return build(message)
-    return dict(message)
+    build = find_service(url)
+    return dict(message) if build is None else build(message)

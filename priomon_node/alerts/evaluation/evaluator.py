@@ -24,15 +24,18 @@ from priomon_core.metrics import STORAGE
 from priomon_core.shared.busiest import read_busiest
 from priomon_node.agent import Agent
 from priomon_node.alerts import wording
+from priomon_node.alerts.dependencies import Dependencies
 from priomon_node.alerts.evaluation.absences import Absences
+from priomon_node.alerts.evaluation.causes import Causes
 from priomon_node.alerts.evaluation.forecasts import SeriesReader
 from priomon_node.alerts.evaluation.lifecycle import Alert, Finding, advance_alerts
 from priomon_node.alerts.evaluation.metric_rules import MetricRules
 from priomon_node.alerts.evaluation.observer import Observer
 from priomon_node.alerts.evaluation.rulebook import Rulebook
 from priomon_node.alerts.evaluation.sources import AlertSource, Clear, Holds, Observation, View
+from priomon_node.alerts.maintenance import count_unreadable_plans, silences_in_effect
 from priomon_node.alerts.notices import agent_notices, alert_notice, notice_order
-from priomon_node.alerts.silences import Silence, active_silences
+from priomon_node.alerts.silences import Silence
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.concurrency import sleep_until_tick
 from priomon_node.machines import Json, Machine, Machines, cluster_metrics, collect_machines
@@ -74,6 +77,8 @@ class AlertEvaluator:
         self.ledger = Ledger(stores.incidents)
         self.freshness = Freshness(agent.node, agent.started_ns)
         self.rulebook = Rulebook(stores.status, rules)
+        self.dependencies = Dependencies()
+        self.causes = Causes(self.dependencies, self.ledger)
         self._agent = agent
         self._report = report
         self._absences = Absences(agent, self.rulebook, self.freshness)
@@ -140,6 +145,7 @@ class AlertEvaluator:
         }
         ends = {key: seen.reason for key, seen in observations.items() if isinstance(seen, Clear)}
         self._observations = observations
+        self.causes.update(observations)
         self.alerts = advance_alerts(previous, findings, ends, view.reported, now)
         self.exempt = {
             name
@@ -153,6 +159,7 @@ class AlertEvaluator:
         agent = self._agent
         self._machines_by_key = collect_machines(agent, self._machines_by_key)
         self.machines = {machine.name: machine for machine in self._machines_by_key.values()}
+        self.dependencies.update(self.machines)
         self.rulebook.set_metrics(cluster_metrics(agent))
         self.rulebook.publish(now)
         self.ledger.refresh(now)
@@ -200,7 +207,7 @@ class AlertEvaluator:
         if not self.freshness.may_act(view.now):
             self._forget_observations()
             return
-        silences = active_silences(self._agent.node, view.now)
+        silences = self.silences()
         verdicts: dict[str, Firing | Cleared | None] = {}
         for key, seen in self._observations.items():
             if isinstance(seen, Holds):
@@ -209,6 +216,13 @@ class AlertEvaluator:
                 verdicts[key] = None
             elif key in view.reported:
                 verdicts[key] = self._as_cleared(key, seen, view)
+        for cause, keys in self.causes.effects.items():
+            # A silenced cause is recorded too, so that it is ready when the maintenance ends.
+            if not self.is_silenced(cause, silences):
+                keys = [key for key in keys if not self.is_silenced(key, silences)]
+            effects = [each.episode for key in keys if isinstance(each := verdicts[key], Firing)]
+            if effects and isinstance(seen := self._observations[cause], Holds):
+                verdicts[cause] = self._as_firing(cause, seen, silences, view, effects)
         self.verdicts = verdicts
         try:
             self._recorder.update(verdicts, view.now, int(time.time()))
@@ -219,10 +233,16 @@ class AlertEvaluator:
             self._agent.flush()
 
     def _as_firing(
-        self, key: str, seen: Holds, silences: Sequence[Silence], view: View
+        self,
+        key: str,
+        seen: Holds,
+        silences: Sequence[Silence],
+        view: View,
+        effects: Sequence[Episode] = (),
     ) -> Firing | None:
+        """Return what to record for a condition that holds. It explains the `effects`."""
         alert = self.alerts[key]
-        if not alert.has_waited or not seen.may_report:
+        if not (alert.has_waited or effects) or not seen.may_report:
             return None
         incident = Incident.parse(key)
         needs_majority = _needs_majority(incident, seen)
@@ -231,7 +251,9 @@ class AlertEvaluator:
         is_summarized = incident.rule != CUT_OFF and not is_own_view
         version = self.rulebook.version(incident)
         episode = Episode(
-            severity=alert.rule.severity,
+            severity=max(
+                (alert.rule.severity, *(each.severity for each in effects)), key=severity_rank
+            ),
             since=int(time.time() - (view.now - alert.observed_since) / SECOND),
             is_due=is_summarized and not self.is_silenced(key, silences),
             is_own_view=is_own_view,
@@ -239,15 +261,21 @@ class AlertEvaluator:
             rule_version=version,
             rule="" if alert.rule.name == incident.rule else alert.rule.name,
             check=alert.rule.metric if alert.is_check else "",
+            cause=self._recorded_cause(key),
             reason=alert.reason.value,
             problem=alert.title,
-            details=self.details(alert),
+            details=self.details(key),
         )
         opened = self.ledger.firing.get(key, episode)
         adopts_rule = opened.rule_version != version and not self.rulebook.is_used(
             incident, opened, view.members
         )
         return Firing(episode, needs_majority and view.has_majority, adopts_rule)
+
+    def _recorded_cause(self, key: str) -> str:
+        """Return the cause for an episode. It stays while it is open, so all agents agree."""
+        recorded = self.ledger.firing.get(key, Episode()).cause
+        return recorded if recorded in self.ledger.firing else next(iter(self.causes.open(key)), "")
 
     def _as_cleared(self, key: str, seen: Clear, view: View) -> Cleared | None:
         incident = Incident.parse(key)
@@ -291,12 +319,30 @@ class AlertEvaluator:
         yield from self.observer.failures()
         if self._recording_error:
             yield self._recording_error
+        if count := count_unreadable_plans(self._agent.node.stores.config, self._agent.now_ns()):
+            yield f"This agent cannot read {count} of the planned silences, and ignores them."
 
     # Results
 
     def holds(self, key: str) -> bool:
         """Return whether an incident's condition held at the last evaluation."""
         return isinstance(self._observations.get(key), Holds)
+
+    def silences(self) -> list[Silence]:
+        """Return the silences that are in effect, including open maintenance windows."""
+        return silences_in_effect(self._agent.node, self._agent.now_ns(), time.time())
+
+    def is_in_maintenance(self, subject: Subject, silences: Collection[Silence]) -> bool:
+        """Return whether a silence covers all of a subject, or of something that it depends on."""
+        return any(
+            silence.covers_all_of(each, self._tags_of(each))
+            for silence in silences
+            for each in (subject, *self.dependencies.causes(subject))
+        )
+
+    def _tags_of(self, subject: Subject) -> Sequence[str]:
+        machine = self.machines.get(subject.node)
+        return () if machine is None else machine.labels[1:]
 
     def is_silenced(self, key: str, silences: Collection[Silence]) -> bool:
         """Return whether any of the given silences covers an incident."""
@@ -316,10 +362,8 @@ class AlertEvaluator:
         subjects = [subject]
         if check:  # by name, on this machine or on all
             subjects += [Subject(subject.node, "check", check), Subject("", "check", check)]
-        machine = self.machines.get(subject.node)
-        tags = () if machine is None else machine.labels[1:]
-        return any(
-            silence.covers_alert(rule_names, each, tags)
+        return self.is_in_maintenance(subject, silences) or any(
+            silence.covers_alert(rule_names, each, self._tags_of(subject))
             for silence in silences
             for each in subjects
         )
@@ -328,18 +372,20 @@ class AlertEvaluator:
         """Return the current problems for the web page, the worst first.
 
         Each is {node, subject, severity, text, since_seconds, rule, metric, state, reason,
-        silenced}. `severity` is "bad" or "warn"; a pending alert is always "warn". `metric` is
-        empty if the rule has none, and `node` for a subject of the cluster. Problems of this agent
-        itself have the rule "agent".
+        silenced, id, cause}. `severity` is "bad" or "warn"; a pending alert is always "warn".
+        `metric` is empty if the rule has none, and `node` for a subject of the cluster. Problems of
+        this agent itself have the rule "agent".
         """
         now = self._agent.now_ns()
-        silences = active_silences(self._agent.node, now)
+        silences = self.silences()
         notices = list(agent_notices(self._agent, self.problem_sources))
         for incident, alert in self.alerts.items():
             is_shown = alert.state == "firing" or alert.rule.is_shown_while_pending
+            is_shown |= incident in self.causes.effects
             if is_shown and self.holds(incident):
                 is_silenced = bool(silences) and self.is_silenced(incident, silences)
-                notices.append(alert_notice(alert, self.describe(alert), is_silenced, now))
+                notice = alert_notice(alert, self.describe(alert), is_silenced, now)
+                notices.append(notice | {"id": incident, "cause": self.causes.root(incident)})
         return sorted(notices, key=notice_order)
 
     def describe(self, alert: Alert) -> str:
@@ -350,9 +396,11 @@ class AlertEvaluator:
             return alert.text
         return f"{alert.text} {self._disk_details.get(alert.node, '')}".rstrip()
 
-    def details(self, alert: Alert) -> str:
-        """Return the sentences of `describe` that follow the alert's title."""
-        return self.describe(alert).removeprefix(f"{alert.title}.").strip()
+    def details(self, key: str) -> str:
+        """Return the sentences that follow an alert's title in a notification."""
+        alert = self.alerts[key]
+        details = self.describe(alert).removeprefix(f"{alert.title}.").strip()
+        return f"{details} {self.causes.describe_dependants(key)}".strip()
 
     def _describe_consumers(self, alert: Alert) -> str:
         """Describe the busiest processes behind a CPU or memory alert, or return "" if unknown."""

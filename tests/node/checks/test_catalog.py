@@ -64,10 +64,13 @@ def test_changes_reach_the_other_agent_with_the_same_revision(catalogs):
 def test_votes_stay_valid_if_an_edit_does_not_affect_probes(catalogs):
     revision = catalogs.first.put(define()).revision
     labels = {"depends": "db", "public": "Shop", "group": "Sales"}
-    assert catalogs.first.edit("shop", labels).revision == revision
+    assert catalogs.first.put(catalogs.first.with_changes("shop", labels)).revision == revision
     catalogs.cluster.wait(1)
     assert catalogs.second.get("shop") == define(**labels)
-    assert catalogs.first.edit("shop", {"contains": "a"}).revision != revision
+    assert (
+        catalogs.first.put(catalogs.first.with_changes("shop", {"contains": "a"})).revision
+        != revision
+    )
 
 
 def test_hidden_secrets_are_kept_only_while_the_request_goes_to_the_same_place(catalogs):
@@ -82,7 +85,7 @@ def test_hidden_secrets_are_kept_only_while_the_request_goes_to_the_same_place(c
         {"headers": {"X-Other": "***"}},
     ):
         with pytest.raises(SettingError, match=r"headers: \*\*\* stands for the stored value"):
-            catalog.edit("shop", changes)
+            catalog.put(catalog.with_changes("shop", changes))
     catalogs.cluster.wait(1)
     assert catalogs.second.get("shop") == stored
 

@@ -105,10 +105,10 @@ def test_check_is_listed_paused_resumed_and_removed(cluster):
 
 def test_set_changes_and_resets_single_options(cluster):
     check("add", URL, "--name", "shop", "--every", "30s", "--group", "Sales", "--status", "200")
-    shown = check("set", "shop", "--depends-on", "n0,n1", "--depends-on", "db", "--public", "Shop")
+    shown = check("set", "shop", "--depends-on", "n0,n1", "--depends-on", "n1", "--public", "Shop")
     assert lines_of(shown)[2:6] == [
         f"{URL}, every 30 s",
-        "depends on n0, n1, db",
+        "depends on n0, n1",
         "in the group Sales",
         "on the status page as Shop",
     ]

@@ -59,6 +59,7 @@ class HeartbeatSite(Site):
 
         program = SimpleNamespace(
             agent=self.agents[node],
+            alerts=self.alerting[node].evaluator,
             heartbeats=self.services[node],
             job_output=self.exchanges[node],
             peer_client=self.peer_client,
@@ -308,11 +309,11 @@ def test_given_token_replaces_the_url_and_survives_an_edit(site, token):
 
 
 def test_row_has_the_fields_for_editing_a_heartbeat(site):
-    post_job(site, every=None, cron="@daily", timezone="Asia/Tokyo", depends="n1, shop,n1")
+    post_job(site, every=None, cron="@daily", timezone="Asia/Tokyo", depends="n1, n2,n1")
     site.wait(1)
     [row] = site.request("GET", "/v1/heartbeats", token="reader", node="n1")[1]["heartbeats"]
     fields = [row[key] for key in ("every_seconds", "cron", "timezone", "depends")]
-    assert fields == [None, "@daily", "Asia/Tokyo", ["n1", "shop"]]
+    assert fields == [None, "@daily", "Asia/Tokyo", ["n1", "n2"]]
     assert post_job(site)[1]["heartbeat"]["depends"] == []
 
 
@@ -325,6 +326,7 @@ def test_row_has_the_fields_for_editing_a_heartbeat(site):
         ({"every": None, "cron": "61 * * * *"}, "cron"),
         ({"every": None, "cron": "@daily", "timezone": "Mars"}, "timezone"),
         ({"grace": "soon"}, "grace"),
+        ({"depends": "backup"}, "depends"),
         ({"depends": [["n1"]]}, "depends"),
         ({"token": "secret"}, "token"),
         ({"token": UUID}, "token"),

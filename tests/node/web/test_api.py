@@ -212,6 +212,7 @@ def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_ed
     for token, may_change in (("reader", False), ("commander", True)):
         _, _, found = ask(app, "/v1/silences?node=a%2Fb", authorization=f"Bearer {token}")
         assert found == {
+            "maintenance": [],
             "silences": [
                 {"nodes": "a/*", "seconds": 3600, "reason": "upgrade", "subject": "", "rule": ""}
             ],

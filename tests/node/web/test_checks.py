@@ -68,7 +68,7 @@ def test_invalid_request_is_explained_and_changes_nothing(api, path, body, probl
 
 def test_edit_changes_only_the_given_fields_and_keeps_the_password(cluster, api):
     add(api, "https://me:secret@shop.example/", name="shop", every="5m", slow="2s", probes=1)
-    changes = {"slow": None, "probes": "", "depends": ["n0", "db"], "public": "Shop", "group": "A"}
+    changes = {"slow": None, "probes": "", "depends": ["n0"], "public": "Shop", "group": "A"}
     status, response = api.call("PATCH", "/v1/checks/shop", changes)
     labels = {key: changes[key] for key in ("depends", "public", "group")}
     assert status == 200 and response["check"].items() >= {"state": "up", **labels}.items()
@@ -86,6 +86,8 @@ def test_edit_changes_only_the_given_fields_and_keeps_the_password(cluster, api)
         ({"target": "https://me:***@other.example/"}, "target"),
         ({"target": "db:5432", "contains": "a"}, "contains"),
         ({"depends": {"a": 1}}, "depends"),
+        ({"depends": "shop"}, "depends"),
+        ({"depends": "n9"}, "depends"),
         ({"public": False}, "public"),
         ({"group": "a" * 61}, "group"),
         ({"name": "other"}, "name"),

@@ -1,0 +1,116 @@
+"""The dependency graph: which checks and jobs need which machines, checks and jobs.
+
+An edge comes from a name in `depends`, or from a check whose target is a member. A name that
+matches nothing gives no edge, and neither does a cycle, which two admins can create at the same
+time. In both cases the alerts are sent as if there were no dependency.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Container, Mapping, Sequence
+from graphlib import CycleError, TopologicalSorter
+
+from priomon_core.cluster.incidents import Subject
+from priomon_core.errors import FieldError
+from priomon_node.settings.values import suggest_name
+
+Declarations = Mapping[Subject, Sequence[str]]  # the names that each check or job depends on
+
+
+class Dependencies:
+    """One agent's view of the graph. Call `update` once a second."""
+
+    def __init__(self) -> None:
+        self.sources: list[Callable[[], Declarations]] = []
+        """Callbacks that return what a feature's subjects depend on."""
+        self._machines: Collection[str] = ()
+        self._inputs: object = None
+        self._direct: dict[Subject, list[Subject]] = {}
+        self._causes: dict[Subject, list[Subject]] = {}
+        self._dependants: dict[Subject, list[Subject]] = {}
+
+    def update(self, machines: Collection[str]) -> None:
+        """Rebuild the graph if it has changed. `machines` are the names of the members."""
+        self._machines = machines
+        declared = self._declarations()
+        used = {name for names in declared.values() for name in names if name in machines}
+        if (declared, used) == self._inputs:
+            return
+        self._inputs = declared, used
+        # If a machine and a check have the same name, it means the machine.
+        subjects = {each.name: each for each in declared} | {name: Subject(name) for name in used}
+        self._direct = {
+            subject: [subjects[name] for name in dict.fromkeys(names) if name in subjects]
+            for subject, names in declared.items()
+        }
+        reachable = {subject: self._reachable_from(subject) for subject in declared}
+        self._causes, self._dependants = {}, {}
+        for subject, found in reachable.items():
+            causes = [cause for cause in found if subject not in reachable.get(cause, ())]
+            self._causes[subject] = sorted(causes, key=lambda each: len(reachable.get(each, ())))
+            for cause in causes:
+                self._dependants.setdefault(cause, []).append(subject)
+
+    def _declarations(self) -> Declarations:
+        return {subject: names for source in self.sources for subject, names in source().items()}
+
+    def _reachable_from(self, subject: Subject) -> dict[Subject, None]:
+        found: dict[Subject, None] = {}
+        pending = list(self._direct[subject])
+        while pending:
+            if (cause := pending.pop(0)) not in found:
+                found[cause] = None
+                pending += self._direct.get(cause, ())
+        return found
+
+    def direct_causes(self, subject: Subject) -> Sequence[Subject]:
+        """Return what a check or job depends on directly."""
+        return self._direct.get(subject, ())
+
+    def causes(self, subject: Subject) -> Sequence[Subject]:
+        """Return all that a check or job depends on, starting with the roots of the graph."""
+        return self._causes.get(subject, ())
+
+    def dependants(self, subject: Subject) -> Sequence[Subject]:
+        """Return all checks and jobs that depend on a subject, directly or not."""
+        return self._dependants.get(subject, ())
+
+    def refuse_new_cycles(
+        self, changes: Mapping[str, Sequence[str]], removed: Container[str] = ()
+    ) -> None:
+        """Raise `FieldError` if new values of `depends`, by name, would form a cycle."""
+        current = {each.name: names for each, names in self._declarations().items()}
+        kept = {name: names for name, names in current.items() if name not in removed}
+        # A cycle that exists already must not prevent unrelated changes.
+        for name, names in changes.items():
+            if set(names) - set(current.get(name, ())):
+                _refuse_cycle(name, {**kept, **changes}, self._machines)
+
+    def validate(self, name: str, depends: Sequence[str]) -> None:
+        """Raise `FieldError` if a check or job would get a cycle, or a new but unknown name."""
+        self.refuse_new_cycles({name: depends})
+        current = {each.name: names for each, names in self._declarations().items()}
+        known = [*self._machines, *current, name]
+        for cause in depends:
+            if cause not in known and cause not in current.get(name, ()):
+                problem = f"no machine, check or heartbeat is called {cause}"
+                suggestion = suggest_name(cause, known)
+                advice = f"; did you mean {suggestion}?" if suggestion else ""
+                raise FieldError("depends", problem + advice)
+
+
+def _refuse_cycle(
+    start: str, depends: Mapping[str, Sequence[str]], machines: Container[str]
+) -> None:
+    """Raise `FieldError` if there is a cycle among the checks and jobs that `start` depends on."""
+    graph: dict[str, list[str]] = {}
+    pending = [start]
+    while pending:
+        if (name := pending.pop()) not in graph:
+            graph[name] = [cause for cause in depends.get(name, ()) if cause not in machines]
+            pending += graph[name]
+    try:
+        TopologicalSorter(graph).prepare()
+    except CycleError as error:
+        cycle = " -> ".join(reversed(error.args[1]))
+        raise FieldError("depends", f"the dependencies would form a cycle: {cycle}") from None

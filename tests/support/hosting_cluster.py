@@ -1,0 +1,82 @@
+"""A virtual cluster in which the machine n2 hosts sites and runs jobs."""
+
+import time
+
+from priomon_node.alerts import maintenance
+from priomon_node.alerts.silences import start_silence
+from priomon_node.heartbeats.alerts import HeartbeatAlerts
+from priomon_node.heartbeats.runs import SUCCESS
+from priomon_node.heartbeats.service import HeartbeatService
+from priomon_node.probes.result import Cause
+from tests.support.checking_cluster import CheckingCluster
+from tests.support.virtual_cluster import call_each_second
+
+HOST, HOST_ADDRESS = "n2", "10.0.0.3"
+JOB_INTERVAL_SECONDS = 30
+
+
+class HostingCluster(CheckingCluster):
+    """Three machines. The jobs ping n0 while `HOST` is up."""
+
+    def __init__(self, loop):
+        super().__init__(loop)
+        self.sites = []
+        self.jobs = {}  # each agent's `HeartbeatService`
+        self._generation = 0
+
+    def start(self, *names, **options):
+        self._generation += 1
+        super().start(*names, generation=self._generation, **options)
+        for name in names:
+            agent, evaluator = self.agents[name], self.evaluators[name]
+            jobs = self.jobs[name] = HeartbeatService(agent, lambda: self.keyring, lambda: True)
+            alerts = HeartbeatAlerts(jobs, agent.node.stores.replicator.catch_up)
+            evaluator.add_source(alerts)
+            evaluator.dependencies.sources.append(alerts.dependencies)
+            polls = [jobs.poll, self._run_jobs] if name == HOST else [jobs.poll]
+            self._tasks[name].append(self.loop.create_task(call_each_second(*polls)))
+
+    def set_up(self, site_count, job_count=0):
+        """Start the machines. Add sites whose names resolve to `HOST`, and jobs that name it."""
+        self.start("n0", "n1", HOST)
+        self.wait(12)
+        for number in range(site_count):
+            self.sites.append(self.add_check(f"site{number}", is_public=False))
+            self.sites[-1].address = HOST_ADDRESS
+        for number in range(job_count):
+            fields = {"every": JOB_INTERVAL_SECONDS, "grace": 10, "depends": [HOST]}
+            self.call(self.jobs["n0"].put, {"name": f"job{number}", **fields})
+        self.wait(20)
+
+    def _run_jobs(self):
+        jobs = self.jobs["n0"]
+        for job in jobs.heartbeats.values():
+            if (jobs.status(job).due_in_seconds or 0) < 5:
+                jobs.ping(job, SUCCESS)
+
+    def set_sites(self, failure):
+        for site in self.sites:
+            site.failure = failure
+
+    def crash_host(self):
+        self.crash(HOST)
+        self.set_sites(Cause.TIMEOUT)
+
+    def shut_down_host(self):
+        self.run(self.leave(HOST))
+        self.wait(0.1)
+        self.crash_host()
+
+    def boot_host(self):
+        self.start(HOST)
+        self.wait(10)
+        self.set_sites(None)
+
+    def silence(self, target, seconds, rule=""):
+        agent = self.agents["n0"]
+        self.call(start_silence, agent.node, target, seconds, "", agent.now_ns(), "", rule)
+
+    def plan(self, **fields):
+        agent, plan = self.agents["n0"], maintenance.parse_plan(fields, time.time())
+        config = agent.node.stores.config
+        self.call(maintenance.put_plans, config, [plan], agent.now_ns(), time.time())
