@@ -60,7 +60,7 @@ SECTIONS: dict[str, Section] = {
 # These are separate programs, which may not be installed. `priomon` offers them as subcommands.
 SIMULATION_COMMANDS = {"sim": "priomon_sim.cli.main:main", "lab": "priomon_lab.cli.main:main"}
 SIMULATION_LIBRARIES = (
-    *("Cython", "jinja2", "matplotlib", "networkx", "numpy"),
+    *("Cython", "matplotlib", "networkx", "numpy"),
     *("pydantic", "rich", "setuptools", "simpy", "sqlite_utils"),
 )
 

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from starlette.convertors import PathConvertor, register_url_convertor
 from starlette.exceptions import HTTPException
+from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import BaseRoute, Route
@@ -54,7 +55,13 @@ from priomon_node.web.channels import ChannelsApi
 from priomon_node.web.check_maxima import Period
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.chunked import ChunkedResponse
-from priomon_node.web.endpoints import ROUTES, endpoint, number_parameter, read_json_body
+from priomon_node.web.endpoints import (
+    ROUTES,
+    RejectedField,
+    endpoint,
+    number_parameter,
+    read_json_body,
+)
 from priomon_node.web.heartbeats import HeartbeatsApi
 from priomon_node.web.inventory import InventoryApi
 from priomon_node.web.overview import Overview
@@ -62,6 +69,7 @@ from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app
 from priomon_node.web.settings import SettingsApi
 from priomon_node.web.silences import SilencesApi
+from priomon_node.web.status.middleware import StatusPageMiddleware
 from priomon_node.web.streams import EventSource, Stream, event_stream, live_updates
 
 if TYPE_CHECKING:
@@ -609,6 +617,8 @@ def _wrap_handler(
         except (FieldError, DefinitionError) as error:
             reason = "; ".join(str(error).splitlines())
             return JSONResponse({"error": reason, "field": error.field}, 400)
+        except RejectedField as error:
+            return JSONResponse({"error": error.detail, "field": error.field}, error.status_code)
         if is_durable and request.method not in ("GET", "HEAD"):
             failure = await program.shared_state.commit()
             if failure is not None:
@@ -651,4 +661,7 @@ def create_app(
                 deprecated_routes.append(Route(old_path, handler, methods=[method]))
     pages = Pages(lambda: _overview(program), tokens)
     routes += [*deprecated_routes, *pages.routes, *extra_routes]
-    return build_app(routes, events, tokens, Permission.READ, error_response, ERROR_STATUSES)
+    status_page = Middleware(StatusPageMiddleware, program=program)
+    return build_app(
+        routes, events, tokens, Permission.READ, error_response, ERROR_STATUSES, [status_page]
+    )

@@ -22,6 +22,14 @@ Handler = TypeVar("Handler", bound=Callable[..., Any])
 ROUTES: list[tuple[str, str, str]] = []  # HTTP method, path, and the handler as "Class.method"
 
 
+class RejectedField(HTTPException):
+    """An error with any status whose cause is the key `field` of the request's body."""
+
+    def __init__(self, status: int, field: str, reason: str) -> None:
+        super().__init__(status, reason)
+        self.field = field
+
+
 def endpoint(route: str) -> Callable[[Handler], Handler]:
     """Register a method as the handler of a route such as "GET /v1/nodes".
 

@@ -409,11 +409,13 @@ def build_app(
     local: Permission,
     error_response: Callable[[Request, int, str], Response],
     error_statuses: Mapping[type[Exception], int],
+    public: Sequence[Middleware] = (),
 ) -> App:
     """Return an application that serves `routes` behind an `AccessMiddleware`.
 
     `error_statuses` maps the exceptions whose message is meant for the client to an HTTP status.
-    `error_response` turns a status and a message into a response.
+    `error_response` turns a status and a message into a response. The middleware in `public`
+    sees each request first, without any access control.
     """
     paths = dict.fromkeys(route.path_format for route in routes if isinstance(route, Route))
 
@@ -442,7 +444,7 @@ def build_app(
         return response
 
     access = Middleware(AccessMiddleware, tokens=tokens, local=local, render_error=render_error)
-    return App(routes, events, access)
+    return App(routes, events, *public, access)
 
 
 async def read_body(request: Request, max_bytes: int) -> bytes:

@@ -17,6 +17,7 @@ from tests.support.browser import Visitor
 from tests.support.certificates import Authority
 from tests.support.page_browser import Start, enter_password, ignore_host_usage
 from tests.support.ports import free_port
+from tests.support.proxies import EXECUTE, caddy_command, nginx_command
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
@@ -27,7 +28,6 @@ GUIDE = (
     .partition("## Behind a proxy\n")[2]
 )
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", GUIDE.partition("\n## ")[0], re.DOTALL))
-START = "import os, sys; os.execvp(sys.argv[1], sys.argv[1:])"
 PLAIN = "location / { proxy_pass http://127.0.0.1:7947; }"  # the minimal configuration
 
 
@@ -35,26 +35,9 @@ Proxy = Callable[[Path, int, str, Authority | None], list[str]]
 
 
 def nginx(folder: Path, port: int, block: str, tls: Authority | None) -> list[str]:
-    paths = " ".join(
-        f"{kind}_temp_path {folder}/{kind};"
-        for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
-    )
     secure = f"ssl_certificate {tls.certificate}; ssl_certificate_key {tls.key};" if tls else ""
     server = f"listen 127.0.0.1:{port}{' ssl' if tls else ''}; {secure} {block}"
-    text = (
-        f"daemon off; master_process off; pid {folder}/pid; "
-        f"events {{}} http {{ access_log off; {paths} server {{ {server} }} }}"
-    )
-    (folder / "nginx.conf").write_text(text)
-    return [
-        "nginx",
-        "-p",
-        str(folder),
-        "-e",
-        str(folder / "error"),
-        "-c",
-        str(folder / "nginx.conf"),
-    ]
+    return nginx_command(folder, f"server {{ {server} }}")
 
 
 def caddy(folder: Path, port: int, block: str, tls: Authority | None) -> list[str]:
@@ -62,8 +45,7 @@ def caddy(folder: Path, port: int, block: str, tls: Authority | None) -> list[st
     site = block.replace(
         "example.org {", f"{'https' if tls else 'http'}://127.0.0.1:{port} {{{secure}"
     )
-    (folder / "Caddyfile").write_text(f"{{\n admin off\n auto_https disable_redirects\n}}\n{site}")
-    return ["caddy", "run", "--adapter", "caddyfile", "--config", str(folder / "Caddyfile")]
+    return caddy_command(folder, site)
 
 
 def traefik(folder: Path, port: int, block: str, _: Authority | None) -> list[str]:
@@ -126,7 +108,7 @@ def test_page_works_through_a_proxy(
         "--name",
     )
     start(*agent, "a", "--bind", f"127.0.0.1:{gossip}", "--http", f"127.0.0.1:{http}")
-    start("-c", START, program, *words)
+    start("-c", EXECUTE, program, *words)
     visitor.site = f"{scheme}://127.0.0.1:{port}"
 
     password = derive_token(key, Permission.READ)
