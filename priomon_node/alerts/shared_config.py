@@ -176,9 +176,12 @@ class SharedConfig:
                 "a channel's address must be encrypted, but the cluster has no key; "
                 "create one with `priomon keygen`"
             )
-        channel = _parse_channel(line)
+        try:
+            channel = _parse_channel(line)
+        except SettingError as error:
+            raise FieldError("address", str(error)) from None
         if problem := channel.config_error():
-            raise SettingError(f"{channel}: {problem}")
+            raise FieldError("address", f"{channel}: {problem}")
         return channel
 
     def _write_channel(self, channel: Channel, replaced: Channel | None) -> None:
@@ -230,6 +233,7 @@ class SharedConfig:
         }
         merged = {key: value for key, value in merged.items() if value is not None and value != ""}
 
+        _check_rule_values(merged)
         warning_texts: list[str] = []
         rule = collect_warnings(lambda: _parse_rule(merged), warning_texts.append)
         if warning_texts:
@@ -239,8 +243,9 @@ class SharedConfig:
             self._check_metric(rule)
         typos = [] if scope in self._copies else list(self._find_typos(rule))
         if len(rule.advice) > MAX_ADVICE_LENGTH and "advice" in entry:
-            raise SettingError(
-                f"advice: expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}"
+            raise FieldError(
+                "advice",
+                f"expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}",
             )
         if subjects:
             merged[SUBJECT_RULE_KEY] = merged.pop("rule")
@@ -294,7 +299,7 @@ class SharedConfig:
                 if suggestion
                 else f"expected one of {', '.join(measured)}"
             )
-            raise SettingError(f"no machine measures {rule.metric}; {advice}")
+            raise FieldError("metric", f"no machine measures {rule.metric}; {advice}")
 
     def _find_typos(self, rule: Rule) -> Iterator[str]:
         """Yield a warning for each name or tag in the rule's scope that looks like a typo.
@@ -386,6 +391,16 @@ def _raw_value(value: object) -> RawValue:
 def _parse_patterns(key: str, value: object) -> tuple[str, ...]:
     """Parse `nodes` or `subjects`, given as a list or as comma-separated text."""
     return tuple(KEY_READERS[key](_raw_value(value))) if value else ()
+
+
+def _check_rule_values(entry: Json) -> None:
+    """Raise `FieldError` for the first key of a rule whose value is invalid by itself."""
+    for key, value in entry.items():
+        try:
+            if key in KEY_READERS:
+                KEY_READERS[key](_raw_value(value))
+        except SettingError as error:
+            raise FieldError(key, str(error)) from None
 
 
 def _parse_rule(entry: Json) -> Rule:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from priomon_core.cluster.incidents import HasStores, Subject
 from priomon_core.config import SECOND
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_core.shared.stores import SILENCE_PREFIX as SILENCE_PREFIX
 from priomon_node.settings.rules import matches
 
@@ -89,12 +89,12 @@ def validate_silence(silence: Silence) -> None:
         raise SettingError("a silence cannot contain line breaks or other control characters")
     key_excess = len(key.encode()) - MAX_KEY_BYTES
     if key_excess > 0:
-        raise SettingError(
-            f"the silence's target is {key_excess} bytes too long; use a shorter pattern"
+        raise FieldError(
+            "nodes", f"the silence's target is {key_excess} bytes too long; use a shorter pattern"
         )
     reason_excess = len((key + reason).encode()) - MAX_SILENCE_BYTES
     if reason_excess > 0:
-        raise SettingError(f"the reason is {reason_excess} bytes too long")
+        raise FieldError("reason", f"the reason is {reason_excess} bytes too long")
 
 
 def start_silence(

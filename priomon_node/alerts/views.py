@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence, Set
 from operator import itemgetter
+from typing import NamedTuple
 
 from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.config import SECOND
@@ -86,6 +87,7 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
             "below": rule.below,
             "within_seconds": rule.within,
             "advice": rule.advice,
+            "keys": rule.applicable_keys,
             "shared": any(rule is shared_rule for shared_rule in shared.rules.values()),
         }
         for rule in evaluator.rules
@@ -147,8 +149,15 @@ def list_silences(agent: Agent, node: str | None = None) -> Json:
     }
 
 
-def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
-    """Return an error message if a silence would match nothing, or else an empty string.
+class Typo(NamedTuple):
+    """A field of a silence that matches nothing, and the error message."""
+
+    field: str
+    message: str
+
+
+def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> Typo | None:
+    """Return the reason why a silence would match nothing, or None.
 
     A mistyped silence would let notifications through during maintenance. Patterns with wildcards
     are not checked.
@@ -161,9 +170,9 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
     cluster_wide |= _local_check_names(machines)
     if not matching and silence.nodes in cluster_wide:
         if silence.subject:
-            return f"{silence.nodes} is not a machine; leave out {silence.subject}"
+            return Typo("subject", f"{silence.nodes} is not a machine; leave out {silence.subject}")
     elif not matching and not is_pattern(silence.nodes):
-        return _describe_unknown_machine(silence.nodes, machines, cluster_wide)
+        return Typo("nodes", _describe_unknown_machine(silence.nodes, machines, cluster_wide))
 
     if silence.subject and matching and not is_pattern(silence.subject):
         parts = _part_names(evaluator, matching)
@@ -173,11 +182,14 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
             else:
                 hint = "it reports no file systems, so silence the whole machine"
             if silence.subject.startswith("/"):
-                return f"{silence.nodes} has no file system at {silence.subject}; {hint}"
-            return (
+                return Typo(
+                    "subject", f"{silence.nodes} has no file system at {silence.subject}; {hint}"
+                )
+            return Typo(
+                "subject",
                 f"{silence.nodes} reports nothing called {silence.subject}; {hint}. The names of "
                 f"healthy containers, units and disks are not shared; for one of those, write "
-                f"'{silence.subject}*'"
+                f"'{silence.subject}*'",
             )
 
     rule_names = sorted({CUT_OFF, *(rule.name for rule in evaluator.rules)})
@@ -185,8 +197,9 @@ def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
         if metric.alarm is not None:
             rule_names.append(alarm_name(metric.name))
     if silence.rule and silence.rule not in rule_names:
-        return f"there is no rule {silence.rule}; expected one of {', '.join(rule_names)}"
-    return ""
+        expected = f"one of {', '.join(rule_names)}"
+        return Typo("rule", f"there is no rule {silence.rule}; expected {expected}")
+    return None
 
 
 def _describe_unknown_machine(name: str, machines: Sequence[Machine], others: Set[str]) -> str:

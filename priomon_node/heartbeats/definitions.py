@@ -10,7 +10,7 @@ from functools import cached_property
 from hashlib import blake2b
 from typing import Any
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_core.formatting import format_exact_duration
 from priomon_node.checks.definitions import validate_name
 from priomon_node.heartbeats.schedule import (
@@ -92,7 +92,7 @@ def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
     given = {key: str(value) for key, value in fields.items() if value is not None}
     for key in given:
         if key not in REQUEST_KEYS:
-            raise SettingError(f"{key}: no such key; expected one of {', '.join(REQUEST_KEYS)}")
+            raise FieldError(key, f"no such key; expected one of {', '.join(REQUEST_KEYS)}")
     name = validate_name(given.get("name", ""))
     schedule = _parse_schedule(given)
     interval = typical_interval(schedule, unix_now)  # this also validates a cron expression
@@ -103,7 +103,7 @@ def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
         grace = min(max(grace, MIN_DEFAULT_GRACE_SECONDS), MAX_DEFAULT_GRACE_SECONDS)
     notify_output = fields.get("notify_output") or False
     if not isinstance(notify_output, bool):
-        raise SettingError("notify_output: expected true or false")
+        raise FieldError("notify_output", "expected true or false")
     token = _parse_token(given["token"]) if "token" in given else secrets.token_hex(TOKEN_BYTES)
     depends = _parse_depends(fields.get("depends"))
     return Heartbeat(name, schedule, grace, token, notify_output=notify_output, depends=depends)
@@ -111,24 +111,24 @@ def parse_heartbeat(fields: Mapping[str, Any], unix_now: float) -> Heartbeat:
 
 def _parse_token(text: str) -> str:
     if not re.fullmatch(TOKEN_PATTERN, text.strip()):  # the message must not repeat a secret
-        raise SettingError("token: expected 32 hex digits or a UUID, as at the end of a ping URL")
+        raise FieldError("token", "expected 32 hex digits or a UUID, as at the end of a ping URL")
     return text.strip().lower()
 
 
 def _parse_depends(value: object) -> tuple[str, ...]:
     names = value if isinstance(value, list | tuple) else ["" if value is None else value]
     if not all(isinstance(name, str) and name.isprintable() for name in names):
-        raise SettingError("depends: expected a list of names of machines, checks or heartbeats")
+        raise FieldError("depends", "expected a list of names of machines, checks or heartbeats")
     return list_of(str)(RawValue(",".join(map(str, names)), ""))
 
 
 def _parse_schedule(given: Mapping[str, str]) -> Schedule:
     if ("every" in given) == ("cron" in given):
-        raise SettingError("every: expected either every, such as 1d, or cron, such as '0 3 * * *'")
+        raise FieldError("every", "expected either every, such as 1d, or cron, such as '0 3 * * *'")
     if "cron" in given:
         return Cron(strip_command(given["cron"]), parse_timezone(given.get("timezone", "UTC")))
     if "timezone" in given:
-        raise SettingError("timezone: only a cron schedule has a time zone")
+        raise FieldError("timezone", "only a cron schedule has a time zone")
     return Interval(_parse_seconds("every", given["every"], MIN_INTERVAL_SECONDS))
 
 
@@ -136,8 +136,8 @@ def _parse_seconds(key: str, text: str, minimum: float) -> float:
     try:
         seconds = read_duration(text.strip())
     except SettingError as error:
-        raise SettingError(f"{key}: {error}") from None
+        raise FieldError(key, f"{error}") from None
     if not minimum <= seconds <= MAX_SECONDS:
         limits = f"{format_exact_duration(minimum)} to {format_exact_duration(MAX_SECONDS)}"
-        raise SettingError(f"{key}: expected {limits}, found {text}")
+        raise FieldError(key, f"expected {limits}, found {text}")
     return seconds

@@ -12,7 +12,7 @@ from typing import Any
 
 from priomon_core.cluster.freshness import CATCH_UP_NS
 from priomon_core.config import SECOND
-from priomon_core.errors import PriomonError, SettingError
+from priomon_core.errors import FieldError, PriomonError, SettingError
 from priomon_core.state.identity import origin_key
 from priomon_node.agent import Agent
 from priomon_node.checks.views import CheckView, check_view
@@ -124,7 +124,7 @@ class HeartbeatService:
             heartbeat = replace(heartbeat, token=token, paused=previous.paused)
         owner = self.find_by_token(heartbeat.token)
         if owner is not None and owner.name != heartbeat.name:
-            raise SettingError(f"token: the heartbeat {owner.name} already has this token")
+            raise FieldError("token", f"the heartbeat {owner.name} already has this token")
         self.store(heartbeat)
         return heartbeat
 

@@ -10,7 +10,7 @@ import re
 from datetime import datetime
 from functools import lru_cache
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError
 
 CRON_FIELDS = 5
 # Schedulers that count seconds or years have a day of the week or a year in their sixth field.
@@ -51,14 +51,15 @@ def _next_run(expression: str, timezone: str, after: int) -> float:
     try:
         zone = ZoneInfo(timezone)
     except (LookupError, ValueError, OSError):
-        raise SettingError(
-            f"timezone: expected a name such as Europe/Berlin or UTC, found {timezone!r}"
+        raise FieldError(
+            "timezone", f"expected a name such as Europe/Berlin or UTC, found {timezone!r}"
         ) from None
     fields = CRON_MACROS.get(expression, expression)
     if len(fields.split()) != CRON_FIELDS:
-        raise SettingError(
-            "cron: expected minute, hour, day of month, month and day of week, such as "
-            f"'0 3 * * *', found {expression!r}"
+        raise FieldError(
+            "cron",
+            "expected minute, hour, day of month, month and day of week, such as "
+            f"'0 3 * * *', found {expression!r}",
         )
     try:
         for run in CronSim(fields, datetime.fromtimestamp(after, zone)):
@@ -66,5 +67,5 @@ def _next_run(expression: str, timezone: str, after: int) -> float:
             if run.timestamp() > after:
                 return run.timestamp()
     except (CronSimError, ValueError) as error:
-        raise SettingError(f"cron: {str(error).lower()} in {expression!r}") from None
-    raise SettingError(f"cron: {expression!r} matches no date")
+        raise FieldError("cron", f"{str(error).lower()} in {expression!r}") from None
+    raise FieldError("cron", f"{expression!r} matches no date")

@@ -25,7 +25,7 @@ from typing import Any, Literal, Protocol, get_args
 from priomon_core.cluster.episodes import SEVERITY_RANKS as SEVERITY_RANKS
 from priomon_core.cluster.episodes import severity_rank as severity_rank
 from priomon_core.cluster.incidents import DOWN as DOWN
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError, SettingError
 from priomon_core.formatting import format_exact_duration, format_quantity
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.state.identity import truncate_utf8
@@ -104,6 +104,19 @@ class Rule:
     def has_source(self) -> bool:
         """Whether a feature such as checks or heartbeats evaluates the rule as an `AlertSource`."""
         return not self.metric and self.name in SOURCE_RULE_NAMES
+
+    @property
+    def applicable_keys(self) -> list[str]:
+        """The keys that have an effect on this rule, and so belong in a form for it."""
+        if self.name == REMINDER and not self.metric:
+            return ["for", "severity"]
+        keys = ["metric", "above", "below", "within"] if self.metric else []
+        keys += ["for", "severity", "advice"]
+        if not (self.has_source and any(self.name == each.name for each in CLUSTER_RULES)):
+            keys.append("nodes")
+        if self.has_source or self.is_per_filesystem:
+            keys.append("subjects")
+        return keys
 
     def explicit_settings(self) -> dict[str, str | list[str]]:
         """Return the keys that the user set, with values that `read_rule` accepts."""
@@ -364,15 +377,16 @@ def read_rule(name: str, entry: RawValue) -> Rule:
     Raises `SettingsError` for invalid keys, and `SettingError` for an invalid combination of keys.
     """
     rule = _build_rule(name, entry)
-    if rule.subjects and not (rule.is_per_filesystem or rule.has_source):
-        raise SettingError(
-            "subjects: only a rule with `above` on the metric storage can be limited to some file "
-            "systems"
+    if rule.subjects and "subjects" not in rule.applicable_keys:
+        raise FieldError(
+            "subjects",
+            "only a rule with `above` on the metric storage can be limited to some file systems",
         )
-    if rule.nodes and rule.has_source and any(name == each.name for each in CLUSTER_RULES):
-        raise SettingError("nodes: this rule is not about machines; use `subjects` to limit it")
+    if rule.nodes and rule.has_source and "nodes" not in rule.applicable_keys:
+        raise FieldError("nodes", "this rule is not about machines; use `subjects` to limit it")
     if name == REMINDER and not rule.metric and (rule.nodes or rule.wait < MINUTE):
-        raise SettingError("reminders cover all machines, and `for` must be at least 1 min")
+        problem = "reminders cover all machines, and `for` must be at least 1 min"
+        raise FieldError("nodes" if rule.nodes else "for", problem)
     if rule.metric in PERCENT_METRICS and rule.above is not None and rule.above > 100:
         warnings.warn(
             f"{entry.location}: alerts.{name}.above: {rule.metric} is never above 100%, "
@@ -400,18 +414,21 @@ def _build_rule(name: str, entry: RawValue) -> Rule:
         return replace(built_in, **fields)
 
     if not NAME_PATTERN.fullmatch(name) or len(name) > MAX_NAME_LENGTH:
-        raise SettingError(
-            f"expected a name of up to {MAX_NAME_LENGTH} lowercase letters, digits and underscores"
+        raise FieldError(
+            "rule",
+            f"expected a name of up to {MAX_NAME_LENGTH} lowercase letters, digits and underscores",
         )
     rule = Rule(name, **fields)
     if not rule.metric or not rule.has_threshold:
         names = ", ".join(each.name for each in BUILT_IN_RULES)
-        raise SettingError(
-            f"a custom rule needs `metric`, and `above` or `below`; the built-in rules are {names}"
+        raise FieldError(
+            "above" if rule.metric else "metric",
+            f"a custom rule needs `metric`, and `above` or `below`; the built-in rules are {names}",
         )
     if rule.within is not None and rule.above is None:
-        raise SettingError(
-            "`within` needs `above`, because it predicts when the value will reach that threshold"
+        raise FieldError(
+            "above",
+            "`within` needs `above`, because it predicts when the value will reach that threshold",
         )
     return rule
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from functools import cache
 
-from priomon_core.errors import SettingError
+from priomon_core.errors import FieldError
 
 # People use these abbreviations for a region's time all year. The time zone database either lacks
 # them or, as with EST, gives them no daylight saving time.
@@ -27,16 +27,17 @@ def parse_timezone(text: str) -> str:
     """Return the IANA name of a time zone, in its proper case. Raises `SettingError`."""
     typed = "_".join(text.lower().split())
     if typed in ZONE_BY_ABBREVIATION:
-        raise SettingError(
-            f"timezone: {text} does not say when daylight saving time applies; "
-            f"name a city, such as {ZONE_BY_ABBREVIATION[typed]}"
+        raise FieldError(
+            "timezone",
+            f"{text} does not say when daylight saving time applies; "
+            f"name a city, such as {ZONE_BY_ABBREVIATION[typed]}",
         )
     zones = _zones_by_lower_case_name()
     if typed in zones:
         return zones[typed]
-    problem = f"timezone: expected a name such as Europe/Berlin or UTC, found {text!r}"
+    problem = f"expected a name such as Europe/Berlin or UTC, found {text!r}"
     cities = sorted(zone for name, zone in zones.items() if name.endswith(f"/{typed}"))
-    raise SettingError(f"{problem}; did you mean {cities[0]}?" if cities else problem)
+    raise FieldError("timezone", f"{problem}; did you mean {cities[0]}?" if cities else problem)
 
 
 @cache

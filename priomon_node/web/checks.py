@@ -24,7 +24,7 @@ from priomon_node.encrypted_table import MAX_RECORD_BYTES
 from priomon_node.machines import Json
 from priomon_node.network.tokens import Permission
 from priomon_node.settings.values import SettingsError, suggest_name, truncate_problems
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
 
 if TYPE_CHECKING:
     from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
@@ -82,8 +82,9 @@ class ChecksApi:
         self._program.alerts.dependencies.validate(definition.name, definition.depends)
         catalog = self._service.catalog
         if catalog.definitions.get(definition.name, definition) != definition and not may_replace:
-            raise HTTPException(
+            raise RejectedField(
                 409,
+                "name",
                 f"a different check named {definition.name} exists; choose another name, "
                 "or change it with `priomon check add --replace`",
             )
@@ -210,7 +211,7 @@ class ChecksApi:
         for row in self._service.rows():
             if row["kind"] == "heartbeat" and row["name"] in names:
                 problem = f"a heartbeat is named {row['name']}"
-                raise HTTPException(409, f"{problem}; give the check another name")
+                raise RejectedField(409, "name", f"{problem}; give the check another name")
 
 
 def _fails_everywhere(row: CheckView) -> bool:

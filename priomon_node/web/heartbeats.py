@@ -21,7 +21,7 @@ from priomon_node.network.peers import PeerClient, live_peers
 from priomon_node.network.tokens import Permission
 from priomon_node.web import ping_requests
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -80,7 +80,7 @@ class HeartbeatsApi:
         name = heartbeat.name
         await self._wait_until_in_sync()
         if name in self._program.checks.catalog.definitions:
-            raise HTTPException(409, f"name: a check is named {name}; choose another name")
+            raise RejectedField(409, "name", f"name: a check is named {name}; choose another name")
         self._program.alerts.dependencies.validate(name, heartbeat.depends)
         is_new = name not in self._service.heartbeats
         added = self._describe(request, self._service.put(fields))

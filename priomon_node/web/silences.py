@@ -25,7 +25,7 @@ from priomon_node.alerts.silences import (
 from priomon_node.machines import Json
 from priomon_node.network.tokens import Permission
 from priomon_node.settings.rules import normalize_mount_point
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -75,7 +75,7 @@ class SilencesApi:
         else:
             for silence in silences:
                 if typo := views.find_typo(self._agent, self._program.alerts, silence):
-                    raise HTTPException(404, typo)
+                    raise RejectedField(404, typo.field, typo.message)
                 validate_silence(silence)
             if any(body.get(key) for key in SCHEDULE_KEYS):
                 result = self._plan(silences, {key: body.get(key) for key in SCHEDULE_KEYS})

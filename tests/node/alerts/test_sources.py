@@ -183,7 +183,7 @@ def test_rule_can_be_switched_off_for_some_subjects(site):
 def test_subject_is_silenced_by_name(site, nodes, subject, sent):
     agent = site.agents["n0"]
     silence = Silence(nodes, 600, "", subject)
-    assert views.find_typo(agent, site.alerting["n0"].evaluator, silence) == ""
+    assert views.find_typo(agent, site.alerting["n0"].evaluator, silence) is None
     start_silence(agent.node, nodes, 600, "", agent.now_ns(), subject)
     site.wait(2)
     site.states |= {JOB: "critical", ARRAY: "critical"}

@@ -120,5 +120,5 @@ def test_notice_is_about_the_check_and_not_its_machine(cluster):
 def test_check_can_be_silenced_by_name(cluster, nodes, subject, is_silenced):
     report(cluster, 1.0, REASON)
     evaluator, silence = cluster.evaluators["n0"], Silence(nodes, 60, "", subject)
-    assert find_typo(cluster.agents["n0"], evaluator, silence) == ""
+    assert find_typo(cluster.agents["n0"], evaluator, silence) is None
     assert evaluator.is_silenced("blog_alarm n1", [silence]) == is_silenced

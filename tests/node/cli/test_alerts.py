@@ -137,9 +137,7 @@ def test_rule_command_adds_and_removes_cluster_rules(alerts: Callable[..., Resul
         "no machine measures cup; did you mean cpu?"
         in alerts("rule", "busy", "--metric", "cup", "--above", "9").output
     )
-    assert (
-        "alerts.down.for: expected a time such as" in alerts("rule", "down", "--for", "soon").output
-    )
+    assert "Error: for: expected a time such as" in alerts("rule", "down", "--for", "soon").output
     assert (
         "say what to change, such as `priomon alerts rule down off`"
         in alerts("rule", "down").output

@@ -56,11 +56,14 @@ def test_settings_can_modify_disable_and_add_rules(tmp_path: Path) -> None:
         ),
         ("down: maybe", "alerts.down: expected critical, warning or off, found 'maybe'"),
         ("dwon: off", "alerts.dwon: there is no such rule; did you mean down?"),
-        ("hot: {metric: cpu}", "alerts.hot: a custom rule needs `metric`, and `above` or `below`"),
-        ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: `within` needs `above`"),
+        (
+            "hot: {metric: cpu}",
+            "alerts.hot: above: a custom rule needs `metric`, and `above` or `below`",
+        ),
+        ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: above: `within` needs `above`"),
         (
             "Hot day: {metric: cpu, above: 5}",
-            "alerts.Hot day: expected a name of up to 40 lowercase letters",
+            "alerts.Hot day: rule: expected a name of up to 40 lowercase letters",
         ),
         (
             "hot: {metric: cpux, above: 5}",
