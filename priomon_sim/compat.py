@@ -71,6 +71,7 @@ def is_join_hook(join: Callable[..., Any]) -> bool:
 
 # The attributes that 0.2.0 assigned to every protocol, and the values that stand for "not set yet".
 _PLACEHOLDERS = {"me": (None, 0, -1), "neighbours": (None, [], ()), "random": (None,)}
+_PLACEHOLDER_TYPES = (int, list, tuple, type(None))
 
 
 def fill_placeholders(protocol: object, base: type) -> None:
@@ -80,14 +81,12 @@ def fill_placeholders(protocol: object, base: type) -> None:
     are free, and a subclass keeps any other value, and any list that it fills itself.
     """
     subclass: type = type(protocol)
+    attributes = vars(protocol)
     for name, placeholders in _PLACEHOLDERS.items():
-        provided = vars(base)[name]
-        declared = vars(protocol).get(name, _class_attribute(subclass, name))
-        is_placeholder = (
-            isinstance(declared, int | list | tuple | None) and declared in placeholders
-        )
+        declared = attributes.get(name, _class_attribute(subclass, name))
+        is_placeholder = isinstance(declared, _PLACEHOLDER_TYPES) and declared in placeholders
         if is_placeholder and not _adds_to(subclass, name):
-            setattr(protocol, name, provided.__get__(protocol))
+            setattr(protocol, name, vars(base)[name].__get__(protocol))
 
 
 @cache

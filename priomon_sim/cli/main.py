@@ -47,6 +47,7 @@ from priomon_sim.suggestions import did_you_mean
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
+MANY_NODES = 1000
 EXIT_FAILED = 1
 EXIT_USAGE = 2
 EXIT_INTERRUPTED = 130
@@ -201,7 +202,7 @@ def run(
         overrides = (*overrides, f"seed={seed}")
     scenarios = load_scenarios(scenario, overrides, seeds)
 
-    from priomon_sim.runner.experiment import run_all
+    from priomon_sim.runner.experiment import gc_disabled, run_all
     from priomon_sim.runner.progress import run_progress
     from priomon_sim.scenario.document import load
 
@@ -221,9 +222,12 @@ def run(
         if seeds:
             command += ["--seeds", seeds]
 
-    summaries = run_all(
-        scenarios, baselines, folder, lambda each: run_progress(each, quiet), command
-    )
+    with gc_disabled():
+        summaries = run_all(
+            scenarios, baselines, folder, lambda each: run_progress(each, quiet), command
+        )
+        if scenarios[-1].nodes >= MANY_NODES:
+            gc.freeze()  # the process is about to exit, so do not spend seconds on freeing them
     if as_json:
         document = summaries[0] if seeds is None else {"runs": summaries}
         click.echo(json.dumps(document, allow_nan=False))

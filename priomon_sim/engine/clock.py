@@ -7,6 +7,7 @@ share one order: events at the same time fire in the order in which they were sc
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from heapq import heappush
 from typing import Any
@@ -48,6 +49,9 @@ class EventQueue:
     The queue is a 4-ary heap. Each entry is three integers: the time, the sequence number, and the
     event's index in `_events`. Comparisons therefore touch only the heap's own memory.
     `_free_indexes` holds the unused indexes of `_events`, from position `_count` on.
+
+    Events that are scheduled in the order of their times can wait in a FIFO queue instead, which
+    keeps the heap small; see `append`.
     """
 
     def __init__(self) -> None:
@@ -58,6 +62,9 @@ class EventQueue:
         self._heap = LongRow(0)
         self._free_indexes = LongRow(0)
         self._events: list[Any] = []
+        self._fifo: deque[Scheduled] = deque()
+        self._front: Scheduled | None = None  # the first event of `_fifo`
+        self._fifo_until = 0  # the time of its last event
         self._until = 0  # `run` stops at this time, after the sequence number `_before`
         self._before = 0
 
@@ -100,12 +107,50 @@ class EventQueue:
             i = parent
         heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = at, number, index
 
+    def append(self, scheduled: Scheduled, at: int) -> None:
+        """Schedule an event like `put`, but faster if `at` never decreases between calls."""
+        if at < self._fifo_until:
+            self.put(scheduled, at)
+            return
+        scheduled.at = self._fifo_until = at
+        scheduled.number = self.next_number()
+        self._fifo.append(scheduled)
+        if self._front is None:
+            self._front = scheduled
+
+    def _is_fifo_next(self) -> bool:
+        """Return whether the next event is in the FIFO queue rather than in the heap."""
+        front = self._front
+        if front is None or not self._count:
+            return front is not None
+        at: int = self._heap.cells[0]
+        number: int = self._heap.cells[1]
+        return front.at < at or (front.at == at and front.number < number)
+
+    def due_by(self, until: int) -> list[Scheduled]:
+        """Return the events up to and including the time `until` (ns), in no particular order."""
+        events: list[Scheduled] = []
+        self._collect(0, until, events)
+        for scheduled in self._fifo:
+            if scheduled.at > until:
+                break
+            events.append(scheduled)
+        return events
+
+    def _collect(self, entry: int, until: int, events: list[Scheduled]) -> None:
+        if entry < self._count and self._heap.cells[3 * entry] <= until:
+            events.append(self._events[self._heap.cells[3 * entry + 2]])
+            for child in range(4 * entry + 1, 4 * entry + 5):
+                self._collect(child, until, events)
+
     def first(self) -> Scheduled | None:
         """Return the next event without removing it, or None if the queue is empty."""
+        if self._is_fifo_next():
+            return self._front
         return self._events[self._heap.cells[2]] if self._count else None
 
     def _pop(self) -> Scheduled:
-        """Remove and return the next event."""
+        """Remove and return the first event of the heap."""
         heap = self._heap.cells
         index = heap[2]
         count = self._count - 1
@@ -146,11 +191,19 @@ class EventQueue:
         """
         self._until = until
         self._before = before
-        while self._count:
-            at = self._heap.cells[0]
-            if at > self._until or (at == self._until and self._heap.cells[1] > self._before):
+        while self._count or self._front is not None:
+            first = self._front if self._is_fifo_next() else None
+            if first is None:
+                at, number = self._heap.cells[0], self._heap.cells[1]
+            else:
+                at, number = first.at, first.number
+            if at > self._until or (at == self._until and number > self._before):
                 return
-            first = self._pop()
+            if first is None:
+                first = self._pop()
+            else:
+                self._fifo.popleft()
+                self._front = self._fifo[0] if self._fifo else None
             self.now = at
             self.events += 1
             first.fire(at)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 from priomon_core.config import GossipSettings
@@ -33,6 +34,18 @@ from priomon_sim.network.rng import child_state, uniform
 from priomon_sim.network.topology import OtherNodes
 from priomon_sim.protocol import Host, Protocol, ProtocolMessage
 
+try:
+    import cython
+except ImportError:
+    cython = SimpleNamespace(compiled=False)
+
+if not cython.compiled:
+
+    def prefetch(instances: list[Any], messages: list[Any]) -> None:
+        """Do nothing. The C version in lean_driver.pxd loads their contents into the cache."""
+
+
+PREFETCHED_ROUNDS = 64  # the nodes of this many rounds, and their peers, fit in the CPU's cache
 NO_SLOTS = ((), ())  # the lookup tables for replica slots
 
 
@@ -81,6 +94,7 @@ class LeanNode(Scheduled):
         self.backlog: Backlog | None = None  # set while the node is paused
         self.round_due = 0  # on the node's clock (ns)
         self.interval = 0  # from that round to the next (ns)
+        self.rank = 0  # the node's place in the order of rounds
 
     def fire(self, now: int) -> None:
         """Start a round, and schedule the next one."""
@@ -93,7 +107,7 @@ class LeanNode(Scheduled):
         while self.round_due <= local:  # skip the rounds that a pause has covered
             self.round_due += self.interval
             self.interval = self.driver.period
-        self.driver.queue.put(self, self.global_time(self.round_due))
+        self.driver.queue.append(self, self.global_time(self.round_due))
 
     def choose_peers(self) -> list[int]:
         """Return `gossip.fanout` different neighbours, chosen at random."""
@@ -113,7 +127,7 @@ class LeanNode(Scheduled):
 
     def send(self, peer: int, message: Any, size: int) -> None:
         """Send a datagram with a payload of `size` bytes."""
-        self.driver.send(self.index, peer, message, size)
+        self.driver.send(self, peer, message, size)
 
     def call_later(self, delay: int, callback: Callable[[int], None]) -> None:
         """Call `callback` after `delay` ns on the node's clock, unless the node stops first."""
@@ -181,25 +195,28 @@ class LeanDriver:
         self._peers = peers
         self._links = links
         self._overhead = overhead
-        self._sent = LongRow(len(peers))
+        self._sent = LongRow(len(peers))  # bytes, by rank, which is the order of most writes
         self._asleep = 0  # the number of nodes that are paused or down
         self._trace = 0
         # All nodes share one generator, because each would take more memory than its node.
         self._random = Random(f"{seed} protocol")
         self._state = Random(f"{seed} rounds").getrandbits(63)
         self._draws = 0
+        self._prefetch_interval = PREFETCHED_ROUNDS * self.period // len(peers)
+        self._prefetched_until = 0
         self._spare_packets: list[Packet] = []
         self._nodes: list[Any] = [None] * len(peers)
         intervals = [self.period if together else self._draw_interval() for _ in range(len(peers))]
         # Nodes that are created in the order of their rounds lie next to each other in memory.
-        for index in sorted(range(len(peers)), key=intervals.__getitem__):
-            self._start_node(index, self.period if together else 0, intervals[index])
+        self._by_rank = sorted(range(len(peers)), key=intervals.__getitem__)
+        for rank, index in enumerate(self._by_rank):
+            self._start_node(index, rank, self.period if together else 0, intervals[index])
 
     def _draw_interval(self) -> int:
         """Return the time between a node's first two rounds, which is drawn as in `GossipNode`."""
         return self.period // 2 + self.draw(self.period)
 
-    def _start_node(self, index: int, delay: int, interval: int) -> None:
+    def _start_node(self, index: int, rank: int, delay: int, interval: int) -> None:
         """Create a node whose first round is after `delay` ns, and its second `interval` later."""
         protocol = self._protocol_class(None, self._settings)
         node = LeanNode(self, index, protocol, self._peers[index])
@@ -211,7 +228,8 @@ class LeanDriver:
             protocol.send = host.send  # type: ignore[assignment, method-assign]  # saves a call
         node.round_due = self.queue.now + delay
         node.interval = interval
-        self.queue.put(node, node.global_time(node.round_due))
+        node.rank = rank
+        self.queue.append(node, node.global_time(node.round_due))
         self._nodes[index] = node
 
     def draw(self, limit: int) -> int:
@@ -219,14 +237,15 @@ class LeanDriver:
         self._draws += 1
         return int(uniform(self._state, self._draws) * limit)
 
-    def send(self, source: int, target: int, content: Any, size: int) -> None:
+    def send(self, node: LeanNode, target: int, content: Any, size: int) -> None:
         """Send a datagram. Raises `SettingError` if there is no node `target`."""
         if not 0 <= target < self._sent.length:
             raise SettingError(
                 f"send: found the peer {target}, expected 0 to {self._sent.length - 1}"
             )
         size += self._overhead
-        self._sent.cells[source] += size
+        source = node.index
+        self._sent.cells[node.rank] += size
         self.datagrams_sent += 1
         now = self.queue.now
         if self._links.is_simple:
@@ -258,6 +277,8 @@ class LeanDriver:
 
     def deliver(self, packet: Packet, now: int) -> None:
         """Pass a datagram to its target. A paused node buffers it, and a stopped node drops it."""
+        if now > self._prefetched_until:
+            self._prefetch(now + self._prefetch_interval)
         self._trace = child_state(child_state(self._trace, now), packet.target)
         node: LeanNode = self._nodes[packet.target]
         if node.is_awake:
@@ -268,6 +289,26 @@ class LeanDriver:
         packet.content = None
         if self._links.is_simple:
             self._spare_packets.append(packet)
+
+    def _prefetch(self, until: int) -> None:
+        """Load the nodes that have an event by the time `until` into the CPU's cache.
+
+        Datagrams go to random nodes, so a large run would spend half of its time waiting for
+        memory. The CPU can wait for many nodes at once if it gets their addresses together.
+        """
+        self._prefetched_until = until
+        nodes, messages, protocols = [], [], []
+        for event in self.queue.due_by(until):
+            if type(event) is Packet:
+                packet: Packet = event
+                nodes.append(self._nodes[packet.target])
+                messages.append(packet.content)
+            elif type(event) is LeanNode:
+                nodes.append(event)
+        for node in nodes:
+            if node.is_awake:
+                protocols.append(node.protocol)
+        prefetch(protocols, messages)
 
     def apply(self, action: Action) -> None:
         """Apply a fault action now."""
@@ -294,7 +335,8 @@ class LeanDriver:
 
     def _restart(self, index: int) -> None:
         self.clocks.resync(index, self.queue.now)
-        self._start_node(index, 0, self._draw_interval())
+        stopped: LeanNode = self._nodes[index]
+        self._start_node(index, stopped.rank, 0, self._draw_interval())
         self._asleep -= 1
         self.running[index] = True
 
@@ -332,10 +374,10 @@ class LeanDriver:
     def count_bytes(self) -> tuple[int, int]:
         """Return the bytes that have left the uplinks of all nodes, and of the busiest node."""
         total = most = 0
-        for index in range(self._sent.length):
-            sent = self._sent.cells[index]
+        for rank in range(self._sent.length):
+            sent = self._sent.cells[rank]
             if not self._links.is_simple:
-                sent -= self._links.unsent_bytes(index, self.queue.now)
+                sent -= self._links.unsent_bytes(self._by_rank[rank], self.queue.now)
             total += sent
             most = max(most, sent)
         return total, most

@@ -58,7 +58,7 @@ class CompleteGraph(Adjacency):
         super().__init__(nodes, nodes * (nodes - 1) // 2)
 
     def __getitem__(self, node: Any) -> Any:
-        return OtherNodes(len(self), range(len(self))[node])
+        return OtherNodes(self._nodes, range(self._nodes)[node])
 
     def degrees(self, nodes: Nodes) -> int:
         return len(self) - 1

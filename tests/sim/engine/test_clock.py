@@ -7,8 +7,10 @@ from typing import Any
 
 import pytest
 import simpy
+from hypothesis import given
+from hypothesis import strategies as st
 
-from priomon_sim.engine.clock import Clock
+from priomon_sim.engine.clock import Call, Clock
 
 
 def test_run_to_fires_events_up_to_and_including_the_horizon() -> None:
@@ -70,3 +72,21 @@ def test_error_in_a_process_stops_the_clock_at_that_time() -> None:
     with pytest.raises(ValueError, match="process failed"):
         clock.run_to(9)
     assert clock._now == 4
+
+
+@given(st.lists(st.tuples(st.integers(0, 12), st.booleans()), max_size=40), st.integers(0, 12))
+def test_appended_events_fire_in_the_same_order_as_others(events, horizon) -> None:
+    clock = Clock()
+    fired: list[Call] = []
+    calls = [Call(fired.append) for _ in events]
+    for call, (at, is_appended) in zip(calls, events, strict=True):
+        (clock.event_queue.append if is_appended else clock.put)(call, at)
+    expected = sorted(calls, key=lambda call: call.at)
+    due = [call for call in expected if call.at <= horizon]
+    assert sorted(clock.event_queue.due_by(horizon), key=expected.index) == due
+    clock.run_to(horizon)
+    assert fired == due
+    for count, call in enumerate(expected[len(due) :], len(due) + 1):
+        assert clock.peek() == call.at
+        clock.step()
+        assert fired == expected[:count]
