@@ -141,12 +141,14 @@ def _find_mutations(source: str) -> dict[int, list[tuple[Operator, int]]]:
 
 
 def _is_declaration(node: NodeOrLeaf) -> bool:
-    """Return whether a node is in a type annotation, or in the options of a dataclass."""
+    """Return whether a node is in a type annotation, the options of a dataclass or `strict=`."""
     while parent := node.parent:
         before = node.get_previous_sibling()
         if before == "->" or (before == ":" and parent.type in ("tfpdef", "annassign")):
             return True
         if parent.type == "decorator" and "@dataclass" in parent.get_code():
+            return True
+        if parent.type == "argument" and parent.children[0].get_code().strip() == "strict":
             return True
         node = parent
     return False

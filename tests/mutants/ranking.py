@@ -15,7 +15,7 @@ from tests.concerning import concerning, mirror
 from tests.mutants.faults import Fault
 
 TEST_FUNCTION = re.compile(r"^(?:async )?def (test_\w+).*?(?=^[^\s)]|\Z)", re.MULTILINE | re.DOTALL)
-NAMESAKE_BONUS = 0.2  # for tests/sim/engine/test_clock.py and priomon_sim/engine/clock.py
+NAME_BONUS = 0.2  # in full for test_clock.py and clock.py, and in part if they share a word
 IMPORTER_BONUS = 0.05
 PACKAGE_BONUS = 0.05
 
@@ -34,20 +34,25 @@ class Ranking:
         tests_with = Counter(word for counts in words.values() for word in counts)
         self._rarity = {word: math.log(1 + len(words) / n) for word, n in tests_with.items()}
         self._vectors = {test: self._to_vector(counts) for test, counts in words.items()}
+        self._names = {
+            path: self._to_vector(_count_words(path.stem.removeprefix("test_")))
+            for path in {path for path, _ in words}
+        }
 
     def order_tests(self, fault: Fault) -> list[str]:
         """Return all test functions as `file::name`, with the most promising one first."""
         line = fault.original.splitlines()[fault.line - 1]
         wanted = self._to_vector(_count_words(f"{fault.path.stem} {fault.context()} {line} {line}"))
+        name = self._to_vector(_count_words(fault.path.stem))
         importers = concerning(fault.path, self._sources)
         package = mirror(fault.path).parts[:2]
 
         def score(test: tuple[Path, str]) -> float:
-            path, vector = test[0], self._vectors[test]
-            total = sum(wanted[word] * vector[word] for word in wanted.keys() & vector.keys())
+            path = test[0]
+            total = _similarity(wanted, self._vectors[test])
             total += IMPORTER_BONUS * (path in importers)
             if path.parts[:2] == package:
-                total += PACKAGE_BONUS + NAMESAKE_BONUS * (path.stem == f"test_{fault.path.stem}")
+                total += PACKAGE_BONUS + NAME_BONUS * _similarity(name, self._names[path])
             return total
 
         ordered = sorted(self._vectors, key=score, reverse=True)
@@ -61,6 +66,10 @@ class Ranking:
         }
         length = math.hypot(*weights.values())
         return {word: weight / length for word, weight in weights.items()}
+
+
+def _similarity(a: dict[str, float], b: dict[str, float]) -> float:
+    return sum(a[word] * b[word] for word in a.keys() & b.keys())
 
 
 def _count_words(code: str) -> Counter[str]:

@@ -12,14 +12,16 @@ import os
 import resource
 import signal
 import sys
+import time
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 FIRST_BATCH = 8  # test functions; pytest imports only the files of one batch at a time
-# A fault can cause an endless loop. The operating system ends a test that exceeds these limits.
+# A fault can cause an endless loop or a deadlock, so a test is ended at these limits.
 MAX_TEST_CPU_SECONDS = 20
-MAX_TEST_WALL_SECONDS = 180
+MAX_IDLE_SECONDS = 60
 MAX_MEMORY_BYTES = 4 << 30
 
 
@@ -73,7 +75,16 @@ def _function_of(item: pytest.Item) -> str:
 
 def _restart_watchdog() -> None:
     signal.setitimer(signal.ITIMER_PROF, MAX_TEST_CPU_SECONDS)
-    signal.alarm(MAX_TEST_WALL_SECONDS)
+    signal.signal(signal.SIGALRM, partial(_exit_if_idle, time.process_time()))
+    signal.alarm(MAX_IDLE_SECONDS)
+
+
+def _exit_if_idle(cpu_seconds: float, *_: object) -> None:
+    """End a test that is blocked, but not one that is slow because the machine is busy."""
+    if time.process_time() < cpu_seconds + 0.1:
+        os._exit(1)
+    signal.signal(signal.SIGALRM, partial(_exit_if_idle, time.process_time()))
+    signal.alarm(MAX_IDLE_SECONDS)
 
 
 class Failures:
