@@ -25,10 +25,12 @@ PALETTE = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#0
 TEXT = "#222222"
 MUTED = "#666666"
 GRID = "#DDDDDD"
+HEADROOM = 1.03  # keeps the highest point of a line inside the plot area
 WIDTH_PX = 900
 MARGIN_PX = 8
 MIN_PANEL_WIDTH_PX = 260
 LINE_HEIGHT_PX = 18
+TICK_LINE_HEIGHT_PX = 13  # in a wrapped label on the y axis
 CHARACTER_WIDTH_PX = 7
 
 
@@ -195,12 +197,14 @@ class Panel:
         if self.x.high is None:
             self.x.high = _finite_maximum(shape.x for shape in self.shapes) or 1.0
         if self.y.high is None:
-            self.y.high = _finite_maximum(shape.y for shape in self.shapes) or 1.0
+            self.y.high = HEADROOM * _finite_maximum(shape.y for shape in self.shapes) or 1.0
 
         # Reserve room for the labels. The rest of the rectangle is the plot area.
-        y_ticks = self.y.ticks(height / 45)
+        y_characters = max(int(width / 2 / CHARACTER_WIDTH_PX), 1)
+        y_labels = [(value, wrap(text, y_characters)) for value, text in self.y.ticks(height / 45)]
         x_ticks = self.x.ticks(width / 90)
-        left_margin = 8 + CHARACTER_WIDTH_PX * max((len(text) for _, text in y_ticks), default=0)
+        longest = max((len(text) for _, lines in y_labels for text in lines), default=0)
+        left_margin = 8 + CHARACTER_WIDTH_PX * longest
         if self.y.label:
             left_margin += LINE_HEIGHT_PX
         tick_characters = int((width - left_margin) / max(len(x_ticks), 1) / CHARACTER_WIDTH_PX)
@@ -223,11 +227,13 @@ class Panel:
             ) * area_height
 
         borders = np.array([-math.inf, math.inf])
-        for value, text in y_ticks:
+        for value, lines in y_labels:
             x, y = to_pixels(borders, np.full(2, value))
             if self.y.names is None:
                 yield Shape(x, y, GRID, width=1), box
-            yield Text(area_left - 6, float(y[0]) + 4, text, "end", MUTED)
+            for row, text in enumerate(lines):
+                baseline = float(y[0]) + 4 + TICK_LINE_HEIGHT_PX * (row - (len(lines) - 1) / 2)
+                yield Text(area_left - 6, baseline, text, "end", MUTED)
         for value, lines in x_labels:
             x, y = to_pixels(np.full(2, value), borders)
             yield Shape(x, y, GRID, width=1), box

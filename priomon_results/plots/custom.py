@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from priomon_results.plots.chart import Axis, Chart, Floats, Panel
+from priomon_results.plots.chart import HEADROOM, Axis, Chart, Floats, Panel
 from priomon_results.plots.faults import mark_faults
 from priomon_results.plots.groups import Curve, Groups, draw_bands, filter_groups, make_chart
 from priomon_results.schema import RunRows
@@ -68,7 +68,7 @@ def _fit_axis(axis: Axis, values: Floats, allow_log: bool) -> None:
     if allow_log and high > LOG_AXIS_FACTOR * low > 0:
         axis.log, axis.low, axis.high = True, low / 1.5, high * 1.5
     elif high > 0:
-        axis.high = 1.03 * high
+        axis.high = HEADROOM * high
 
 
 def _curve(run: RunRows, name: str, is_counter: bool) -> Curve:
