@@ -184,3 +184,13 @@ def test_congestion_report_is_forwarded_a_few_times_and_not_revived_after_expiry
     reports.expire(REPORT_TTL_NS + 1)
     reports.add(report(1, 500), REPORT_TTL_NS + 1)
     assert not reports.limited
+
+
+def test_tree_link_gets_the_smaller_share_of_its_two_ends():
+    sharing = Line().congestion.sharing
+    sharing.reports.add(report(1, 500), 0)
+    peers_share = sharing.link_rate(7)
+    sharing.rate = 50_000
+    assert sharing.link_rate(7) == peers_share > 0
+    sharing.rate = 50
+    assert sharing.link_rate(7) == sharing.link_rate(8) < peers_share

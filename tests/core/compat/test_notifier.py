@@ -1,6 +1,7 @@
 """The notifier of releases before 0.4.0 still works for programs that use it."""
 
-from priomon_core.compat.notifier import Notifier, Outages
+from priomon_core.compat.notifier import Notifier, Outages, RecordState
+from priomon_core.config import SECOND
 from tests.support.core_cluster import CoreCluster
 
 
@@ -20,3 +21,20 @@ def test_crash_and_recovery_are_each_notified_once():
             notifier.mark_sent(changes, cluster.now)
             sent += changes
     assert sent == [("down n3", True), ("down n3", False)]
+
+
+def test_resolution_of_a_flapping_incident_waits_at_most_32_minutes():
+    cluster = CoreCluster(1)
+    node, incident = cluster.members["n0"].node, "memory_full n0"
+    notifier = Notifier(node, Outages(node))
+    for state in [RecordState.FIRING, RecordState.RESOLVED] * 8 + [RecordState.FIRING]:
+        notifier.log.record({incident: state}, cluster.now)
+    started = cluster.now
+    last_held = {incident: started - 30 * 60 * SECOND}
+
+    def is_due():
+        return notifier.due_changes({incident: False}, cluster.now, last_held=last_held)
+
+    while not is_due() and cluster.now < started + 200 * SECOND:
+        cluster.run(1)
+    assert 120 <= (cluster.now - started) / SECOND < 130

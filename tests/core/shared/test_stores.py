@@ -393,3 +393,24 @@ def test_file_systems_are_decoded_again_only_after_a_change():
     assert get_filesystems(status, "me") is first
     publish_filesystems(status, [FileSystem("/", 100, 90, 90.0)], 0)
     assert get_filesystems(status, "me") == (FileSystem("/", 100, 90, 90.0),)
+
+
+@pytest.mark.parametrize("elapsed", [0, 1, SECOND // 2, SECOND])
+def test_forwarding_an_entry_never_extends_its_lifetime(elapsed):
+    writer, peer = lone_stores().leases, lone_stores().leases
+    writer.put({"lease": "mine"}, 0, 10 * SECOND)
+    assert peer.merge(writer.get("lease", elapsed), elapsed)
+    assert peer.get("lease", 9 * SECOND) is not None
+    assert peer.get("lease", 10 * SECOND) is None
+
+
+def test_urgent_push_of_an_outdated_entry_is_answered_with_the_newer_one():
+    cluster = running(2)
+    writer, peer = stores_of(cluster, "n0"), stores_of(cluster, "n1")
+    peer.leases.merge(Entry("lease", "theirs", 1 << 33, 1, 60), cluster.now)  # this is not pushed
+    writer.leases.put({"lease": "mine"}, cluster.now, 60 * SECOND)
+    sender, receiver = cluster.members["n0"].node, cluster.members["n1"].node
+    ((_, push),) = sender.outbox
+    peer.replicator.receive(push, "n0", cluster.now)
+    ((target, answer),) = receiver.outbox
+    assert (target, [item.entry.text for item in answer.entries]) == ("n0", ["theirs"])

@@ -224,3 +224,18 @@ def test_agent_whose_sending_crashes_leaves_the_message_to_the_others(cluster, p
     phone.error = ChannelError("connection refused")
     cluster.wait(40)
     assert phone.titles == ["n2 is down"]
+
+
+def test_receipt_is_gossiped_as_soon_as_the_message_is_delivered(cluster, phone):
+    class Messages(list):
+        def append(self, message):
+            super().append(message)
+            cluster.loop.call_soon(cluster.crash, message["sender"])
+
+    phone.messages = Messages()
+    cluster.crash("n2")
+    cluster.until(lambda: phone.messages, 15)
+    phone.messages = list(phone.messages)
+    cluster.start("n4", "n5")  # so that a majority is left
+    cluster.wait(60)
+    assert [title for title in phone.titles if "n2" in title] == ["n2 is down"]

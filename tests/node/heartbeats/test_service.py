@@ -579,3 +579,10 @@ def test_number_of_heartbeats_is_limited(site):
         site.services["n0"].put({"name": f"job-{number}", "every": "1d"})
     with pytest.raises(StoreFullError, match="at most 100 heartbeats"):
         site.add()
+
+
+def test_editing_a_paused_heartbeat_keeps_it_paused(site):
+    site.add()
+    service = site.services["n0"]
+    service.set_paused("job", True)
+    assert service.put({"name": "job", "every": "2h"}).paused

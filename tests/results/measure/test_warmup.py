@@ -115,3 +115,11 @@ def test_warmup_notes_describe_what_was_excluded() -> None:
     assert warmup_mismatch_warning([old_release], [left_out]).endswith(
         "A includes it and B excludes it."
     )
+
+
+@pytest.mark.parametrize(("planned", "noted"), [(None, [16, 30]), (30, [16]), (16, [30])])
+def test_warmup_ends_before_the_first_planned_or_injected_fault(planned, noted) -> None:
+    windows = run(np.linspace(4000, 100, 40), disturbed=planned and planned * SECOND)
+    for seconds in noted:
+        windows.note_fault(seconds * SECOND)
+    assert windows.split().warmup.end / SECOND == pytest.approx(8, abs=1)

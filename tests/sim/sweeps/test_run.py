@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import signal
@@ -12,11 +13,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from click.testing import CliRunner
 from distributed import LocalCluster
 
+import priomon_sim as sim
 from priomon_results.store import Store, StoreError
 from priomon_results.sweep.store import Outcome, Point, PointStatus, planned_points
 from priomon_results.sweep.table import read_table, table_columns
+from priomon_sim.cli.main import main
 from priomon_sim.runner.dask_pool import ClusterError, CodeMismatchError
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.runner.pools import Pool, ProcessPool, RunTimeoutError, WorkerDiedError
@@ -333,3 +337,25 @@ def test_lost_dask_scheduler_aborts_the_sweep_and_keeps_its_results(
     assert 2 <= done < RUNS
     assert resume(planned, store).total == RUNS - done
     assert table_columns(read_table(store)) == expected_table
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("dask")
+@pytest.mark.parametrize("on", ["processes", "dask"])
+def test_workers_run_protocols_without_replicas(tmp_path: Path, on: str) -> None:
+    path = tmp_path / "levels.yaml"
+    path.write_text(
+        "nodes: 50\nduration: 3 s\ngossip: {strategy: 'examples.epidemics:PushSum'}\n"
+        "sweep: {seeds: 1, grid: {gossip.strategy: "
+        "['examples.epidemics:PushSum', 'examples.epidemics:PushSumNode']}}"
+    )
+
+    def trace_hashes(on: str) -> list[str]:
+        folder = tmp_path / on
+        arguments = ["sweep", str(path), "--on", on, "--jobs", "1", "-o", str(folder), "--quiet"]
+        result = CliRunner().invoke(main, arguments)
+        assert result.exit_code == 0, result.output
+        points = sim.reopen(folder / "levels-sweep.db").db["point"].rows
+        return [json.loads(point["summary"])["trace_hash"] for point in points]
+
+    assert len(set(hashes := trace_hashes(on))) == 2 and hashes == trace_hashes("serial")

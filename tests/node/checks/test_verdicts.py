@@ -1,0 +1,31 @@
+"""Which votes count towards an agent's verdict on a check."""
+
+import time
+
+from priomon_core.cluster.votes import Outcome
+from priomon_core.config import SECOND
+from priomon_node.checks.verdicts import SYNC_TIME_NS, VerdictTable
+from priomon_node.probes.result import Cause
+from tests.support.checking_cluster import CheckingCluster
+
+
+def test_failing_votes_of_newly_reachable_peers_count_only_after_the_sync_time(
+    virtual_loop, monkeypatch
+):
+    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
+    cluster = CheckingCluster(virtual_loop)
+    cluster.start("n0", "n1", "n2")
+    cluster.wait(5)
+    cluster.add_check("shop").failure = Cause.STATUS
+    cluster.wait(60)
+    agent, service = cluster.agents["n0"], cluster.services["n0"]
+    table = VerdictTable(agent)  # all peers are new to it
+
+    def failing_voters():
+        table.update(service.catalog.definitions, service._evaluator.machines, sees_majority=True)
+        ballots = table.verdicts["shop"].ballots
+        return {each.machine for each in ballots if each.vote.outcome == Outcome.FAILING}
+
+    assert failing_voters() == {"n0"}
+    cluster.wait(SYNC_TIME_NS / SECOND + 1)
+    assert failing_voters() == {"n0", "n1", "n2"}
