@@ -4,6 +4,7 @@ import pytest
 
 from priomon_core.cluster.incidents import CLUSTER
 from priomon_core.errors import SettingError
+from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.routing import AlertLabels
 from priomon_node.settings.channels import read_channels
 from priomon_node.settings.filters import AlertFilter
@@ -160,13 +161,14 @@ def test_new_address_gets_what_the_old_one_has_missed(site):
 
     old, new = FakeChannel("old"), FakeChannel("new")
     old.failing_senders, new.receipt_name = set(NAMES), old.receipt_name
+    old.error = ChannelError("too many requests", 3600)
     share(old)
     site.set_disks(srv=99)
     site.wait(20)
     site.set_disks(srv=50)
     site.wait(80)
     share(new)
-    site.wait(10)  # less than the backoff of the old address
+    site.wait(10)  # the old server's pause no longer applies
     assert received(new) == [("disk_full", "was_missed")]
     assert "message lost" not in site.log.getvalue()
 
