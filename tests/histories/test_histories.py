@@ -4,6 +4,8 @@ import io
 
 import pytest
 
+from priomon_node.alerts.delivery import dispatcher
+from priomon_node.alerts.delivery.inhibition import Inhibitor
 from priomon_node.alerts.delivery.routing import Router
 from priomon_node.state import StateDirectory
 from tests.histories.harness import Cluster
@@ -58,3 +60,27 @@ def test_agent_that_sends_twice_is_caught(monkeypatch):
     monkeypatch.setattr(Cluster, "send", send_twice)
     judge = play(History("a1", [("memory", "a1", 99)]))
     assert {each.kind for each in judge.violations} == {"duplicate"}
+
+
+HOST_DIES = [
+    ("depend", "a1", "a2"),
+    ("wait", 20),
+    ("crash", "a2"),
+    ("wait", 150),
+    ("shop", "fails"),
+]
+STOP_SENDER = [("backup", "a1", "failure"), ("stop_sender",)]
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    ("fault", "steps", "kind"),
+    [
+        ((Inhibitor, "_must_wait", lambda *_: False), HOST_DIES, "ignored cause"),
+        ((Inhibitor, "_must_wait", lambda *_: True), HOST_DIES, "lost alert"),
+        ((dispatcher, "FINISH_TIMEOUT_SECONDS", 0), STOP_SENDER, "duplicate"),
+    ],
+)
+def test_fault_in_delivery_is_caught(monkeypatch, fault, steps, kind):
+    monkeypatch.setattr(*fault)
+    assert kind in {each.kind for each in play(History("a1 a2", steps)).violations}
