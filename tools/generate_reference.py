@@ -27,7 +27,7 @@ from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.cli.run import setting_options as agent_flags
 from priomon_node.settings import deprecated
-from priomon_node.settings.agent import FILE_ONLY, PREFIX, AgentSettings
+from priomon_node.settings.agent import ADVANCED, FILE_ONLY, PREFIX, AgentSettings
 from priomon_results.schema import TABLES, VIEWS
 from priomon_results.store import Store
 from priomon_sim.cli.main import main as sim_cli
@@ -372,7 +372,7 @@ def _agent_settings_table() -> str:
                 documented["default"],
                 flag,
                 variable,
-                documented["reason"],
+                ("*Advanced.* " if name in ADVANCED else "") + documented["reason"],
             )
         )
     return _table(("Name", "Unit", "Default", "Flag", "Variable", "Meaning"), rows)

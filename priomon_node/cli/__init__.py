@@ -31,9 +31,6 @@ SECTIONS: dict[str, Section] = {
         "nodes": "priomon_node.cli.machines:nodes",
         "show": "priomon_node.cli.machines:show",
         "why": "priomon_node.cli.machines:why",
-        "query": "priomon_node.cli.machines:query",
-        "pick": "priomon_node.cli.machines:pick",
-        "watch": "priomon_node.cli.machines:watch",
         "history": "priomon_node.cli.history:history",
         "alerts": "priomon_node.cli.alerts:alerts",
         "check": "priomon_node.cli.check:check",
@@ -45,8 +42,6 @@ SECTIONS: dict[str, Section] = {
         "doctor": "priomon_node.cli.doctor:doctor",
         "inspect": "priomon_node.cli.inspect:inspect",
         "status": "priomon_node.cli.status:status",
-        "keys": "priomon_node.cli.keys:keys",
-        "keygen": "priomon_node.cli.keys:keygen",
     },
     "Automate": {
         "run": "priomon_node.cli.run:run",
@@ -54,6 +49,13 @@ SECTIONS: dict[str, Section] = {
         "leave": "priomon_node.cli.membership:leave",
         "healthcheck": "priomon_node.cli.status:healthcheck",
         "completion": "priomon_node.cli:completion",
+    },
+    "Advanced": {
+        "query": "priomon_node.cli.machines:query",
+        "pick": "priomon_node.cli.machines:pick",
+        "watch": "priomon_node.cli.machines:watch",
+        "keys": "priomon_node.cli.keys:keys",
+        "keygen": "priomon_node.cli.keys:keygen",
     },
 }
 
@@ -64,19 +66,13 @@ SIMULATION_LIBRARIES = (
     *("pydantic", "rich", "setuptools", "simpy", "sqlite_utils"),
 )
 
-# `--help` shows a summary for these subcommands, and lists the others by name only.
-COMMON_COMMANDS = (
-    "up",
-    "invite",
-    "join",
-    "down",
-    "top",
-    "show",
-    "history",
-    "alerts",
-    "doctor",
-    "sim",
-)
+# `--help` describes these subcommands, and lists the others by name only.
+COMMON_COMMANDS = {
+    "Set up a cluster": ("up", "invite", "join", "down"),
+    "Get alerts": ("check", "heartbeat", "alerts"),
+    "See what is happening": ("top", "show", "history", "doctor"),
+    "Study gossip protocols": ("sim",),
+}
 
 
 class LazyCommands(Mapping[str, click.Command]):
@@ -147,20 +143,23 @@ class CommandGroup(click.Group):
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """Describe the common subcommands, and list the names of the others by section."""
-        # Without a limit, a long summary is wrapped instead of being cut off.
-        common = [
-            (name, self.commands[name].get_short_help_str(limit=sys.maxsize))
-            for name in COMMON_COMMANDS
-            if name in self._import_paths
-        ]
-        with formatter.section("Common commands"):
-            formatter.write_dl(common)
+        described = [name for names in COMMON_COMMANDS.values() for name in names]
+        width = max(map(len, described))
+        for title, names in COMMON_COMMANDS.items():
+            # Without a limit, a long summary is wrapped instead of being cut off.
+            rows = [
+                (name.ljust(width), self.commands[name].get_short_help_str(limit=sys.maxsize))
+                for name in names
+                if name in self._import_paths
+            ]
+            if rows:
+                with formatter.section(title):
+                    formatter.write_dl(rows)
 
-        others = []
-        for title, section in self._sections.items():
-            others.append(
-                (title, ", ".join(name for name in section if name not in COMMON_COMMANDS))
-            )
+        others = [
+            (title, ", ".join(name for name in section if name not in described))
+            for title, section in self._sections.items()
+        ]
         with formatter.section("More commands"):
             formatter.write_dl(others)
         formatter.write_paragraph()

@@ -10,7 +10,13 @@ from pathlib import Path
 import click
 
 from priomon_node.cli import examples
-from priomon_node.cli.run import load_or_exit, load_settings, load_up_settings, setting_options
+from priomon_node.cli.run import (
+    SettingsCommand,
+    load_or_exit,
+    load_settings,
+    load_up_settings,
+    setting_options,
+)
 from priomon_node.default_paths import find_agent_paths
 from priomon_node.settings.agent import AgentSettings, to_json_value
 
@@ -20,6 +26,7 @@ JSON_OPTION = click.Option(
 
 
 @click.command(
+    cls=SettingsCommand,
     params=[*setting_options(), JSON_OPTION],
     epilog=examples(
         "priomon config --config agent.yaml", "PRIOMON_SEEDS=priomon:7946 priomon config --json"

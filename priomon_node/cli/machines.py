@@ -48,7 +48,7 @@ def nodes(agent: Client, as_json: bool) -> None:
     """List all machines, problems first.
 
     * marks the agent that was queried. If machines run different releases of PrioMon, a column
-    shows them.
+    shows them. For a live view of their metrics, use `priomon top`.
     """
     # `members` is this command's old name, and keeps its old JSON format.
     if as_json and click.get_current_context().info_name == "members":
@@ -96,7 +96,7 @@ def _release(node: Json) -> str:
 @click.argument("node", required=False, shell_complete=complete_machine_name)
 @agent_options
 def show(agent: Client, node: str | None, as_json: bool) -> None:
-    """Show a machine's values, facts, health, containers and busiest processes.
+    """Show a machine's metrics, health, containers and processes.
 
     Without NODE, it shows the values of all machines, their health problems, and all checks.
 
@@ -232,7 +232,9 @@ def pick(
 def query(agent: Client, node: str, level: str, deadline: float, as_json: bool) -> None:
     """Ask other machines for the latest values of NODE.
 
-    If the level is not met before the deadline, it prints the partial result and exits with 1.
+    This is a quorum read, for programs that need fresher values than `priomon show` prints from
+    this agent's copy. If the level is not met before the deadline, it prints the partial result
+    and exits with 1.
     """
     parameters = urlencode({"level": level, "deadline": deadline})
     path = f"/v1/query/{quote(node, safe='')}?{parameters}"

@@ -87,6 +87,7 @@ def forget(agent: Client, node: str, as_json: bool) -> None:
     """Remove a machine that will not come back.
 
     NODE is removed from the cluster and raises no more alerts. If it starts again, it rejoins.
+    To retire a machine that still runs, use `priomon down` on it.
     """
     response = agent.request("DELETE", f"/v1/nodes/{quote(node, safe='')}", "forgotten")
     print_result(as_json, response, f"{node} is no longer in the cluster")
@@ -98,6 +99,7 @@ def leave(agent: Client, as_json: bool) -> None:
     """Stop the agent and remove its machine from the cluster.
 
     An agent that is stopped in any other way remains a member, and is expected to come back.
+    `priomon down` does the same as this command, and also removes the service.
     """
     response = agent.request("POST", "/v1/leave", "leaving")
     print_result(as_json, response, f"the agent at {agent.url} is leaving")

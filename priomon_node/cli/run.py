@@ -24,7 +24,7 @@ from priomon_node.default_paths import AgentPaths, find_agent_paths
 from priomon_node.network.keys import VARIABLES
 from priomon_node.platform import event_loop, signals
 from priomon_node.settings import deprecated
-from priomon_node.settings.agent import FILE_ONLY, REPEATABLE, AgentSettings, load
+from priomon_node.settings.agent import ADVANCED, FILE_ONLY, REPEATABLE, AgentSettings, load
 from priomon_node.settings.values import (
     GOSSIP_PORT,
     HTTP_PORT,
@@ -192,7 +192,23 @@ def _local_ipv4_addresses() -> Iterator[str]:
                 yield host
 
 
+class SettingsCommand(click.Command):
+    """A command with all settings as options. Its help lists those of the protocol last."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the options in two sections."""
+        sections: dict[bool, list[tuple[str, str]]] = {False: [], True: []}
+        for option in self.get_params(ctx):
+            if record := option.get_help_record(ctx):
+                sections[option.name in ADVANCED].append(record)
+        with formatter.section("Options"):
+            formatter.write_dl(sections[False])
+        with formatter.section("Advanced options for the gossip protocol (rarely needed)"):
+            formatter.write_dl(sections[True])
+
+
 @click.command(
+    cls=SettingsCommand,
     params=[*setting_options()],
     epilog=examples(
         "priomon run",

@@ -102,7 +102,7 @@ def silence(
     elif end:
         click.echo(f"{_format_target(body)} is no longer silenced")
     else:
-        click.echo(format_silence(body | {"reason": ""}))
+        click.echo(f"{_format_target(body)} is silenced for {format_exact_duration(seconds)}")
 
 
 def require_subjects(agent: Client) -> None:

@@ -40,7 +40,11 @@ STATUS_KEYS_SHOWN_SEPARATELY = (
 @click.command(epilog=examples("priomon status --json | jq .counters"))
 @agent_options
 def status(agent: Client, as_json: bool) -> None:
-    """Show the agent's state and counters."""
+    """Show the agent's state and counters.
+
+    This is about the agent's own process. Use `priomon doctor` to find out what is wrong with it,
+    and `priomon top` to see the machines.
+    """
     response = agent.request("GET", "/v1/status", "counters")
     rows = {
         key: value
@@ -116,5 +120,8 @@ def _format_usage(usage: Json) -> str:
 @click.command(epilog=examples("priomon healthcheck --url http://127.0.0.1:7947"))
 @agent_options
 def healthcheck(agent: Client, as_json: bool) -> None:
-    """Exit with 0 if the agent is healthy, and with 1 otherwise."""
+    """Exit with 0 if the agent is healthy, and with 1 otherwise.
+
+    This is for a container's HEALTHCHECK. To monitor a site, use `priomon check`.
+    """
     print_result(as_json, agent.request("GET", "/healthz", "healthy"), "healthy")

@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 def top(agent: Client, as_json: bool, once: bool) -> None:
     """Show all machines live in the terminal.
 
-    Press ? for help. If the output is not a terminal, it prints the table once.
+    Press ? for help. If the output is not a terminal, it prints the table once. For scripts, use
+    `priomon nodes --json`, and for all about one machine, `priomon show NODE`.
     """
     from priomon_node.top.sources import AgentSource
 

@@ -74,6 +74,9 @@ def down() -> None:
 
     If the agent is a service, the service is removed, and so is the root service that --inspect
     added. The cluster's key and the agent's state stay on disk.
+
+    Use `priomon forget` instead for a machine that is gone, and `priomon alerts silence` for one
+    that is off for a while.
     """
     # A running agent imports this module too, and should not spend memory on the client.
     from priomon_node.cli.membership import leave

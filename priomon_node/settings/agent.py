@@ -366,6 +366,11 @@ READERS: dict[str, Parser] = {
 FILE_ONLY = ("metrics", "alerts")  # mappings, which cannot be given as a flag or variable
 # The flags that may be given several times
 REPEATABLE = ("seeds", "disable", "disable_health", "notify", "tags")
+# The settings of the gossip protocol, whose defaults suit most clusters
+ADVANCED = (
+    *("period", "fanout", "strategy", "flushes", "repair", "hot", "degree", "datagram_limit"),
+    *("sample_every", "detector", "probe_timeout", "suspicion", "tombstone"),
+)
 
 
 def load(

@@ -146,7 +146,7 @@ class MainGroup(SimulatorGroup):
 @click.version_option(__version__, prog_name="priomon")
 @click.option("--debug", is_flag=True, help="Show a traceback for errors.")
 def main(debug: bool) -> None:
-    """Simulate gossip protocols on clusters of any size from two nodes to millions.
+    """Simulate gossip protocols on up to millions of nodes.
 
     To run a scenario, give its file as the first argument:
 

@@ -86,7 +86,7 @@ def test_silence_can_target_a_tag_or_a_rule(alerts: Callable[..., Result]) -> No
 
     assert (
         alerts("silence", "role=backup", "--rule", "memory_full").stdout
-        == "memory_full for role=backup is silenced for 60 min\n"
+        == "memory_full for role=backup is silenced for 1 h\n"
     )
     assert not is_silenced()
     assert "did you mean role=backup?" in alerts("silence", "role=bakup").output

@@ -1,5 +1,6 @@
 """The command line as a whole: help, completion and start-up imports."""
 
+import re
 import signal
 import subprocess
 import sys
@@ -12,7 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from priomon.command import main as priomon
-from priomon_node.cli import COMMON_COMMANDS, main
+from priomon_node.cli import main
 from priomon_node.cli.run import _has_public_address
 
 
@@ -145,13 +146,18 @@ def test_no_summary_in_any_help_is_cut_off():
     assert truncated == []
 
 
-def test_help_describes_ten_commands_and_lists_the_others_by_name_only():
+def test_help_describes_what_operators_use_and_lists_the_rest_by_name():
     help_text = CliRunner().invoke(priomon, ["--help"], terminal_width=100).stdout
-    common, _, more = help_text.partition("Common commands:\n")[2].partition("More commands:\n")
-    described = [line.split()[0] for line in common.strip().splitlines()]
-    assert described == [*COMMON_COMMANDS]
-    assert len(described) == 10
+    common, _, more = help_text.partition("Set up a cluster:\n")[2].partition("More commands:\n")
+    described = re.findall(r"^  (\w+)  +[A-Z]", common, re.MULTILINE)
+    assert {"up", "check", "heartbeat", "alerts"} <= set(described[:7])
     assert set(priomon.commands) - set(described) <= set(more.replace(",", "").split())
+
+
+def test_help_marks_the_gossip_settings_as_advanced():
+    usual, _, advanced = CliRunner().invoke(priomon, ["run", "-h"]).stdout.partition("Advanced")
+    assert "--notify" in usual and "--fanout" not in usual
+    assert "--fanout" in advanced and "--notify" not in advanced
 
 
 @pytest.mark.parametrize(("library", "user"), [("numpy", "simulations"), ("h11", "the agent")])
