@@ -38,6 +38,8 @@ class ClientError(PriomonError):
     def __init__(self, problem: str, advice: str = "") -> None:
         super().__init__(problem)
         self.advice = advice
+        self.response: Json = {}
+        """The agent's error response, if there was one."""
         if advice:
             self.add_note(advice)
 
@@ -113,17 +115,19 @@ class Client:
         document: Json | bytes | None = None,
         timeout: float | None = None,
         max_bytes: int | None = None,
+        is_verbatim: bool = False,
     ) -> Json:
         """Send a request with a JSON or raw body, and return the JSON object in the response.
 
         A response that lacks the key `field` or is longer than `max_bytes` is assumed to come from
-        a server other than a PrioMon agent.
+        a server other than a PrioMon agent. Control characters in the response are replaced, so
+        that it is safe to print, unless `is_verbatim`.
         """
         timeout = timeout or REQUEST_TIMEOUT_SECONDS
         with self._lock, self._open(method, path, timeout, document) as response:
             # A truncated response is not valid JSON, so it raises a ValueError too.
             result = json.loads(response.read(max_bytes), object_hook=ResponseObject)
-            result = escape_terminal_json(result)
+            result = result if is_verbatim else escape_terminal_json(result)
             if not isinstance(result, dict) or field not in result:
                 raise ValueError("the response is not from a PrioMon agent")
             if isinstance(result.get("nodes"), list):
@@ -196,7 +200,8 @@ class Client:
         self, path: str, status: int, body: bytes, code: str | None = None
     ) -> ClientError:
         try:
-            reason = escape_terminal(str(json.loads(body)["error"]))
+            response = escape_terminal_json(json.loads(body))
+            reason = escape_terminal(str(response["error"]))
         except (ValueError, KeyError, TypeError):
             problem = f"{self.url} responded with status {status}, but not like a PrioMon agent"
             return ClientError(problem, "check --url")
@@ -206,7 +211,9 @@ class Client:
             return ReleaseError(path)
         if status == 401:
             return ClientError(f"{self.url}: {reason}", "pass the token's file with --token-file")
-        return ClientError(reason)
+        error = ClientError(reason)
+        error.response = response
+        return error
 
     def _error_from_exception(self, error: Exception) -> ClientError:
         if isinstance(error, TimeoutError):

@@ -16,7 +16,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.formatting import format_names
 from priomon_core.shared.entry import Entry
-from priomon_core.shared.store import StoreFullError
+from priomon_core.shared.store import StoreFullError, split_text
 from priomon_node.agent import Agent
 from priomon_node.network.keys import Keyring, MissingKeyError, key_names_in
 
@@ -88,17 +88,22 @@ class EncryptedEntries(Generic[Item]):
 
     def write(self, key: str, text: str) -> None:
         """Store a JSON text, encrypted if the cluster has a key. Raises `SettingError`."""
-        keyring = self._keyring()
-        if keyring is not None:
-            text = keyring.encrypt(text, key)
-        self._store.put_long(key, text, self._agent.now_ns(), None)
+        self._store.put_long(key, self._encrypt(key, text), self._agent.now_ns(), None)
         self._agent.flush()
+
+    def validate(self, key: str, text: str) -> None:
+        """Raise `SettingError` if a text is too long for `write`."""
+        split_text(key, self._encrypt(key, text))
 
     def remove(self, keys: Iterable[str]) -> None:
         """Remove entries, whether or not this agent can read them."""
         for key in keys:
             self._store.remove_long(key, self._agent.now_ns())
         self._agent.flush()
+
+    def _encrypt(self, key: str, text: str) -> str:
+        keyring = self._keyring()
+        return text if keyring is None else keyring.encrypt(text, key)
 
     def _refresh(self) -> None:
         keyring = self._keyring()

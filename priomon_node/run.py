@@ -33,6 +33,7 @@ from priomon_node.checks.service import CheckService
 from priomon_node.checks.uptime import UPTIME_FILE
 from priomon_node.checks.uptime_backfill import UptimeBackfill
 from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.configuration.renaming import Renamer, announce_new_name
 from priomon_node.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.health import raise_when_broken, report_problems, stuck_reason
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
@@ -250,8 +251,10 @@ class Program:
         self.clock_steps = await restore_stores(agent, self.state)
         self.data_keys = DataKeys(agent, lambda: self.keyring)
         await self.state.load(DATA_KEYS_FILE, self.data_keys.restore)
-        restore_members(agent, await self.state.read(MEMBERS))
+        members = await self.state.read(MEMBERS)
+        restore_members(agent, members)
         self._notice_manual_join(self.settings)
+        announce_new_name(agent, members)
         await self.state.save([self.data_keys.state_file])
         self.previous_name = agent.identity.name
 
@@ -310,6 +313,7 @@ class Program:
             self.checks.catalog.entries,
             self.heartbeats.entries,
         ]
+        self.renamer = Renamer(self, log)
         self.inventory = Inventory(
             agent,
             settings,
@@ -435,6 +439,7 @@ class Program:
             "alerts of earlier releases": self.alerting.upgrade.poll,
             "shared checks": self.checks.poll,
             "heartbeats": self.heartbeats.poll,
+            "renaming": self.renamer.poll,
             "job output": self.job_output.poll,
             "uptime": self.check_recorder.poll,
             "own address": self.address_tracker.poll,

@@ -26,8 +26,12 @@ from priomon_core.metrics import BUILT_IN, STANDARD_METRICS
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.cli.run import setting_options as agent_flags
+from priomon_node.configuration.schema import build_schema
+from priomon_node.configuration.sections import SECTIONS
+from priomon_node.configuration.sections.settings import SettingSection
 from priomon_node.settings import deprecated
 from priomon_node.settings.agent import ADVANCED, FILE_ONLY, PREFIX, AgentSettings
+from priomon_node.settings.cluster import CLUSTER_SETTINGS
 from priomon_results.schema import TABLES, VIEWS
 from priomon_results.store import Store
 from priomon_sim.cli.main import main as sim_cli
@@ -81,6 +85,13 @@ and a variable overrides the YAML file named by `--config` or `PRIOMON_CONFIG`. 
 key is the setting's name. `priomon config` prints the values in effect and their sources.
 [Metrics](../metrics.md#custom-metrics) explains the `metrics` setting.
 """
+CONFIGURATION = """\
+# Configuration file
+
+These are the sections and keys of the file that [`priomon export` and `priomon
+apply`](../configuration.md) use. Editors can use its [JSON schema](configuration.schema.json).
+"""
+CONFIGURATION_SCHEMA = "docs/reference/configuration.schema.json"
 COMMANDS = """\
 Every command also takes `-h` and `--help`. The exit status is 0 for success, 1 for failure, 2 for
 wrong usage or invalid input, and 130 after Ctrl-C.
@@ -108,6 +119,7 @@ def pages() -> dict[str, str]:
         ],
         "tables": [STORED, _contents_table("Table", TABLES), _contents_table("View", VIEWS)],
         "agent-settings": [AGENTS, _agent_settings_table()],
+        "configuration": [CONFIGURATION, *_configuration_sections()],
     }
     for name, (title, program, group) in PROGRAMS.items():
         sections[name] = [f"# {title}", COMMANDS, *_command_sections(program, group)]
@@ -121,7 +133,21 @@ def generated_files() -> dict[Path, str]:
     """Return the expected contents of every generated file."""
     files = {ROOT / f"docs/reference/{name}.md": text for name, text in pages().items()}
     files[ROOT / "scenarios/schema.json"] = json.dumps(schema(), indent=2) + "\n"
+    files[ROOT / CONFIGURATION_SCHEMA] = json.dumps(build_schema(), indent=2) + "\n"
     return files
+
+
+def _configuration_sections() -> Iterator[str]:
+    for section in SECTIONS:
+        yield f"## {section.key}\n\n{section.description}"
+        texts = {key: text for key, (_, text) in section.fields.items()}
+        if section is SettingSection:
+            texts = {name: setting.description for name, setting in CLUSTER_SETTINGS.items()}
+        rows = [
+            (_code(key), text, "yes" if key in section.secret_fields else "")
+            for key, text in texts.items()
+        ]
+        yield _table(("Key", "Meaning", "May have secrets"), rows)
 
 
 def _contents_table(kind: str, descriptions: dict[str, str]) -> str:

@@ -229,13 +229,7 @@ class Store:
 
     def put_long(self, key: str, text: str, now: int, lifetime: int | None) -> None:
         """Write an ASCII text in pieces. Raises the same errors as `put`."""
-        room = PIECE_BYTES - len(key.encode()) - len(" 99") - len("99 ")
-        if len(text) > MAX_PIECES * room:
-            raise SettingError(
-                "this is too long to share with the cluster; shorten it by "
-                f"{_excess_percent(len(text), MAX_PIECES * room)}%"
-            )
-        pieces = [text[start : start + room] for start in range(0, len(text), room)]
+        pieces = split_text(key, text)
         changes = [
             Change(f"{key} {i}", f"{len(pieces)} {piece}", _life_of(lifetime))
             for i, piece in enumerate(pieces)
@@ -443,6 +437,17 @@ class Store:
         ]
         heapify(self._by_expiry)
         heapify(self._evictable)
+
+
+def split_text(key: str, text: str) -> list[str]:
+    """Return the pieces in which a long text is stored. Raises `SettingError` if it is too long."""
+    room = PIECE_BYTES - len(key.encode()) - len(" 99") - len("99 ")
+    if len(text) > MAX_PIECES * room:
+        raise SettingError(
+            "this is too long to share with the cluster; shorten it by "
+            f"{_excess_percent(len(text), MAX_PIECES * room)}%"
+        )
+    return [text[start : start + room] for start in range(0, len(text), room)]
 
 
 def _life_of(lifetime: int | None) -> int:

@@ -16,7 +16,7 @@ from __future__ import annotations
 import json
 import re
 import warnings
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from hashlib import blake2b
@@ -113,7 +113,7 @@ class SharedConfig:
 
     def add_channel(self, line: str) -> None:
         """Add a channel for all machines, unless it exists. Raises `SettingError`."""
-        channel = self._check_address(line)
+        channel = self.check_address(line)
         self.apply()
         if channel not in self._copies:
             self._write_channel(channel, None)
@@ -129,9 +129,9 @@ class SharedConfig:
         old = self.find_channel(name)
         if old is None and (address is not None or ":" not in name):
             raise self._unknown_channel("change")
-        channel = old or self._check_address(name)
+        channel = old or self.check_address(name)
         if address is not None:
-            moved = self._check_address(address)
+            moved = self.check_address(address)
             if moved != old and moved in self._copies:
                 raise FieldError("address", "another channel has this address")
             channel = replace(moved, filter=channel.filter, receipts=channel.receipt_name)
@@ -169,7 +169,7 @@ class SharedConfig:
             f"give the channel's address or one of these names: {labels or 'none'}"
         )
 
-    def _check_address(self, line: str) -> Channel:
+    def check_address(self, line: str) -> Channel:
         """Parse a channel that is about to be shared. Raises `SettingError`."""
         if self._keyring() is None:
             raise SettingError(
@@ -196,13 +196,28 @@ class SharedConfig:
             # Another channel may have had this address, and has kept its receipts.
             if channel.receipt_name in {each.receipt_name for each in self.channels.values()}:
                 channel = replace(channel, receipts=key.removeprefix(KEY_PREFIX))
-        entry = {
-            "channel": channel.line,
-            "filter": channel.filter.to_json(),
-            "receipts": channel.receipts,
-        }
-        self._write(key, {name: value for name, value in entry.items() if value})
+        self._write(key, _channel_entry(channel))
         self._remove(outdated)
+
+    def validate_channel(self, key: str, channel: Channel) -> None:
+        """Raise `SettingError` if `store_channels` could not store a channel under this key."""
+        stored = self.entries.read().get(key)
+        if key in self.entries and not isinstance(stored, Channel):
+            raise SettingError("a rule or an unreadable channel has this id; choose another name")
+        with_receipts = replace(channel, receipts=channel.receipt_name)
+        self.entries.validate(key, json.dumps(_channel_entry(with_receipts)))
+
+    def store_channels(self, channels: Mapping[str, Channel]) -> None:
+        """Add or replace channels, given by entry key. One that is replaced keeps its receipts."""
+        self.apply()
+        previous = self.channels
+        outdated = [
+            copy for key in channels.keys() & previous for copy in self._copies[previous[key]]
+        ]
+        for key, channel in channels.items():
+            receipts = previous[key].receipt_name if key in previous else ""
+            self._write(key, _channel_entry(replace(channel, receipts=receipts)))
+        self._remove(key for key in outdated if key not in channels)
 
     def describe_ignored_filters(self) -> Iterator[str]:
         """Yield a warning if older agents send to a channel without applying its filter."""
@@ -240,20 +255,24 @@ class SharedConfig:
             raise SettingsError(warning_texts)
         # An existing rule can be changed even while the machines that it covers are offline.
         if entry.get("metric") or scope not in self._copies:
-            self._check_metric(rule)
+            self.check_metric(rule)
         typos = [] if scope in self._copies else list(self._find_typos(rule))
-        if len(rule.advice) > MAX_ADVICE_LENGTH and "advice" in entry:
-            raise FieldError(
-                "advice",
-                f"expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}",
-            )
-        if subjects:
-            merged[SUBJECT_RULE_KEY] = merged.pop("rule")
-
-        *outdated, key = self._copies.get(scope) or [self._new_key(scope)]
-        self._write(key, merged)
-        self._remove(outdated)
+        if "advice" in entry:
+            _check_advice(rule)
+        self.store_rule(rule)
         return typos
+
+    def validate_rule(self, rule: Rule) -> None:
+        """Raise `SettingError` if a rule is too long for `store_rule`."""
+        _check_advice(rule)
+        self.entries.validate(self._new_key(rule.scope), json.dumps(_rule_entry(rule)))
+
+    def store_rule(self, rule: Rule) -> None:
+        """Add a rule, or replace the one with the same scope. Raises `SettingError`."""
+        self.apply()
+        *outdated, key = self._copies.get(rule.scope) or [self._new_key(rule.scope)]
+        self._write(key, _rule_entry(rule))
+        self._remove(outdated)
 
     def remove_rule(
         self, name: str, nodes: str | Sequence[str], subjects: str | Sequence[str] = ()
@@ -269,7 +288,7 @@ class SharedConfig:
             subjects=_parse_patterns("subjects", subjects),
         ).scope
         if scope not in self._copies:
-            existing = "; ".join(map(_describe_scope, self.rules.values())) or "none"
+            existing = "; ".join(map(describe_scope, self.rules.values())) or "none"
             raise SettingError(f"there is no such cluster-wide rule; existing rules: {existing}")
         self._remove(self._copies[scope])
 
@@ -290,7 +309,8 @@ class SharedConfig:
             return keys
         return {}
 
-    def _check_metric(self, rule: Rule) -> None:
+    def check_metric(self, rule: Rule) -> None:
+        """Raise `SettingError` if no machine measures a rule's metric."""
         measured = [metric.name for metric in cluster_metrics(self._agent)]
         if rule.metric and rule.metric not in measured:
             suggestion = suggest_name(rule.metric, measured)
@@ -355,6 +375,26 @@ def _separate_receipts(channels: dict[str, Channel]) -> dict[str, Channel]:
     return separated
 
 
+def _channel_entry(channel: Channel) -> Json:
+    entry = {
+        "channel": channel.line,
+        "filter": channel.filter.to_json(),
+        "receipts": channel.receipts,
+    }
+    return {name: value for name, value in entry.items() if value}
+
+
+def _rule_entry(rule: Rule) -> Json:
+    return {SUBJECT_RULE_KEY if rule.subjects else "rule": rule.name, **rule.explicit_settings()}
+
+
+def _check_advice(rule: Rule) -> None:
+    if len(rule.advice) > MAX_ADVICE_LENGTH:
+        raise FieldError(
+            "advice", f"expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}"
+        )
+
+
 def _is_rule(content: Json) -> bool:
     return "channel" not in content
 
@@ -413,7 +453,8 @@ def _parse_rule(entry: Json) -> Rule:
     return read_rule(str(name), RawValue(keys, "rule"))
 
 
-def _describe_scope(rule: Rule) -> str:
+def describe_scope(rule: Rule) -> str:
+    """Return a rule's name with its subjects and nodes, such as "disk_full for /boot on db-*"."""
     target = " on ".join(
         ", ".join(patterns) for patterns in (rule.subjects, rule.nodes) if patterns
     )

@@ -104,14 +104,27 @@ class CheckCatalog:
         )
         written = changes.added + changes.changed
         for name in written:
-            # Leave room for pausing the check later.
-            self._table.validate(name, self._to_stored(replace(wanted[name], paused=True)))
+            self._validate_size(wanted[name])
         self._table.require_room(len(current) + len(changes.added) - len(changes.removed))
         if not dry_run:
             for name in changes.removed:
                 self._table.remove(name)
-            self._table.update({name: self._to_stored(wanted[name]) for name in written})
+            self.store([wanted[name] for name in written])
         return changes
+
+    def prepare(self, definition: CheckDefinition) -> CheckDefinition:
+        """Return a check for `store`, with its stored secrets put back. Raises `SettingError`."""
+        definition = restore_secrets(definition, self.definitions.get(definition.name))
+        self._validate_size(definition)
+        return definition
+
+    def store(self, definitions: Sequence[CheckDefinition]) -> None:
+        """Write checks without looking at their dependencies. Raises `SettingError`."""
+        self._table.update({check.name: self._to_stored(check) for check in definitions})
+
+    def _validate_size(self, definition: CheckDefinition) -> None:
+        # Leave room for pausing the check later.
+        self._table.validate(definition.name, self._to_stored(replace(definition, paused=True)))
 
     def _to_stored(self, definition: CheckDefinition) -> dict[str, Any]:
         """Return the fields to store, with a new revision unless the votes so far stay valid."""

@@ -106,6 +106,12 @@ class UptimeLog:
         ]
         return {"unix_seconds": unix_now, "checks": checks}
 
+    def rename_machine(self, old: str, new: str, unix_now: float) -> None:
+        """Move the uptime of a machine's own checks to its new name."""
+        keys = [key for key in self._records if key[0] == old]
+        if moved := {(new, name): self._records.pop((old, name)) for _, name in keys}:
+            self.merge(moved, unix_now)
+
     def merge(self, records: Mapping[CheckKey, Record], unix_now: float) -> None:
         """Add the time that a peer has observed and this agent has not."""
         for key, record in records.items():

@@ -25,6 +25,7 @@ SECTIONS: dict[str, Section] = {
         "reload": "priomon_node.cli.reload:reload",
         "down": "priomon_node.cli.up:down",
         "forget": "priomon_node.cli.membership:forget",
+        "rename": "priomon_node.cli.configuration:rename",
     },
     "Monitor": {
         "top": "priomon_node.cli.top:top",
@@ -40,6 +41,8 @@ SECTIONS: dict[str, Section] = {
     },
     "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",
+        "export": "priomon_node.cli.configuration:export",
+        "apply": "priomon_node.cli.configuration:apply",
         "inspect": "priomon_node.cli.inspect:inspect",
         "status": "priomon_node.cli.status:status",
     },

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
 from ipaddress import ip_address
@@ -104,7 +105,7 @@ def run_checks(agent: Client) -> Iterator[Finding]:
         return
     alive = [node for node in others if node["state"] in ("alive", None)]
     is_cut_off = any(notice.get("rule") == CUT_OFF for notice in overview["notices"])
-    yield from _check_members(others, alive, is_cut_off)
+    yield from _check_members(others, alive, is_cut_off, status["uptime_seconds"])
     if alive:
         yield from _check_paths(status, alive)
         yield from _check_reachability(status, alive, agent)
@@ -184,7 +185,7 @@ def _check_releases(nodes: Sequence[Json]) -> Iterator[Finding]:
 
 
 def _check_members(
-    others: Sequence[Json], alive: Sequence[Json], is_cut_off: bool
+    others: Sequence[Json], alive: Sequence[Json], is_cut_off: bool, uptime_seconds: float
 ) -> Iterator[Finding]:
     """Yield a finding for each machine that is not alive, or one if this machine is cut off."""
     expected = [
@@ -193,12 +194,7 @@ def _check_members(
         if node["state"] != "left" and (is_cut_off or node.get("severity") != "gone")
     ]
     if is_cut_off or (len(expected) > 1 and not alive):
-        reached = f"{len(alive) or 'none'} of the {len(expected)} other machines"
-        advice = (
-            "check its network link, addresses, routes and firewall; if the others are gone for "
-            "good, as after restoring a backup, remove each with `priomon forget NAME`"
-        )
-        yield Finding(False, f"This machine is cut off: it reaches {reached}", advice)
+        yield _describe_isolation(expected, alive, uptime_seconds)
         return
     if len(alive) == len(others):
         yield Finding(True, f"{len(alive)} of {len(others)} other machines are alive")
@@ -220,6 +216,28 @@ def _check_members(
             yield Finding(fine, f"{name} was stopped {format_duration(seconds)} ago", advice)
         elif node["state"] == "suspect":
             yield Finding(None, f"{name} is not responding")
+
+
+def _describe_isolation(
+    expected: Sequence[Json], alive: Sequence[Json], uptime_seconds: float
+) -> Finding:
+    """Return the finding for a machine that reaches too few others.
+
+    If it has not lost them, but knows them only from its state directory, they may no longer exist.
+    """
+    reached = f"{len(alive) or 'none'} of the {len(expected)} other machines"
+    advice = "check its network link, addresses, routes and firewall"
+    missing = [node for node in expected if node not in alive]
+    if not missing or any((node["state_seconds"] or 0) < uptime_seconds for node in missing):
+        return Finding(False, f"This machine is cut off: it reaches {reached}", advice)
+    names = sorted(node["name"] for node in missing)
+    return Finding(
+        False,
+        f"This machine reaches {reached}, and has not heard from {format_names(names)} since its "
+        "agent started",
+        "if you restored it from a backup and they are gone for good, run "
+        f"`priomon forget {shlex.join(names)}`; otherwise start them, or {advice}",
+    )
 
 
 def _check_paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:

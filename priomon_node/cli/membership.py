@@ -80,17 +80,20 @@ def _describe_invitation(invitation: Json) -> str:
     return f"{text}: {', '.join(joined)}" if joined else text
 
 
-@click.command(epilog=examples("priomon forget old-laptop"))
-@click.argument("node", shell_complete=complete_machine_name)
+@click.command(epilog=examples("priomon forget old-laptop", "priomon forget web-1 web-2"))
+@click.argument(
+    "nodes", metavar="NODE...", nargs=-1, required=True, shell_complete=complete_machine_name
+)
 @agent_options
-def forget(agent: Client, node: str, as_json: bool) -> None:
-    """Remove a machine that will not come back.
+def forget(agent: Client, nodes: tuple[str, ...], as_json: bool) -> None:
+    """Remove machines that will not come back.
 
-    NODE is removed from the cluster and raises no more alerts. If it starts again, it rejoins.
+    Each NODE is removed from the cluster and raises no more alerts. If it starts again, it rejoins.
     To retire a machine that still runs, use `priomon down` on it.
     """
-    response = agent.request("DELETE", f"/v1/nodes/{quote(node, safe='')}", "forgotten")
-    print_result(as_json, response, f"{node} is no longer in the cluster")
+    for node in dict.fromkeys(nodes):
+        response = agent.request("DELETE", f"/v1/nodes/{quote(node, safe='')}", "forgotten")
+        print_result(as_json, response, f"{node} is no longer in the cluster")
 
 
 @click.command(epilog=examples("priomon leave --url http://127.0.0.1:7947"))

@@ -298,5 +298,13 @@ def change_running_agent(file: Path | None, flags: SettingFlags) -> None:
     remaining = remember_options(file, flags)
     if all(remaining[name] is None for name in options):
         saved = ", ".join(f"--{name} {value}" for name, value in options.items())
-        reload = command_line("reload", root=is_service)
-        click.echo(f"  Saved {saved}. To apply, run: {reload}\n", err=True)
+        advice = f"To apply, run: {command_line('reload', root=is_service)}"
+        if "name" in options:
+            advice = f"A new name needs a restart: {_describe_restart()}"
+        click.echo(f"  Saved {saved}. {advice}\n", err=True)
+
+
+def _describe_restart() -> str:
+    service = local_service()
+    how = service.RESTART_COMMAND if service.is_service_active() else "Ctrl-C and `priomon up`"
+    return f"{how}\n  The machine's history, rules, silences and checks then follow it."

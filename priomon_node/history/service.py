@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
+from priomon_core.cluster.renames import NamePeriod, find_periods, list_renames
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_core.metrics import Metric
@@ -170,15 +171,16 @@ class History:
             chart = build_chart(blocks, since, until, points, only)
             return {"node": node, **chart, "events": entries}
 
-        unsaved_blocks = self._unsaved_blocks(node)
+        periods = self._find_periods(node, since, until)
+        unsaved_blocks = self._unsaved_blocks(periods)
         unsaved_events = [
             event
             for event in self._unsaved_events()
-            if event.node == node and since <= event.at < until
+            if any(event.node == name and start <= event.at < end for name, start, end in periods)
         ]
 
         def read() -> Json:
-            blocks, events = self._archive.read(node, since, until)
+            blocks, events = self._read_periods(periods)
             return build_result(blocks + unsaved_blocks, events + unsaved_events)
 
         result = await self._run_on_disk(read)
@@ -208,7 +210,8 @@ class History:
         self, node: str, metric: str, since: float, until: float
     ) -> list[tuple[float, float]]:
         """Return a metric's (time, value) pairs from `since` to `until` (Unix seconds)."""
-        unsaved = self._unsaved_blocks(node)
+        periods = self._find_periods(node, since, until)
+        unsaved = self._unsaved_blocks(periods)
 
         def extract(blocks: Iterable[Block]) -> list[tuple[float, float]]:
             points = []
@@ -219,7 +222,7 @@ class History:
             return sorted(points)
 
         def read() -> list[tuple[float, float]]:
-            blocks, _ = self._archive.read(node, since, until)
+            blocks, _ = self._read_periods(periods)
             return extract(blocks)
 
         stored = await self._run_on_disk(read) or []
@@ -434,10 +437,32 @@ class History:
                 break
         self._unsaved.append(HistoryEvent(at, node, kind, shorten(text)))
 
-    def _unsaved_blocks(self, node: str) -> list[Block]:
+    def _find_periods(self, node: str, since: float, until: float) -> list[NamePeriod]:
+        """Return the names under which a machine's history was recorded during a period."""
+        renames = list_renames(self._agent.node.stores.config, self._agent.now_ns())
+        return [
+            NamePeriod(name, max(start, since), min(end, until))
+            for name, start, end in find_periods(renames, node)
+            if start < until and end > since
+        ]
+
+    def _read_periods(
+        self, periods: Iterable[NamePeriod]
+    ) -> tuple[list[Block], list[HistoryEvent]]:
+        blocks, events = [], []
+        for period in periods:
+            more_blocks, more_events = self._archive.read(*period)
+            blocks += more_blocks
+            events += more_events
+        return list(dict.fromkeys(blocks)), events  # a block may overlap two periods
+
+    def _unsaved_blocks(self, periods: Iterable[NamePeriod]) -> list[Block]:
         self._recorder.rotate()
-        finished = [block for block in self._recorder.finished if block.node == node]
-        return finished + self._recorder.open_blocks(node)
+        blocks = []
+        for name in dict.fromkeys(period.name for period in periods):
+            blocks += [block for block in self._recorder.finished if block.node == name]
+            blocks += self._recorder.open_blocks(name)
+        return blocks
 
     def _unsaved_events(self) -> list[HistoryEvent]:
         """Return the events that are not on disk, with their times converted to Unix seconds."""

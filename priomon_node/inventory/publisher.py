@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from priomon_core.cluster.acceptances import Acceptance, accept, list_acceptances, revoke
+from priomon_core.cluster.renames import is_being_renamed
 from priomon_core.cluster.requirements import list_requirements, remove_requirements
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
@@ -141,7 +142,7 @@ class HealthPublisher:
         agent = self._agent
         config, now = agent.node.stores.config, agent.now_ns()
         requirements = list_requirements(config, now)
-        if ended := [each for each in requirements if agent.registry.is_removed(each.machine, now)]:
+        if ended := [each for each in requirements if self._is_gone(each.machine, now)]:
             remove_requirements(config, ended, now)
             agent.flush()
 
@@ -193,7 +194,13 @@ class HealthPublisher:
             # An unknown item can count as clear, but may be the very thing that was accepted.
             is_unchanged = current is not None and current.state is acceptance.item.state
             return not is_unchanged and self._tracker.has_settled(acceptance.item.key, now)
-        return self._agent.registry.is_removed(acceptance.machine, now)
+        return self._is_gone(acceptance.machine, now)
+
+    def _is_gone(self, machine: str, now: int) -> bool:
+        """Return whether a machine has been removed, rather than renamed."""
+        config = self._agent.node.stores.config
+        is_removed = self._agent.registry.is_removed(machine, now)
+        return is_removed and not is_being_renamed(config, machine, now)
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning if some problems do not fit in this machine's status."""

@@ -1,4 +1,4 @@
-"""Reads durations as people type them, and as PrioMon prints them."""
+"""Reads durations as people type them and as PrioMon prints them, and writes them for files."""
 
 from __future__ import annotations
 
@@ -52,3 +52,11 @@ def read_duration(text: str) -> float:
     if not math.isfinite(seconds):
         raise invalid
     return round(seconds, 9)  # otherwise 1.1h would be 3960.0000000000005 s
+
+
+def write_duration(seconds: float) -> str:
+    """Format a time in the largest unit that gives a whole number, such as 90s, 5m or 1d."""
+    for unit in "dhms":
+        if seconds and seconds % _SECONDS_BY_UNIT[unit] == 0:
+            return f"{seconds / _SECONDS_BY_UNIT[unit]:.0f}{unit}"
+    return f"{seconds * 1000:f}".rstrip("0").rstrip(".") + "ms" if seconds else "0s"

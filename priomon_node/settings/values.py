@@ -399,7 +399,7 @@ def collect_warnings(read: Callable[[], Result], on_warning: Callable[[str], obj
 
 def read_file(file: Path) -> dict[str, RawValue]:
     """Return the top-level keys of a YAML file with their raw values. Raises `SettingsError`."""
-    root = _compose_yaml(file)
+    root = compose_yaml(file)
     if root is None:
         return {}
     problems: list[str] = []
@@ -412,7 +412,15 @@ def read_file(file: Path) -> dict[str, RawValue]:
     return document.value
 
 
-def _compose_yaml(file: Path) -> yaml.Node | None:
+def decode_text(data: bytes) -> str:
+    """Decode a text file in UTF-8, or in UTF-16 as Windows PowerShell writes it.
+
+    Raises `UnicodeDecodeError`.
+    """
+    return data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig")
+
+
+def compose_yaml(file: Path) -> yaml.Node | None:
     """Parse a YAML file into a tree of nodes, or None if it is empty. Raises `SettingsError`."""
     import yaml  # imported late, because an agent without a settings file does not need it
 
@@ -432,19 +440,25 @@ def _compose_yaml(file: Path) -> yaml.Node | None:
     if len(data) > MAX_FILE_BYTES:
         problem = f"found more than {MAX_FILE_BYTES} bytes, expected settings in YAML"
         raise SettingsError([f"{file}: {problem}"])
-    is_utf16 = data.startswith((BOM_UTF16_LE, BOM_UTF16_BE))  # as Windows PowerShell writes it
     try:
-        text = data.decode("utf-16" if is_utf16 else "utf-8")
-        root: yaml.Node | None = yaml.compose(text, Loader=Loader)
+        root: yaml.Node | None = yaml.compose(decode_text(data), Loader=Loader)
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise SettingsError([f"{file}:{line}: expected UTF-8 text"]) from None
     except yaml.MarkedYAMLError as error:
         location = f"{file}:{error.problem_mark.line + 1}" if error.problem_mark else str(file)
-        raise SettingsError([f"{location}: invalid YAML: {error.problem}"]) from None
+        problem = f"{location}: invalid YAML: {error.problem}"
+        raise SettingsError([problem, *_find_pasted_spaces(file, decode_text(data))]) from None
     except (yaml.YAMLError, RecursionError, ValueError, OverflowError) as error:
         raise SettingsError([f"{file}: invalid YAML: {error}"]) from None
     return root
+
+
+def _find_pasted_spaces(file: Path, text: str) -> Iterator[str]:
+    """Yield a problem for each no-break space where YAML needs a space. Web pages have them."""
+    for number, line in enumerate(text.splitlines(), 1):
+        if re.search("(^ *-?|:)\N{NO-BREAK SPACE}", line):
+            yield f"{file}:{number}: found a no-break space (U+00A0); replace it with a space"
 
 
 def _convert_node(node: yaml.Node, file: Path, problems: list[str]) -> RawValue:

@@ -55,6 +55,7 @@ from priomon_node.web.channels import ChannelsApi
 from priomon_node.web.check_maxima import Period
 from priomon_node.web.checks import ChecksApi
 from priomon_node.web.chunked import ChunkedResponse
+from priomon_node.web.configuration import ConfigurationApi
 from priomon_node.web.endpoints import (
     ROUTES,
     RejectedField,
@@ -79,10 +80,11 @@ if TYPE_CHECKING:
     from priomon_node.alerts.shared_config import SharedConfig
     from priomon_node.checks.service import CheckService
     from priomon_node.checks.views import CheckView
+    from priomon_node.configuration.renaming import Renamer
     from priomon_node.history.service import History
     from priomon_node.inventory.service import Inventory
     from priomon_node.measure.samples import Sampler
-    from priomon_node.network.keys import Key
+    from priomon_node.network.keys import Key, Keyring
     from priomon_node.shared_state import SharedState
     from priomon_node.state import StateDirectory
     from priomon_node.supervisor import Supervisor
@@ -115,6 +117,8 @@ DURABLE_PATHS = (
     "/v1/heartbeats",
     "/v1/accepted",
     "/v1/required",
+    "/v1/configuration",
+    "/v1/renames",
     "/v1/unreadable",
     "/v1/shared-state",
 )
@@ -133,9 +137,11 @@ class Components(Protocol):
     inventory: Inventory
     job_output: OutputExchange
     invitations: Invitations
+    keyring: Keyring | None
     messenger: Dispatcher
     peer_client: PeerClient
     reload_warnings: list[str]
+    renamer: Renamer
     restart_needed: list[str]
     samples: Sampler
     shared: SharedConfig
@@ -642,6 +648,7 @@ def create_app(
         api,
         ChannelsApi(program),
         ChecksApi(program),
+        ConfigurationApi(program),
         HeartbeatsApi(program),
         SilencesApi(program),
         SettingsApi(program),

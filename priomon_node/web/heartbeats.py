@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
 from starlette.exceptions import HTTPException
@@ -191,19 +192,12 @@ class HeartbeatsApi:
 
     async def _wait_until_in_sync(self) -> None:
         """Wait until the agent has had the chance to receive all heartbeats, or raise a 503."""
-        try:
-            async with asyncio.timeout(SYNC_TIMEOUT_SECONDS):
-                while not self._service.is_in_sync():
-                    await asyncio.sleep(SYNC_POLL_SECONDS)
-        except TimeoutError:
-            problem = "cannot reach most of the cluster"
-            if self._service.sees_majority():
-                problem = "is still synchronizing with the cluster"
+        if problem := await wait_until_in_sync(self._service):
             raise HTTPException(
                 503,
                 f"nothing was changed: this agent {problem}, so it could replace the URL of a "
                 "heartbeat that it has not received; try again later, or use another agent",
-            ) from None
+            )
 
     async def _record(self, heartbeat: Heartbeat, event: str, details: PingDetails) -> Json:
         """Record a job's ping, send it to the other agents, and save it before responding."""
@@ -241,6 +235,21 @@ class HeartbeatsApi:
             "ping_path": path,
             "ping_url": url,
         }
+
+
+async def wait_until_in_sync(service: HeartbeatService, is_patient: bool = True) -> str:
+    """Wait until the agent has had the chance to receive the configuration, if `is_patient`.
+
+    Return "" if it has, and otherwise the reason, which continues the words "this agent".
+    """
+    with suppress(TimeoutError):
+        async with asyncio.timeout(SYNC_TIMEOUT_SECONDS if is_patient else 0):
+            while not service.is_in_sync():
+                await asyncio.sleep(SYNC_POLL_SECONDS)
+            return ""
+    if service.sees_majority():
+        return "is still synchronizing with the cluster"
+    return "cannot reach most of the cluster"
 
 
 def _describe_run(run: Run, unix_now: float) -> Json:

@@ -253,6 +253,14 @@ def test_machine_without_live_peers_is_reported_as_cut_off(run_doctor: Any) -> N
     )
 
 
+def test_restored_machine_is_told_how_to_remove_the_lost_members(run_doctor: Any) -> None:
+    lost = [node | {"state": "dead", "state_seconds": 86_400.0} for node in NODES[1:]]
+    _, (fine, text) = run_doctor({"/v1/overview": {"nodes": [NODES[0], *lost], "notices": []}})
+    assert fine is False
+    assert "has not heard from a and b since its agent started → if you restored it" in text
+    assert "`priomon forget a b`" in text
+
+
 def test_unresponsive_peers_give_an_inconclusive_finding(run_doctor: Any) -> None:
     assert run_doctor(None, {"/v1/reach/me": ClientError("401")})[-1][0] is None
 

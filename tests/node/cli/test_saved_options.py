@@ -104,7 +104,7 @@ def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, t
 
         shown = cli("up", "--tags", "role=db", "--name", "hut").stderr
         assert "Ctrl-C in its terminal" in shown
-        assert "Saved --name hut, --tags role=db. To apply, run: priomon reload" in shown
+        assert "Saved --name hut, --tags role=db. A new name needs a restart: Ctrl-C" in shown
         assert cli("reload").stdout == (
             "Settings reloaded.\nThese changes need a restart (stop the agent and start it "
             "again): name\n"

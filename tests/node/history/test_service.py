@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from priomon_core.cluster.renames import Rename, record_rename
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.identity import Address, Identity
@@ -104,6 +105,22 @@ def full_disk() -> Iterator[None]:
         yield
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, before)
+
+
+def test_history_follows_a_renamed_machine(harness: Harness) -> None:
+    harness.publish(100)
+    harness.wait(100)
+    expected = harness.cpu(0, 100, 2)
+    config = harness.agent.node.stores.config
+    record_rename(config, Rename("b", "c", START + 100), harness.agent.now)
+    for _ in ("in memory", "on disk"):
+        answer = asyncio.run(harness.history.query_node("c", START, START + 100, 2))
+        assert answer["metrics"]["cpu"]["mean"] == expected != [None, None]
+        assert asyncio.run(harness.history.series("c", "cpu", START, START + 100))
+        assert not asyncio.run(harness.history.series("b", "cpu", START, START + 100))
+        harness.wait(300)
+        asyncio.run(harness.history.write())
+    harness.close()
 
 
 def test_query_combines_saved_and_unsaved_values(harness: Harness) -> None:

@@ -2,9 +2,11 @@
 
 import pytest
 
-from priomon_core.cluster.requirements import Requirement, add_requirement
+from priomon_core.cluster.renames import PendingRename, begin_rename
+from priomon_core.cluster.requirements import Requirement, add_requirement, list_requirements
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.shared.stores import REMOVED
 from priomon_node.inventory.required import RequiredItems, parse_requirement
 from tests.support.alerting_site import NAMES
 from tests.support.inspected_site import container, item
@@ -66,3 +68,15 @@ def test_required_items_alert_from_the_first_check_until_they_run(site):
     site.report("n1", container("web"))
     site.wait(240)
     assert site.titles[-1] == "Resolved: container web on n1 is running"
+
+
+def test_requirements_of_a_removed_machine_are_deleted_unless_it_is_being_renamed(site):
+    site.start("n0")
+    agent = site.agents["n0"]
+    stores, now = agent.node.stores, agent.now_ns()
+    for name in ("gone", "media"):
+        add_requirement(stores.config, Requirement(name, *WEB), now)
+        stores.members.put({REMOVED + name: "1"}, now, 3600 * SECOND)
+    begin_rename(stores.config, PendingRename("media", "jelly", "10.0.0.9"), now)
+    site.wait(70)
+    assert list_requirements(stores.config, agent.now_ns()) == [("media", *WEB)]

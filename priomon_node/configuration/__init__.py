@@ -1,0 +1,14 @@
+"""The cluster's whole configuration as one document, for `priomon export` and `priomon apply`.
+
+    section.py    the interface that each kind of configuration implements
+    sections/     one small class for each kind
+    plan.py       compares a document with the cluster, and makes the changes
+    service.py    exports and applies documents on an agent
+    renaming.py   moves a machine's configuration to its new name
+    schema.py     the JSON schema of a document
+    file.py       reads and writes YAML files; only the command line uses it
+
+docs/configuration.md describes the document.
+"""
+
+ENCRYPTION_PURPOSE = "configuration export"  # see `Keyring.encrypt`

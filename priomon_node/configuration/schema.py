@@ -1,0 +1,59 @@
+"""Builds the JSON schema of a configuration file, for editors."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from priomon_node.configuration.section import FROM_ENV, FROM_FILE, TEXT, Fields, Section
+from priomon_node.configuration.sections import SECTIONS
+from priomon_node.configuration.sections.settings import SettingSection
+from priomon_node.settings.cluster import CLUSTER_SETTINGS
+
+
+def build_schema() -> Fields:
+    """Return the schema. It checks the form of a file; `apply --dry-run` also checks the values."""
+    sections = {
+        section.key: {
+            "description": section.description,
+            "type": ["object", "null"],
+            **_describe_names(section),
+        }
+        for section in SECTIONS
+    }
+    reference = _closed_object(
+        {
+            FROM_FILE: TEXT | {"description": "A file with the secret, relative to this file."},
+            FROM_ENV: TEXT | {"description": "An environment variable with the secret."},
+        }
+    )
+    secret = {"anyOf": [TEXT, reference | {"minProperties": 1, "maxProperties": 1}]}
+    entries = {each.key: _describe_entry(each) for each in SECTIONS if each is not SettingSection}
+    return {
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "title": "PrioMon configuration",
+        "description": "A file for `priomon apply`.",
+        **_closed_object(sections),
+        "definitions": {"secret": secret, **entries},
+    }
+
+
+def _describe_names(section: type[Section[Any]]) -> Fields:
+    """Return the keywords that say which names a section may have, and what each contains."""
+    if section is SettingSection:
+        settings = {
+            name: TEXT | {"description": setting.description}
+            for name, setting in CLUSTER_SETTINGS.items()
+        }
+        return {"properties": settings, "additionalProperties": False}
+    entry = {"$ref": f"#/definitions/{section.key}"}
+    return {"additionalProperties": {"anyOf": [entry, {"type": "array", "items": entry}]}}
+
+
+def _describe_entry(section: type[Section[Any]]) -> Fields:
+    fields = {key: schema | {"description": text} for key, (schema, text) in section.fields.items()}
+    entry = _closed_object(fields)
+    return {"anyOf": [entry, fields[section.shorthand]]} if section.shorthand else entry
+
+
+def _closed_object(properties: Fields) -> Fields:
+    return {"type": "object", "properties": properties, "additionalProperties": False}
