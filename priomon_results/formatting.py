@@ -11,7 +11,7 @@ PLACEHOLDER = "-"
 
 def format_seconds(value: float | None) -> str:
     """Format seconds with three significant digits. None is formatted as "never"."""
-    return "never" if value is None else f"{value:.3g} s"
+    return "never" if value is None else f"{format_number(value)} s"
 
 
 def format_number(value: float | None) -> str:
@@ -57,10 +57,9 @@ def format_less_or_more(ratio: float) -> str:
 
 def format_duration(seconds: float) -> str:
     """Format a wall-clock duration, such as "2.5 h", "3 min" or "40 s"."""
-    for unit_seconds, unit in ((3600, "h"), (60, "min")):
-        if seconds >= 2 * unit_seconds:
-            return f"{seconds / unit_seconds:.2g} {unit}"
-    return f"{seconds:.2g} s"
+    units = ((3600, "h"), (60, "min"))
+    unit_seconds, unit = next((each for each in units if seconds >= 2 * each[0]), (1, "s"))
+    return f"{format_number(float(f'{seconds / unit_seconds:.2g}'))} {unit}"
 
 
 def format_quantiles(

@@ -88,6 +88,7 @@ def _is_database(path: Path) -> bool:
 
 
 def _replay_stored_run(database: Path, run_id: int | None, output: Path | None) -> Path:
+    from priomon_results.measure.catalog import spreads_metrics
     from priomon_results.recording import write_run_player
     from priomon_results.store import Store
 
@@ -96,6 +97,10 @@ def _replay_stored_run(database: Path, run_id: int | None, output: Path | None) 
     with Store(database, readonly=True) as store:
         run = store.run(run_id)
         if write_run_player(store, run.id, page) is None:
+            if not spreads_metrics(run.summary):
+                raise SettingError(
+                    f"{database}: a replay shows how metrics spread, and run {run.id} spread none"
+                )
             raise SettingError(
                 f"{database}: run {run.id} has no replay; run {run.scenario} again, "
                 "or pass the scenario file to `play`"

@@ -113,7 +113,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     one array, with a row per sample and a column per metric. Raises `PriomonError` if the graph,
     links, recording or fan-out are invalid.
     """
-    _require_replicas(scenario)
+    require_replicas(scenario)
     _check_size(scenario, has_workload=series is None and scenario.workload is not None)
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
     topology.check_connected(graph, scenario.topology.allow_disconnected)
@@ -181,7 +181,7 @@ def build_simulation(
     `restarts` reserves that many extra generations of each node, for SimPy processes to start.
     Raises `SettingError` if the simulation would not fit in memory.
     """
-    _require_replicas(scenario)
+    require_replicas(scenario)
     _check_size(scenario, has_workload=True)
     plan = plan_cluster(scenario, series)
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
@@ -235,7 +235,8 @@ def build_simulation(
     return Simulation(scenario, replace(plan, series=driver.series), driver, dispatcher, queries)
 
 
-def _require_replicas(scenario: Scenario) -> None:
+def require_replicas(scenario: Scenario) -> None:
+    """Raise `SettingError` if the nodes of a scenario have no replicas."""
     if scenario.level != "replica":
         raise SettingError(
             f"{scenario.name}: {scenario.gossip.strategy} is {LEVEL_NAMES[scenario.level]}, and "

@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 from priomon_core.errors import SettingError
 from priomon_results.measure.catalog import Goal
 from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PROTOTYPE_STRATEGY
+from priomon_sim.runner.build import require_replicas
 from priomon_sim.runner.experiment import BASELINE_SETTINGS, code_version
 from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
@@ -312,8 +313,9 @@ def saving_sweep(scenario: Scenario) -> tuple[str, str]:
 
     The subcommand `saving` runs this sweep. It compares the baseline, the digest strategy and the
     scenario's strategy, the last two with and without the filter. Raises `SettingError` if the
-    scenario uses the baseline's strategy.
+    scenario uses the baseline's strategy, or has no replicas.
     """
+    require_replicas(scenario)
     strategy = scenario.gossip.strategy
     if strategy == PROTOTYPE_STRATEGY:
         raise SettingError(

@@ -209,6 +209,11 @@ def test_command_reports_only_what_applies_and_stores_no_row_per_node(tmp_path):
     assert again["trace_hash"] == stored.trace_hash
     with pytest.raises(PriomonError, match="spreads none"):
         stored.play()
+    for arguments, message in [
+        (["play", tmp_path / "million.db"], "spread none"),
+        (["saving", *small, "-o", tmp_path], "needs nodes that have replicas"),
+    ]:
+        assert message in CliRunner().invoke(main, [str(word) for word in arguments]).output
 
 
 def test_sweep_plots_a_custom_measure_beside_a_theoretical_curve():
