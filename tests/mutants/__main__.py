@@ -70,7 +70,8 @@ def try_faults(faults: list[Fault], ranking: Ranking, sandbox: Sandbox, seed: in
     finally:
         click.echo(f"\nThe tests caught {caught} of {caught + len(survivors)} faults.")
         if survivors:
-            click.echo(f"To try the survivors again: --seed {seed} --only {','.join(survivors)}")
+            options = f"--seed {seed} --only {','.join(survivors)} --slow --seconds 60"
+            click.echo(f"To try the survivors against more tests: {options}")
         for test in sorted(sandbox.unreliable):
             click.echo(f"Left out, because it fails without a fault: {test}")
 

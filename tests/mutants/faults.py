@@ -141,7 +141,9 @@ def _find_mutations(source: str) -> dict[int, list[tuple[Operator, int]]]:
 
 
 def _is_declaration(node: NodeOrLeaf) -> bool:
-    """Return whether a node is in a type annotation, the options of a dataclass or `strict=`."""
+    """Return whether a node is about types, or is an option of `dataclass` or `zip`."""
+    if node.type == "if_stmt" and node.children[1].get_code().strip() == "TYPE_CHECKING":
+        return True
     while parent := node.parent:
         before = node.get_previous_sibling()
         if before == "->" or (before == ":" and parent.type in ("tfpdef", "annassign")):

@@ -305,3 +305,41 @@ def test_overview_leaves_out_a_priority_with_too_few_updates(make_run: MakeRun) 
     summary = {**run.summary, "delivery": {"count": 0, "by_priority": by_priority}}
     names = [row.name for row in overview_rows(replace(run, summary=summary))]
     assert "Latency, critical" in names and "Latency, low" not in names
+
+
+CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
+
+
+@pytest.mark.parametrize(
+    ("changes", "name", "value", "meaning"),
+    [
+        ({}, "Convergence time", "14 s", "every node"),
+        ({}, "Delivery rate", "90%", "within 5 s"),
+        ({}, "Lag", "2.5 s", "worst: 9.75 s"),
+        ({}, "Latency, low", "7 s", "p99: 7 s"),
+        ({}, "Traffic", "1 kB/s", "busiest node: 3 kB/s"),
+        ({}, "Bandwidth saving", "90x", "baseline"),
+        ({}, "  encoding", "30x", "JSON"),
+        ({}, "  protocol and filter", "3x", "skips 90% of"),
+        ({}, "Saving over baseline-demon", "25x", "lag is 1.5 s"),
+        ({}, "Alarms in time", "25%", "of 23 alarms"),
+        ({"queries": {"count": 1, "success": 0.5}}, "Query success", "50%", "1 quorum read "),
+        ({"budget_used": {"max": 80.0}}, "Data budget used", "80%", "largest"),
+        (
+            {"within_bound": {"share": 0.9, "by_metric": {"cpu": 0.7, "memory": 1.0}}},
+            "Accuracy",
+            "90%",
+            "(cpu: 70%); the rest are late",
+        ),
+        (
+            {"detection": CRASHES | {"false_deaths": {"healthy": 0}}},
+            "Crashes",
+            "2",
+            "after 6 s (median); 1 went unnoticed",
+        ),
+    ],
+)
+def test_overview_row_shows_its_measure(make_run: MakeRun, changes, name, value, meaning) -> None:
+    run = make_run().run
+    rows = {row.name: row for row in overview_rows(replace(run, summary=run.summary | changes))}
+    assert rows[name].value == value and meaning in rows[name].meaning

@@ -115,3 +115,10 @@ def test_node_that_overspends_its_data_budget_is_throttled(scenario):
     driver.traffic.count_received(0, 5_000_000)
     driver.clock.run_to(600 * SECOND)
     assert [node.strategy.thrift > 1 for node in driver.nodes] == [True, False, False]
+
+
+@pytest.mark.parametrize(("nodes", "count"), [("all", 8), ("25%", 2), ("1", 1), ("node3", 1)])
+def test_data_budget_applies_to_the_chosen_nodes(scenario, nodes, count):
+    metered = scenario(f"data={{budget: 10 MB/month, nodes: {nodes}}}")
+    budgets = build_simulation(metered).driver.traffic.budgets
+    assert sorted(budgets) == [0] * (8 - count) + [10_000_000] * count

@@ -11,8 +11,11 @@ import pytest
 from priomon_results.plots.chart import GRID, PALETTE, Axis, Chart, Panel, Shape, Text
 from priomon_results.plots.delivery import plot_delivery
 from priomon_results.plots.render import render_svg, save_chart_as
-from priomon_results.plots.run import PLOTS
+from priomon_results.plots.run import PLOTS, available_plots
 from priomon_results.schema import RunRows
+from priomon_results.store import Store
+from priomon_results.sweep.plots import plot_measure
+from priomon_results.sweep.table import read_table
 
 SVG = "{http://www.w3.org/2000/svg}"
 # The arguments of `make_run` for the runs of one plot.
@@ -172,3 +175,67 @@ def test_delivery_plot_shows_the_deadline_and_the_whole_curve(make_run, deadline
     assert curve.label == "fake: 90% in time"
     assert np.interp([0.5, 1.001, end], curve.x, curve.y) == pytest.approx([0, 0.9, 1], abs=0.001)
     assert curve.x[-1] == end
+
+
+def changed(run, tables=(), **summary):
+    """Return a run with other entries in its summary, and without the rows of `tables`."""
+
+    def rows(table, *_):
+        return {
+            name: values[: 0 if table in tables else None]
+            for name, values in run.rows(table).items()
+        }
+
+    return RunRows(replace(run.run, summary={**run.run.summary, **summary}), rows)
+
+
+@pytest.mark.parametrize(
+    ("tables", "summary", "left_out"),
+    [
+        ([], {}, set()),
+        (["query"], {}, {"queries"}),
+        (["edge"], {}, {"topology"}),
+        (["belief"], {}, {"detection"}),
+        (["fault"], {}, {"detection", "lag_by_node"}),
+        (["belief", "fault"], {}, {"alive", "detection", "lag_by_node"}),
+        ([], {"start": "known"}, {"convergence", "topology"}),
+        ([], {"delivery": {}}, {"delivery", "priorities"}),
+        ([], {"custom_measures": {}}, {"custom"}),
+    ],
+)
+def test_report_leaves_out_exactly_the_plots_without_data(make_run, tables, summary, left_out):
+    runs = [changed(make_run(), tables, **summary)]
+    omitted = {plot.name for plot in available_plots(runs) if not plot.applies_to(runs)}
+    assert omitted == left_out | {"traffic_by_strategy"}
+
+
+@pytest.mark.parametrize("has_nodes", [True, False])
+def test_protocol_that_spreads_no_metrics_gets_only_the_plots_that_apply(make_run, has_nodes):
+    run = changed(make_run(), [] if has_nodes else ["node"], spreads_metrics=False)
+    names = {plot.name for plot in available_plots([run])}
+    assert names - {"traffic_by_node"} == {"traffic", "traffic_by_strategy", "alive", "custom"}
+    assert ("traffic_by_node" in names) == has_nodes
+
+
+@pytest.mark.parametrize(
+    ("axes", "is_log"),
+    [
+        ({"gossip.fanout": [1, 2, 3]}, False),
+        ({"gossip.fanout": [1, 10, 100]}, True),
+        ({"gossip.fanout": [1, 2, 3], "gossip.strategy": ["tree", "rumor"]}, False),
+    ],
+)
+def test_sweep_plot_has_a_dot_inside_the_axes_for_each_median(make_sweep, axes, is_log):
+    path = make_sweep(axes, lambda fanout, seed, **_: 100 * fanout + seed)
+    with Store(path, readonly=True) as store:
+        chart = plot_measure(read_table(store), "gossip.fanout", "bytes per node", *[*axes][1:])
+    (panel,) = chart.panels
+    fanouts = np.array(axes["gossip.fanout"])
+    assert panel.x.log == panel.y.log == is_log
+    assert len(panel.shapes) == 3 * len(axes.get("gossip.strategy", [0]))
+    for line, bars, dots in zip(*(panel.shapes[start::3] for start in range(3)), strict=True):
+        assert line.x.tolist() == dots.x[:, 0].tolist() == bars.x[:, 0].tolist() == fanouts.tolist()
+        assert line.y.tolist() == dots.y[:, 0].tolist() == (100 * fanouts + 2).tolist()
+        assert (bars.y == 100 * fanouts[:, None] + [1, 3]).all()
+        for positions in (panel.x.normalize(bars.x), panel.y.normalize(bars.y)):
+            assert 0 < positions.min() < 0.4 and 0.9 < positions.max() < 1

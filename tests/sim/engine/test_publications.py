@@ -1,5 +1,7 @@
 """The publication log, checked against plain dictionaries."""
 
+from itertools import pairwise
+
 import numpy as np
 import pytest
 from hypothesis import given
@@ -115,3 +117,14 @@ def test_version_overflow_is_refused() -> None:
     with pytest.raises(VersionOverflowError, match=rf"b published more than {MAX_VERSION} times"):
         log.publish(1, MAX_VERSION + 1, [(0, 1)], 0)
     assert log.newest.tolist() == [0, 0, 0]
+
+
+@given(st.lists(st.booleans(), max_size=12))
+def test_each_version_remembers_the_latest_crossing_of_an_alarm_threshold(alarms) -> None:
+    metric = Metric("load", "", 1.0, alarm=50)
+    log = PublicationLog([Identity("a", 1, Address("10.0.0.1", 7946))], [metric])
+    crossing = 0
+    for version, (was_above, is_above) in enumerate(pairwise([False, *alarms]), 1):
+        log.publish(0, version, [(0, metric.level(60 if is_above else 40))], version)
+        crossing = version if is_above != was_above else crossing
+        assert log.crossed[version] == crossing

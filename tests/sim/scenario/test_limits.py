@@ -2,6 +2,8 @@
 
 import pytest
 
+from priomon import PriomonError
+from priomon_sim.runner.build import plan_cluster
 from priomon_sim.scenario.errors import ScenarioError
 
 WALK = "workload={{kind: synthetic, cpu: {{model: ornstein-uhlenbeck, deviation: 1, {}}}}}"
@@ -31,3 +33,14 @@ def test_limit_is_exact(scenario, setting, valid, invalid, name):
     scenario(setting.format(valid))
     with pytest.raises(ScenarioError, match=name):
         scenario(setting.format(invalid))
+
+
+def test_recorded_percentage_is_refused_only_if_it_is_far_above_100(scenario, tmp_path):
+    def plan(memory):
+        rows = [f"{t},50,{memory},50,50" for t in range(10)]
+        (tmp_path / "it.csv").write_text("\n".join(["time,cpu,memory,network,storage", *rows]))
+        return plan_cluster(scenario("workload={kind: trace, path: it.csv}"))
+
+    plan(200)
+    with pytest.raises(PriomonError, match="memory is far above 100%"):
+        plan(201)

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from pydantic import TypeAdapter, ValidationError
 
 from priomon_core.errors import SettingError
+from priomon_sim.scenario import units
 from priomon_sim.scenario.units import (
     DURATION,
     POSITIVE_DURATION,
@@ -179,3 +180,33 @@ def test_quantity_works_as_a_pydantic_type(kind: Any, text: str, value: float) -
     assert not re.search(pattern, "1 parsec")
     with pytest.raises(ValidationError, match="1 parsec"):
         adapter.validate_python("1 parsec")
+
+
+def test_every_unit_has_the_size_that_its_name_says() -> None:
+    prefixes = {"": 1, "k": 1e3, "M": 1e6, "G": 1e9, "Ki": 1024, "Mi": 1024**2, "Gi": 1024**3}
+    sizes = {
+        prefix + unit: factor * size
+        for prefix, factor in prefixes.items()
+        for unit, size in {"B": 1, "B/s": 1, "bit/s": 1 / 8, "B/month": 1}.items()
+    }
+    sizes |= {"ns": 1, "us": 1e3, "ms": 1e6, "s": 1e9, "min": 6e10, "h": 3.6e12, "%": 0.01}
+    for quantity in (units.DURATION, units.SHARE, units.RATE, units.SIZE, units.BUDGET):
+        for unit in quantity.units:
+            assert quantity.parse(f"16 {unit}") == 16 * sizes[unit], unit
+
+
+@pytest.mark.parametrize(
+    ("quantity", "lowest", "highest"),
+    [
+        (units.DURATION, "0 s", "87600 h"),
+        (units.POSITIVE_DURATION, "1 ns", "87600 h"),
+        (units.SHARE, "0%", "100%"),
+        (units.RATE, "1 bit/s", "125000 GB/s"),
+        (units.SIZE, "1 B", "1000 GB"),
+        (units.BUDGET, "10 kB/month", "1000000 GB/month"),
+    ],
+)
+def test_limits_are_valid_values_and_are_named_in_the_error(quantity, lowest, highest) -> None:
+    assert quantity.parse(lowest) < quantity.parse(highest)
+    with pytest.raises(SettingError, match=f"from {lowest} to {highest}$"):
+        quantity.parse(f"2{highest}")

@@ -339,7 +339,6 @@ def test_lost_dask_scheduler_aborts_the_sweep_and_keeps_its_results(
     assert table_columns(read_table(store)) == expected_table
 
 
-@pytest.mark.verify
 @pytest.mark.usefixtures("dask")
 @pytest.mark.parametrize("on", ["processes", "dask"])
 def test_workers_run_protocols_without_replicas(tmp_path: Path, on: str) -> None:
