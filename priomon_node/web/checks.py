@@ -94,7 +94,7 @@ class ChecksApi:
         is_rejected = (
             request.query_params.get("unless_failing") == "1"
             and _fails_everywhere(row)
-            and stored != previous
+            and not (previous is not None and previous.probes_like(stored))
             and catalog.get(stored.name).revision == stored.revision  # nobody has changed it since
         )
         if is_rejected and previous is None:

@@ -3,6 +3,7 @@
 import pytest
 
 from priomon_node.checks.views import check_view
+from priomon_node.probes.result import Cause
 from tests.support.checking_cluster import CheckingCluster
 from tests.support.checks_api import ChecksClient
 
@@ -38,6 +39,16 @@ def test_unnamed_check_is_added_once_per_target(api):
     targets = [URL, f"{URL}cart", f"{URL}help", URL, f"{URL}cart"]
     suffixes = ["", "-2", "-3", "", "-2"]
     assert [add(api, target) for target in targets] == [f"shop.example{end}" for end in suffixes]
+
+
+def test_only_a_change_to_the_probes_of_a_failing_check_is_taken_back(cluster, api):
+    def is_saved(**fields):
+        body = {"name": "shop", "target": URL, "replace": True, **fields}
+        return api.call("POST", "/v1/checks?unless_failing=1", body)[1]["saved"]
+
+    cluster.internet.sites["shop.example"].failure = Cause.STATUS
+    add(api, name="shop")
+    assert (is_saved(public="Shop"), is_saved(public="Shop", contains="Basket")) == (True, False)
 
 
 def test_existing_check_is_changed_only_on_request(api):
