@@ -10,6 +10,7 @@ Optional components are imported on first use, because each costs megabytes of m
 from __future__ import annotations
 
 import asyncio
+import gc
 import time
 from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
 from contextlib import suppress
@@ -742,6 +743,9 @@ async def run(
             reload_requested.clear()
             program.reload()
 
+    # A full garbage collection stops the event loop. Most objects exist by now and never die, so
+    # leaving them out makes that pause several times shorter.
+    gc.freeze()
     try:
         if settings.advertise is None:
             await program.unless_stopped(program.address_tracker.discover())
@@ -750,6 +754,7 @@ async def run(
         program.supervisor.start(tasks, program.periodic_checks())
         await program.run_until_stopped(program.serve(extra_routes, ready))
     finally:
+        gc.unfreeze()
         agent.leave()
         await program.supervisor.stop()
         await program.save()

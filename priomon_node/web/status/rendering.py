@@ -48,8 +48,7 @@ class Document(NamedTuple):
 
 def render_documents(report: Report) -> dict[str, Document]:
     """Return the page and all badges, by path. This takes too long for the event loop."""
-    days = [list(summary.list_days(service, report.now)) for service in report.services]
-    return {PAGE_PATH: _render_page(report, days), **dict(_render_badges(report, days))}
+    return {PAGE_PATH: _render_page(report), **dict(_render_badges(report))}
 
 
 def slug_of(name: str) -> str:
@@ -57,10 +56,12 @@ def slug_of(name: str) -> str:
     return "-".join(re.findall(r"\w+", name.lower())) or name.encode().hex()
 
 
-def _render_page(report: Report, days: list[list[summary.Day]]) -> Document:
+def _render_page(report: Report) -> Document:
+    # The template lists the days of one service at a time. Keeping thousands of them alive would
+    # trigger full garbage collections, which also stop the event loop.
     groups = defaultdict(list)
-    for service, service_days in zip(report.services, days, strict=True):
-        groups[service.group].append((service, service_days))
+    for service in report.services:
+        groups[service.group].append(service)
     state, headline = summary.headline(report)
     incidents, has_older_incidents = summary.list_incidents(report)
     style = _style()
@@ -91,11 +92,11 @@ def _render_page(report: Report, days: list[list[summary.Day]]) -> Document:
     return _document(200 if report.is_current else 503, headers, html)
 
 
-def _render_badges(report: Report, days: list[list[summary.Day]]) -> Iterator[tuple[str, Document]]:
+def _render_badges(report: Report) -> Iterator[tuple[str, Document]]:
     """Yield each badge with its path. Services that share a slug get the badges of the worst."""
     by_slug: dict[str, list[tuple[Service, Totals]]] = defaultdict(list)
-    for service, service_days in zip(report.services, days, strict=True):
-        by_slug[slug_of(service.name)].append((service, summary.total_of(service_days)))
+    for service in report.services:
+        by_slug[slug_of(service.name)].append((service, summary.total_of(service, report.now)))
     for slug, pairs in by_slug.items():
         name = pairs[0][0].name
         state = summary.worst_state(service.state for service, _ in pairs)
@@ -141,6 +142,7 @@ def _environment() -> Environment:
     )
     environment.filters.update(
         date=_format_date,
+        days=summary.list_days,
         duration=format_duration,
         names=format_names,
         slug=slug_of,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
+from heapq import nlargest
 from math import floor
 from typing import Literal, NamedTuple
 
@@ -41,6 +42,8 @@ class Incident(NamedTuple):
     start: int
     end: int
     name: str
+    has_ended: bool
+    """Whether the service has been observed since. If not, it may still be down."""
     is_ongoing: bool
 
 
@@ -71,8 +74,7 @@ def full_name(report: Report, service: Service) -> str:
 
 def list_days(service: Service, now: float) -> Iterator[Day]:
     """Yield the last 90 days, ending with today."""
-    today = int(now // DAY_SECONDS)
-    for day in range(today - DAYS + 1, today + 1):
+    for day in _last_days(now):
         start, totals = day * DAY_SECONDS, service.record.days.get(day, Totals())
         is_partial = totals.observed < FULL_DAY_COVERAGE * min(now - start, DAY_SECONDS)
         if totals.uptime is None:
@@ -85,9 +87,16 @@ def list_days(service: Service, now: float) -> Iterator[Day]:
             yield Day(start, totals, "major", is_partial)
 
 
-def total_of(days: Iterable[Day]) -> Totals:
-    """Return the uptime and downtime of several days."""
-    return Totals(*map(sum, zip(*(day.totals for day in days), strict=True)))
+def total_of(service: Service, now: float) -> Totals:
+    """Return the uptime and downtime of the last 90 days."""
+    days = _last_days(now)
+    totals = [each for day, each in service.record.days.items() if day in days]
+    return Totals(sum(each.up for each in totals), sum(each.down for each in totals))
+
+
+def _last_days(now: float) -> range:
+    today = int(now // DAY_SECONDS)
+    return range(today - DAYS + 1, today + 1)
 
 
 def format_uptime(totals: Totals) -> str:
@@ -102,17 +111,26 @@ def format_uptime(totals: Totals) -> str:
 def list_incidents(report: Report) -> tuple[list[Incident], bool]:
     """Return the incidents of the last 90 days, latest first, and whether some are omitted."""
     since = report.now - DAYS * DAY_SECONDS
-    incidents = []
-    is_truncated = False
-    for service in report.services:
-        name = full_name(report, service)
-        outages = [outage for outage in service.record.outages if outage.end > since]
-        is_truncated |= len(outages) == MAX_OUTAGES
-        for start, end in outages:
-            is_ongoing = service.state is State.DOWN and report.now - end <= ONGOING_SECONDS
-            incidents.append(Incident(start, end, name, is_ongoing))
-    incidents.sort(key=lambda incident: (incident.is_ongoing, incident.start), reverse=True)
-    return incidents[:MAX_INCIDENTS], is_truncated or len(incidents) > MAX_INCIDENTS
+    incidents = (each for service in report.services for each in _incidents_of(report, service))
+    latest = nlargest(
+        MAX_INCIDENTS + 1,
+        (incident for incident in incidents if incident.end > since),
+        key=lambda incident: (incident.is_ongoing, incident.start),
+    )
+    records = (service.record for service in report.services)
+    is_full = any(
+        len(each.outages) == MAX_OUTAGES and each.outages[0].start > since for each in records
+    )
+    return latest[:MAX_INCIDENTS], is_full or len(latest) > MAX_INCIDENTS
+
+
+def _incidents_of(report: Report, service: Service) -> Iterator[Incident]:
+    name, record = full_name(report, service), service.record
+    observed_until = record.intervals[-1].end if record.intervals else 0
+    for start, end in record.outages:
+        has_ended = end < observed_until
+        is_recent = report.now - end <= ONGOING_SECONDS
+        yield Incident(start, end, name, has_ended, service.state is State.DOWN and is_recent)
 
 
 def list_maintenance(report: Report) -> list[tuple[Window, list[str]]]:

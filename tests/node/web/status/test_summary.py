@@ -1,5 +1,7 @@
 """Tests what the status page derives from a report."""
 
+import re
+
 import pytest
 
 from priomon_node.checks.uptime_record import DAY_SECONDS, MAX_OUTAGES, Record, Totals
@@ -65,6 +67,13 @@ def test_page_says_when_it_omits_incidents():
         return len(incidents), is_truncated
 
     assert (list_incidents(3), list_incidents(60)) == ((3, False), (MAX_OUTAGES, True))
+
+
+def test_outage_whose_end_was_not_observed_is_not_shown_as_over():
+    record = sample_record(NOON - 3000, [(1, 5), (1 / 144, 10)])
+    page = render_documents(report(service(state=State.UNKNOWN, record=record)))["/status"]
+    texts = re.findall(r"was down for (.*?)<", page.body.decode().replace("\xa0", " "))
+    assert texts == ["at least 10 min", "5 min"]
 
 
 def test_services_of_one_name_are_told_apart_and_share_the_worse_badge():
