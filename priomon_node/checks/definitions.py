@@ -21,6 +21,7 @@ from typing import Any
 from priomon_core.errors import FieldError, SettingError
 from priomon_node.checks.redacted import redact_fields
 from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, quote_target
+from priomon_node.settings.durations import write_duration
 from priomon_node.settings.metrics import HTTP_READERS
 from priomon_node.settings.rules import KEY_READERS
 from priomon_node.settings.values import (
@@ -42,7 +43,6 @@ MAX_PROBES = 5
 MAX_LABEL_CHARACTERS = 60
 
 _NAME = re.compile(r"\w[\w.-]*")
-_UNIT_SECONDS = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
 _DEFAULT_OPTIONS = HttpOptions()
 
 
@@ -106,9 +106,9 @@ class CheckDefinition:
 
     def _all_fields(self) -> dict[str, Any]:
         return {
-            "every": _format_time(self.every_seconds),
-            "timeout": _format_time(self.timeout_seconds),
-            "slow": self.slow_seconds and _format_time(self.slow_seconds),
+            "every": write_duration(self.every_seconds),
+            "timeout": write_duration(self.timeout_seconds),
+            "slow": self.slow_seconds and write_duration(self.slow_seconds),
             "status": list(self.options.status),
             "contains": self.options.contains,
             "follow_redirects": self.options.follow_redirects,
@@ -203,9 +203,9 @@ def _build_definition(name: str | None, values: Mapping[str, Any]) -> CheckDefin
         options=HttpOptions(**options),
         **{_ATTRIBUTES[key]: value for key, value in values.items() if key in _ATTRIBUTES},
     )
-    timeout = _format_time(definition.timeout_seconds)
+    timeout = write_duration(definition.timeout_seconds)
     if definition.timeout_seconds > definition.every_seconds:
-        interval = _format_time(definition.every_seconds)
+        interval = write_duration(definition.every_seconds)
         raise FieldError("timeout", f"expected at most the interval of {interval}, found {timeout}")
     if (definition.slow_seconds or 0) >= definition.timeout_seconds:
         raise FieldError("slow", f"expected less than the timeout of {timeout}")
@@ -284,19 +284,11 @@ def _time_between(lowest: float, highest: float) -> Callable[[RawValue], float]:
         text = parse_text(raw)
         seconds = round(parse_duration(raw), 3)
         if not lowest <= seconds <= highest:
-            limits = f"{_format_time(lowest)} to {_format_time(highest)}"
+            limits = f"{write_duration(lowest)} to {write_duration(highest)}"
             raise SettingError(f"expected {limits}, found {text}")
         return seconds
 
     return parse
-
-
-def _format_time(seconds: float) -> str:
-    """Format a time in the largest unit that gives a whole number."""
-    for unit in ("d", "h", "m", "s"):
-        if seconds % _UNIT_SECONDS[unit] == 0:
-            return f"{seconds / _UNIT_SECONDS[unit]:.0f}{unit}"
-    return f"{seconds * 1000:.0f}ms"
 
 
 def _parse_probes(raw: RawValue) -> int:
