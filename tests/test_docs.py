@@ -36,8 +36,8 @@ from tools import generate_reference as generator
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
 ROOT = Path(__file__).parent.parent
-FOLDERS = (".", "docs", "docs/reference", "results", "results/reference", "scenarios/traces")
-PAGES = sorted(page for folder in FOLDERS for page in (ROOT / folder).glob("*.md"))
+FOLDERS = (".", "docs/**", "results", "results/reference", "scenarios/traces")
+PAGES = sorted(page for folder in FOLDERS for page in ROOT.glob(f"{folder}/*.md"))
 CLIS: dict[str, click.Group] = {
     "priomon": main,
     "priomon_sim": sim_cli,
@@ -157,9 +157,7 @@ def test_reference_lists_every_agent_setting() -> None:
 
 
 def test_docs_list_every_route_and_every_metric_key() -> None:
-    page = (ROOT / "docs/http-api.md").read_text("utf-8") + (ROOT / "docs/metrics.md").read_text(
-        "utf-8"
-    )
+    page = (ROOT / "docs/http-api.md").read_text("utf-8") + reference("metrics")
     agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))

@@ -69,7 +69,7 @@ METRICS = """\
 
 A scenario or an agent's settings file can override any of these values under `metrics`.
 [MetricSettings](scenarios.md#metricsettings) explains the keys. The metrics from `load` onwards
-exist only in agents, which [detect them](../metrics.md#detected-metrics).
+exist only in agents, which [detect them](metrics.md#detected-metrics).
 """
 STORED = """\
 # Result tables

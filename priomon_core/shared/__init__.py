@@ -1,4 +1,4 @@
-"""Replicated key-value stores. docs/shared-state.md lists them with their limits.
+"""Replicated key-value stores. docs/reference/limits.md lists them with their limits.
 
 stores.py       the stores of one node, each with its own limits; start here
 store.py        a replicated key-value store in which the last write wins

@@ -14,7 +14,7 @@ from tests.histories.history import MOUNT_POINTS
 RULE_WAIT_SECONDS = 10
 CRON_INTERVAL_SECONDS = 30
 CRON_GRACE_SECONDS = 30
-# These are in docs/alerts.md.
+# These are in docs/design/alerting.md.
 AWAY_SECONDS = 600
 BOOT_SECONDS = 180
 GUEST_EXPIRY_SECONDS = 3600

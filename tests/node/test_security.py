@@ -1,4 +1,4 @@
-"""The guarantees in docs/security.md, in order. Each test's docstring quotes one."""
+"""The guarantees in docs/design/threat-model.md, in order. Each test's docstring quotes one."""
 
 from __future__ import annotations
 
@@ -644,7 +644,7 @@ def test_agent_in_lab_mode_needs_an_admin_token() -> None:
 
 
 def test_every_documented_guarantee_has_a_test() -> None:
-    page = (Path(__file__).parents[2] / "docs/security.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs/design/threat-model.md").read_text("utf-8")
     kept = [
         test.__doc__.rstrip(".")
         for name, test in globals().items()

@@ -1,4 +1,4 @@
-"""Tests which machines send alerts when not all are reachable, as described in docs/alerts.md."""
+"""Tests which machines send alerts when not all are reachable, as in docs/design/alerting.md."""
 
 import time
 from contextlib import closing
