@@ -421,8 +421,12 @@ def test_probe_result_does_not_quote_the_response() -> None:
 
 
 def test_password_of_a_check_is_never_returned(checks_api: ChecksClient) -> None:
-    """A check's password cannot be read back."""
-    check = {"name": "shop", "target": f"https://me:{SECRET}@shop.example/"}
+    """A check's password and header values cannot be read back."""
+    check = {
+        "name": "shop",
+        "target": f"https://me:{SECRET}@shop.example/",
+        "headers": {"X-Api-Key": SECRET},
+    }
     responses = [
         checks_api.call("POST", "/v1/checks", check),
         checks_api.call("POST", "/v1/checks", check | {"every": "5m"}),
