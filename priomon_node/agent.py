@@ -21,7 +21,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, cast
 
 from priomon_core.cluster.members import MemberRegistry
-from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
+from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.events import Event, Forgotten, Joined, Refuted, Restarted, Stalled
@@ -34,7 +34,6 @@ from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import DETOUR_BYTES, Ask, Call, Message
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_core.state.replica import AgentReplica
-from priomon_core.strategy import strategies_that_send
 from priomon_core.wire import Codec
 from priomon_node.bounded_dict import BoundedDict
 from priomon_node.concurrency import align_ticks, now_ns
@@ -47,11 +46,13 @@ from priomon_node.logs import (
     raise_error,
 )
 from priomon_node.network import nat, other_releases
-from priomon_node.network.errors import BOUNCED, SEND_FAILED, UNREADABLE, DatagramErrors, error_name
+from priomon_node.network.errors import BOUNCED, UNREADABLE, error_name
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY, NatProbes, Routes, wrap_for_relay
 from priomon_node.network.other_releases import OtherReleases
+from priomon_node.network.other_strategies import OtherStrategies
 from priomon_node.network.paths import is_path_validation
 from priomon_node.network.peers import Peers
+from priomon_node.network.sender import DatagramSender
 from priomon_node.network.udp import Endpoint, send_from_new_port, size_on_wire
 
 if TYPE_CHECKING:
@@ -60,15 +61,6 @@ if TYPE_CHECKING:
 # A timer that fires later than this means that the process was paused, and possibly cloned.
 STALL_THRESHOLD_NS = 2 * SECOND
 
-# After an ICMP "port unreachable" error, the machine is assumed to be up but not running an agent.
-# The assumption expires after REFUSAL_TTL_NS, or when MAX_UNANSWERED_TRIES consecutive datagrams
-# each fail to trigger that error within REFUSAL_TIMEOUT_NS.
-REFUSAL_TTL_NS = 3600 * SECOND
-MAX_UNANSWERED_TRIES = 3
-REFUSAL_TIMEOUT_NS = 3 * SECOND
-MAX_REFUSED_ADDRESSES = 256
-
-MAX_MISMATCHED_PEERS = 1024  # limits the reports about peers that use a different gossip strategy
 MAX_FORMER_NAMES = 2048
 
 Report = Callable[..., None]  # called as report(event_name, **fields); see `Log.report`
@@ -127,8 +119,6 @@ class Agent(asyncio.DatagramProtocol):
         self.peers = peers
         self.counters: Counter[str] = Counter(name_conflicts=0)
         """Traffic and event counters. Dropped datagrams are counted as `dropped_CAUSE`."""
-        self.interface_bytes = 0
-        """Bytes sent and received, including headers, as the network interface counts them."""
         self.replica = AgentReplica(identity, metrics)
         self.now_ns = clock
         self.clock_rate = 1.0
@@ -143,7 +133,6 @@ class Agent(asyncio.DatagramProtocol):
         """The time since which every gossip round has raised an error, or None."""
         self.on_error: Callable[[str, Exception], None] = raise_error
         """Called with the name of a component and an unexpected error that it raised."""
-        self.datagram_errors = DatagramErrors()
         self.former_names = BoundedDict[int, str](MAX_FORMER_NAMES)
         """Maps the old key of each restarted or forgotten node to that node's name."""
         self.answer_join_request: Callable[[bytes, Address], bytes | None] = _ignore_datagram
@@ -154,8 +143,16 @@ class Agent(asyncio.DatagramProtocol):
         """Sends a datagram from a fresh source port. Virtual networks replace it."""
         self.start_deferred = False
         """If true, the agent does not gossip until `start` is called."""
-        self.routes = Routes(
-            self.replica, self.counters, self._send_challenge, lambda: self.now_ns(), report
+        self._sender = DatagramSender(
+            seal,
+            lambda peer: self.routes.destinations(peer),
+            self.counters,
+            lambda: self.now_ns(),
+            report,
+        )
+        self.datagram_errors = self._sender.errors
+        self.routes: Routes = Routes(
+            self.replica, self.counters, self._sender.send_challenge, lambda: self.now_ns(), report
         )
         # Handlers for datagrams that are not gossip, by their first byte.
         self._handlers = {
@@ -164,7 +161,7 @@ class Agent(asyncio.DatagramProtocol):
             TO_RELAY: self.routes.relay,
         }
         self.set_cluster(cluster)
-        self._transport: asyncio.DatagramTransport | None = None
+        self._received_interface_bytes = 0
         self._seal = seal
         self._sample = sample
         self._due = self.started_ns
@@ -172,11 +169,7 @@ class Agent(asyncio.DatagramProtocol):
         self._report = report
         self._tracer = tracer
         self._timer: asyncio.TimerHandle | None = None
-        self._strategy = settings.strategy
-        # For each address with a closed port: the number of datagrams sent since the last ICMP
-        # error, and the time of the latest error or counted datagram.
-        self._refused = BoundedDict[str, tuple[int, int]](MAX_REFUSED_ADDRESSES)
-        self._mismatched_peers: set[Address] = set()
+        self._other_strategies = OtherStrategies(settings.strategy, self.counters, report)
         self._queries: dict[int, asyncio.Future[Outcome]] = {}
         # Quorum reads need not be reproducible, so their generator is not seeded.
         streams = {"gossip": random, "watch": watching, "reads": Random()}
@@ -221,6 +214,11 @@ class Agent(asyncio.DatagramProtocol):
     def is_cut_off(self) -> bool:
         """Whether no other live node is known, although the agent has seeds or once had peers."""
         return self.is_alone and bool(self.peers.list or self.peers.unresolved)
+
+    @property
+    def interface_bytes(self) -> int:
+        """Bytes sent and received, including headers, as the network interface counts them."""
+        return self._sender.interface_bytes + self._received_interface_bytes
 
     @property
     def key_usage(self) -> dict[str, int | None]:
@@ -274,7 +272,7 @@ class Agent(asyncio.DatagramProtocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Store the transport, and start gossiping unless `self.start_deferred` is set."""
-        self._transport = cast(asyncio.DatagramTransport, transport)
+        self._sender.transport = cast(asyncio.DatagramTransport, transport)
         if not self.start_deferred:
             self.start()
 
@@ -292,7 +290,7 @@ class Agent(asyncio.DatagramProtocol):
         """Stop sending and receiving, and fail all open queries."""
         if self._timer is not None:
             self._timer.cancel()
-        self._transport = None
+        self._sender.transport = None
         self.last_round = None
         for query in self._queries.values():
             if not query.done():
@@ -300,7 +298,7 @@ class Agent(asyncio.DatagramProtocol):
 
     def leave(self) -> None:
         """Announce to the cluster that this node is leaving, and stop."""
-        if self._transport is not None:
+        if self._sender.transport is not None:
             self.registry.leave(self.now_ns())
             self.node.leave()
             self.flush()
@@ -316,7 +314,7 @@ class Agent(asyncio.DatagramProtocol):
         target = self.replica.latest.current(name)
         if target is None:
             raise QueryError(f"this agent does not know a node named {name!r}")
-        if self._transport is None:
+        if self._sender.transport is None:
             raise QueryError("this agent is not gossiping")
         number = self.node.query(target.key, level, within, self.now_ns())
         outcome: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
@@ -336,7 +334,7 @@ class Agent(asyncio.DatagramProtocol):
     def encode_ping(self) -> bytes:
         """Return a datagram that any agent of the cluster answers, whatever its source address."""
         ping = Call(self.replica.key, Ask.PING)
-        return self._encrypt(self._codec.encode(ping, self.replica, self.now_ns()))
+        return self._sender.encrypt(self._codec.encode(ping, self.replica, self.now_ns()))
 
     def send_nat_probes(self, peers: Sequence[Address]) -> None:
         """Ask peers which source address they see for this node.
@@ -365,26 +363,21 @@ class Agent(asyncio.DatagramProtocol):
         peer = self.routes.paths.peer_at(exc.filename)
         if peer is None:
             return
-        self._refused[str(peer)] = 0, now
+        self._sender.closed_ports.add(peer)
         # If only one side is on loopback, the error may come from a machine other than the peer.
         own_host = ip_address(self.identity.address.host)
         is_same_scope = ip_address(peer.host).is_loopback == own_host.is_loopback
-        if self._transport is not None and is_same_scope:
+        if self._sender.transport is not None and is_same_scope:
             self.node.returned(peer, now)
             self.flush()
 
     def is_port_closed(self, address: str) -> bool:
         """Return whether the machine at `address` is up but reports that no agent listens there."""
-        refusal = self._refused.get(address)
-        if refusal is None:
-            return False
-        tries, last_time = refusal
-        lifetime = REFUSAL_TTL_NS if tries < MAX_UNANSWERED_TRIES else REFUSAL_TIMEOUT_NS
-        return self.now_ns() - last_time < lifetime
+        return address in self._sender.closed_ports
 
     def datagram_received(self, data: bytes, addr: tuple[Any, ...]) -> None:
         """Decrypt and decode a datagram, pass it to the node, and send the node's replies."""
-        if self._transport is None:
+        if self._sender.transport is None:
             return
         try:
             source = Address(*addr[:2])
@@ -398,7 +391,7 @@ class Agent(asyncio.DatagramProtocol):
     def _handle_datagram(self, data: bytes, source: Address, now: int) -> None:
         self.counters["datagrams_received"] += 1
         self.counters["bytes_received"] += len(data)
-        self.interface_bytes += size_on_wire(data, source.host)
+        self._received_interface_bytes += size_on_wire(data, source.host)
         # Read the counter first, because decoding adds any new nodes that the message announces.
         identity_changes = self.replica.latest.identity_changes
         payload = b""
@@ -426,9 +419,7 @@ class Agent(asyncio.DatagramProtocol):
         if stale_address is not None:
             self.replica.doubt(message.sender)
         self._resolver.send_corrections(message.sender, peer, now)
-        peer_strategies = strategies_that_send(message)
-        if peer_strategies and self._strategy not in peer_strategies:
-            self._report_other_strategy(peer_strategies, peer)
+        self._other_strategies.check(message, peer)
         if self.replica.latest.identity_changes != identity_changes:
             self._update_known_peers()
         is_confirmed = self.routes.paths.is_confirmed(peer)
@@ -448,7 +439,7 @@ class Agent(asyncio.DatagramProtocol):
         if is_path_validation(payload):
             response = self.routes.paths.receive(payload)
             if response is not None:
-                self._send_challenge(response, self.routes.endpoint(source))
+                self._sender.send_challenge(response, self.routes.endpoint(source))
             return True
         handler = self._handlers.get(payload[:1])
         if handler is None:
@@ -477,7 +468,7 @@ class Agent(asyncio.DatagramProtocol):
         """Handle a datagram that is not gossip: answer a join request, and drop anything else."""
         answer = self.answer_join_request(data, source)
         if answer is not None:
-            self._send_raw(answer, source)
+            self._sender.send_raw(answer, source)
             return
         error = self.other_releases.classify_error(error, payload, source)
         self.counters[f"dropped_{error.cause.replace(' ', '_')}"] += 1
@@ -487,21 +478,6 @@ class Agent(asyncio.DatagramProtocol):
             if notice is not None:
                 self.send(notice, source)
         self._report("datagram dropped", cause=error.cause, source=str(source), reason=str(error))
-
-    def _report_other_strategy(self, peer_strategies: Sequence[str], peer: Address) -> None:
-        """Report once that a peer uses a different gossip strategy, which adds delay or traffic."""
-        if self._strategy not in STRATEGIES.built_in or peer in self._mismatched_peers:
-            return
-        if len(self._mismatched_peers) >= MAX_MISMATCHED_PEERS:
-            return
-        self._mismatched_peers.add(peer)
-        self.counters["peers_of_other_strategies"] += 1
-        self._report(
-            "peer has another strategy",
-            source=str(peer),
-            theirs=" or ".join(peer_strategies),
-            ours=self._strategy,
-        )
 
     def _update_known_peers(self) -> None:
         """Update the peer list after this agent has learned of new nodes or dropped old ones."""
@@ -654,66 +630,14 @@ class Agent(asyncio.DatagramProtocol):
         identity = self.replica.latest.current(event.name)
         if identity is not None and isinstance(event, Joined | Restarted | Refuted):
             # The agent is running again, so an earlier "port unreachable" error no longer applies.
-            self._refused.pop(str(identity.address), None)
+            self._sender.closed_ports.discard(identity.address)
         self._report(f"node {logged_event_name(event, identity)}", **event_fields(event))
         if self._tracer is not None:
             self._tracer.on_event(event)
 
-    def _encrypt(self, payload: bytes) -> bytes:
-        return payload if self._seal is None else self._seal.close(payload)
-
     def send(self, payload: bytes, peer: Address) -> int:
         """Encrypt a payload and send it to a peer. Return the datagram's size, or 0 on failure."""
-        return self._send_raw(self._encrypt(payload), peer)
+        return self._sender.send_raw(self._sender.encrypt(payload), peer)
 
     def _send_nat_trial(self, peer: Address, payload: bytes) -> None:
-        self.send_from_new_port(self._encrypt(payload), peer)
-
-    def _send_challenge(self, payload: bytes, address: Address) -> None:
-        """Send a challenge or response that tests a network path to exactly this address.
-
-        Send errors are ignored, because they only show that the path does not work.
-        """
-        if self._transport is not None:
-            data = self._encrypt(payload)
-            with suppress(OSError):
-                self._transport.sendto(data, address)
-                self.interface_bytes += size_on_wire(data, address.host)
-                self.counters["path_validation_datagrams"] += 1
-
-    def _send_raw(self, data: bytes, peer: Address) -> int:
-        """Send raw bytes to a peer, trying each of its addresses until the socket accepts one.
-
-        Return the datagram's size, or 0 on failure. A bad address loses only this datagram.
-        """
-        transport = self._transport
-        if transport is None:
-            return 0
-        if self._refused:
-            self._count_try_on_closed_port(str(peer))
-        first_error = None
-        for address in self.routes.destinations(peer):
-            try:
-                transport.sendto(data, address)
-            except Exception as error:
-                first_error = first_error or error
-            else:
-                self.interface_bytes += size_on_wire(data, address.host)
-                if self.datagram_errors.active:
-                    self.datagram_errors.clear(SEND_FAILED, str(peer))
-                return len(data)
-        if first_error is not None:
-            cause = error_name(first_error)
-            self.counters[f"unsent_{cause}"] += 1
-            self.datagram_errors.record(SEND_FAILED, cause, str(peer), self.now_ns())
-            self._report("send failed", peer=str(peer), reason=str(first_error))
-        return 0
-
-    def _count_try_on_closed_port(self, address: str) -> None:
-        refusal = self._refused.get(address)
-        if refusal is None:
-            return
-        tries, last_time = refusal
-        now = self.now_ns()
-        if tries < MAX_UNANSWERED_TRIES and now - last_time >= REFUSAL_TIMEOUT_NS:
-            self._refused[address] = tries + 1, now
+        self.send_from_new_port(self._sender.encrypt(payload), peer)

@@ -7,13 +7,15 @@ ones of the same name in the cluster, and its silences would apply to all machin
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
 from priomon_core.shared.entry import Entry
 from priomon_node.agent import Agent
 from priomon_node.data_keys import DATA_KEYS_FILE, DataKeys
+from priomon_node.logs import Log
+from priomon_node.network.keys import Keyring
 from priomon_node.state import (
     MEMBERS,
     NOTES,
@@ -36,6 +38,50 @@ _KINDS = (
     ("maintenance ", "", "planned silence", "planned silences"),
     ("accepted ", "", "accepted problem", "accepted problems"),
 )
+
+
+class Joining:
+    """Tracks whether a running agent is standalone, and lets it join a cluster.
+
+    `has_seeds` returns whether the agent's latest settings name any seeds.
+    """
+
+    def __init__(
+        self,
+        get_agent: Callable[[], Agent],
+        state: StateDirectory,
+        data_keys: DataKeys,
+        has_seeds: Callable[[], bool],
+        log: Log,
+    ) -> None:
+        self._get_agent = get_agent
+        self._state = state
+        self._data_keys = data_keys
+        self._has_seeds = has_seeds
+        self._log = log
+
+    def leave_cluster(self) -> str:
+        """Set the shared state aside before joining a cluster. Return what was left behind."""
+        message = leave_cluster(self._get_agent(), self._state, self._data_keys)
+        if message:
+            self._log.warning("configuration left behind", reason=message)
+        return message
+
+    def notice_manual_join(self, keyring: Keyring | None) -> None:
+        """Leave the cluster if a standalone machine has been given seeds and an unknown key."""
+        has_new_key = keyring is not None and not self._data_keys.knows_any(keyring)
+        has_config = len(self._get_agent().node.stores.config) > 0
+        if self._data_keys.is_standalone and self._has_seeds() and has_new_key and has_config:
+            self.leave_cluster()
+        self.poll()
+
+    def poll(self) -> None:
+        """Update the data keys, and their record of whether the machine is standalone."""
+        if len(self._get_agent().registry.members) > 1:
+            self._data_keys.is_standalone = False
+        elif not self._has_seeds():
+            self._data_keys.is_standalone = True
+        self._data_keys.poll()
 
 
 def leave_cluster(agent: Agent, state: StateDirectory, data_keys: DataKeys) -> str:

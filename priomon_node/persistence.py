@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from functools import partial
 
 from priomon_core.compat.notes import MAX_NOTES, note_error
 from priomon_core.compat.notes_bridge import store_for, to_note
 from priomon_core.config import SECOND
-from priomon_core.errors import MemberError
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.store import Store
 from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN
 from priomon_node.agent import Agent
+from priomon_node.membership import remove_previous_name
 from priomon_node.state import (
     GENERATION,
     MEMBERS,
@@ -221,10 +220,3 @@ def restore_members(agent: Agent, saved: SavedMembers | None) -> None:
         agent.registry.members |= {member.name: member for member in saved.members}
         agent.registry.update(agent.now_ns(), int(time.time()))
         remove_previous_name(agent, saved.name)
-
-
-def remove_previous_name(agent: Agent, name: str) -> None:
-    """Remove `name` from the cluster's members, unless it is still this machine's name."""
-    if name != agent.identity.name:
-        with suppress(MemberError):  # another machine has that name now, or it was removed already
-            agent.registry.remove(name, agent.now_ns())

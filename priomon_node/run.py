@@ -12,20 +12,18 @@ from __future__ import annotations
 import asyncio
 import gc
 import time
-from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import fields, replace
+from dataclasses import replace
 from functools import partial
 from importlib import import_module
-from ipaddress import ip_address
 from random import SystemRandom
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from priomon_core.config import SEAL_OVERHEAD
-from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import local_address_of
-from priomon_node import data_usage, joining
+from priomon_node import data_usage
 from priomon_node.agent import Agent
 from priomon_node.alerts.older_agents import query_fullest_disk
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
@@ -44,27 +42,32 @@ from priomon_node.heartbeats.service import HeartbeatService
 from priomon_node.inspection.host import Host
 from priomon_node.inventory.publisher import HEALTH_FILE
 from priomon_node.inventory.service import Inventory
+from priomon_node.joining import Joining
 from priomon_node.logs import Log
 from priomon_node.measure.samples import Sampler
+from priomon_node.membership import MemberUpdater
 from priomon_node.network import invitations
 from priomon_node.network.address import LOOPBACK_HOSTS, OwnAddress, is_local, lookup, resolve
 from priomon_node.network.address_tracker import AddressTracker
-from priomon_node.network.keys import Keyring, KeyringError
-from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS, PeerClient, Peers, look_up_seeds
+from priomon_node.network.advertised import check_address, resolve_advertised, track_advertised_name
+from priomon_node.network.broadcast import broadcast_while_isolated
+from priomon_node.network.cluster_keys import ClusterKeys
+from priomon_node.network.keys import Keyring
+from priomon_node.network.peers import PeerClient, Peers, look_up_seeds
 from priomon_node.network.tokens import Tokens
-from priomon_node.network.udp import BROADCAST_HOST, UdpTransport, bind, family
+from priomon_node.network.udp import UdpTransport, bind, family
 from priomon_node.persistence import (
     agent_files,
     notes_file,
-    remove_previous_name,
     restore_members,
     restore_stores,
 )
 from priomon_node.platform import signals
 from priomon_node.probes.guard import NetworkPolicy
-from priomon_node.settings.agent import AgentSettings, to_json_value
+from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.cluster import read_cluster_settings
-from priomon_node.settings.values import collect_warnings, is_loopback
+from priomon_node.settings.reloading import Reloader, ReloadStep
+from priomon_node.settings.values import is_loopback
 from priomon_node.shared_state import SharedState
 from priomon_node.slow_lines import SlowLineNotices
 from priomon_node.state import DISKS, MEMBERS, PEERS, SavedFile, StateDirectory
@@ -74,29 +77,16 @@ if TYPE_CHECKING:
     from starlette.routing import Route
 
     from priomon_node.history.service import History
-    from priomon_node.network.seal import Seal
     from priomon_node.web.server import Certificate
 
 SEED_LOOKUP_TIMEOUT_SECONDS = 1.0  # how long the first DNS lookup of the seeds may delay start-up
 DEVICE_SCAN_INTERVAL_SECONDS = 60.0
-BROADCAST_INTERVAL_SECONDS = 180.0  # while most of the cluster is unreachable
 # This timeout is for a slow disk. If the disk hangs, `DiskWorker` times out sooner.
 FINAL_SAVE_TIMEOUT_SECONDS = 30.0
 # A safety net: the HTTP server has its own, shorter limit for open requests.
 HTTP_SHUTDOWN_TIMEOUT_SECONDS = 5.0
 
 Result = TypeVar("Result")
-
-
-class ReloadStep(NamedTuple):
-    """One step of a reload: a function that applies new settings, and the settings that it covers.
-
-    A step that only rereads files has no `setting_names`. If `apply` raises `PriomonError`, it must
-    have changed nothing.
-    """
-
-    apply: Callable[[AgentSettings], object]
-    setting_names: Collection[str] = ()
 
 
 class Program:
@@ -117,12 +107,6 @@ class Program:
     ) -> None:
         self.settings = settings
         """The settings with which the agent started."""
-        self.latest_settings = settings
-        """The settings that were last read successfully."""
-        self.reload_errors: list[str] = []
-        self.reload_warnings: list[str] = []
-        self.restart_needed: list[str] = []
-        """The names of changed settings that a reload cannot apply."""
         self.log = log
         self.stop = stop
         """Set this event to stop the agent."""
@@ -148,8 +132,14 @@ class Program:
         self.certificate: Certificate | None = None
         if settings.http is not None:
             self._load_http_credentials()
-        self.keyring = self._load_keys(settings)
-        self.seal = self._create_seal()
+        self._keys = ClusterKeys(settings, environment, log)
+        self.seal = self._keys.seal
+        self._check_address = partial(check_address, has_key=self.seal is not None)
+
+    @property
+    def keyring(self) -> Keyring | None:
+        """The current cluster keys, or None if the agent has none."""
+        return self._keys.keyring
 
     def _load_http_credentials(self) -> None:
         from priomon_node.web.server import Certificate
@@ -158,31 +148,12 @@ class Program:
         self.tokens = Tokens(
             settings.http_token_file,
             settings.http_command_token_file,
-            partial(self._load_keys, settings),
+            partial(Keyring.load, settings.key_file, self._environment),
         )
         for warning in self.tokens.warnings:
             self.log.warning("token file", reason=warning)
         if settings.http_tls_certificate is not None and settings.http_tls_key is not None:
             self.certificate = Certificate(settings.http_tls_certificate, settings.http_tls_key)
-
-    def _load_keys(self, settings: AgentSettings) -> Keyring | None:
-        return Keyring.load(settings.key_file, self._environment)
-
-    def _create_seal(self) -> Seal | None:
-        if self.keyring is None:
-            self.log.warning(
-                "no key",
-                advice=(
-                    "anyone who can reach the port can read and forge data; "
-                    "create a key with `priomon keygen`"
-                ),
-            )
-            return None
-        from priomon_node.network.seal import Seal
-
-        if self.keyring.warning:
-            self.log.warning("key file", reason=self.keyring.warning)
-        return Seal(self.keyring, self.settings.cluster)
 
     # Start-up
 
@@ -193,7 +164,9 @@ class Program:
         shutdown. Raises `PriomonError`.
         """
         saved_disks = await self.state.read(DISKS) or {}
-        self.settings = self.latest_settings = self.samples.expect_disks(saved_disks)
+        self.settings = self.samples.expect_disks(saved_disks)
+        notify = self.service_manager.notify
+        self.reloader = Reloader(self.settings, self._read_settings, self.log, notify)
         sock = bind(await resolve(self.settings.bind, "--bind"))
         try:
             self.agent = await self._create_agent(Address(*sock.getsockname()[:2]))
@@ -210,7 +183,7 @@ class Program:
         self.own_address = OwnAddress(bound, self._check_address, self.log.report)
         peers = Peers([bound], settings.seeds, await self.state.read(PEERS) or ())
         if settings.advertise is not None:
-            announced = await self._resolve_advertised(settings.advertise)
+            announced = await resolve_advertised(settings.advertise, self._check_address)
         else:
             with suppress(TimeoutError):
                 async with asyncio.timeout(SEED_LOOKUP_TIMEOUT_SECONDS):
@@ -254,10 +227,17 @@ class Program:
         await self.state.load(DATA_KEYS_FILE, self.data_keys.restore)
         members = await self.state.read(MEMBERS)
         restore_members(agent, members)
-        self._notice_manual_join(self.settings)
+        self.joining = Joining(
+            lambda: self.agent,
+            self.state,
+            self.data_keys,
+            lambda: bool(self.reloader.latest.seeds),
+            self.log,
+        )
+        self.joining.notice_manual_join(self.keyring)
         announce_new_name(agent, members)
         await self.state.save([self.data_keys.state_file])
-        self.previous_name = agent.identity.name
+        self._members = MemberUpdater(lambda: self.agent, self._sees_majority)
 
     async def _create_services(self) -> None:
         agent, settings, log = self.agent, self.settings, self.log
@@ -326,7 +306,7 @@ class Program:
         )
         self.alerts.problem_sources += [
             self.shared_state.warnings,
-            self.warnings,
+            self.reloader.describe_problems,
             self.supervisor.warnings,
             self.state.warnings,
             self.data_keys.warnings,
@@ -339,43 +319,6 @@ class Program:
 
     def _sees_majority(self) -> bool:
         return not self.alerts.outages.lacks_majority
-
-    def leave_cluster(self) -> str:
-        """Set the shared state aside before joining a cluster. Return what was left behind."""
-        message = joining.leave_cluster(self.agent, self.state, self.data_keys)
-        if message:
-            self.log.warning("configuration left behind", reason=message)
-        return message
-
-    def _notice_manual_join(self, settings: AgentSettings) -> None:
-        """Leave the cluster if a standalone machine has been given seeds and an unknown key."""
-        keys = self.data_keys
-        has_new_key = self.keyring is not None and not keys.knows_any(self.keyring)
-        has_config = len(self.agent.node.stores.config) > 0
-        if keys.is_standalone and settings.seeds and has_new_key and has_config:
-            self.leave_cluster()
-        self._update_data_keys()
-
-    def _update_data_keys(self) -> None:
-        if len(self.agent.registry.members) > 1:
-            self.data_keys.is_standalone = False
-        elif not self.latest_settings.seeds:
-            self.data_keys.is_standalone = True
-        self.data_keys.poll()
-
-    def _check_address(self, address: Address) -> None:
-        """Raise `PriomonError` if the agent must not gossip at this address."""
-        if self.seal is None and ip_address(address.host).is_global:
-            raise PriomonError(
-                f"{address.host} is a public address, where an agent without a key can be abused "
-                "to flood other hosts; create a key with `priomon keygen` and set --key-file"
-            )
-
-    async def _resolve_advertised(self, name: Address, current: Address | None = None) -> Address:
-        """Resolve the value of --advertise, keeping the `current` address if it is still valid."""
-        address = await resolve(name, "--advertise", current)
-        self._check_address(address)
-        return address
 
     def page_url(self) -> str:
         """Return the URL of this agent's web page, or "" if other machines cannot open it."""
@@ -394,17 +337,22 @@ class Program:
 
     def background_tasks(self) -> dict[str, TaskFunction]:
         """Return the long-running tasks for the supervisor, by name."""
-        is_advertised = self.settings.advertise is not None
+        advertised = self.settings.advertise
         tasks: dict[str, TaskFunction] = {
             "seeds": partial(look_up_seeds, self.agent, self.log),
             "gaps in the uptime": UptimeBackfill(
                 self.agent, self.checks.uptime, self.peer_client, self.log
             ).run,
-            "own address": partial(self.address_tracker.track, is_advertised),
+            "own address": partial(self.address_tracker.track, advertised is not None),
             "state folder": partial(self.state.save_periodically, self.saved_files()),
             "saving incidents": self.shared_state.save_incidents,
             "devices": self._scan_devices,
-            "search": self._broadcast_while_isolated,
+            "search": partial(
+                broadcast_while_isolated,
+                lambda: self.agent,
+                self._sees_majority,
+                self.seal is not None,
+            ),
             "problems": partial(report_problems, lambda: self.agent, self.log),
             "forecasts": self.alerts.run_forecasts,
             "full disks": self.alerts.run_disk_queries,
@@ -415,8 +363,10 @@ class Program:
                 self.service_manager.feed_watchdog, lambda: stuck_reason(self.agent) is None
             ),
         }
-        if is_advertised:
-            tasks["advertised address"] = self._track_advertised_name
+        if advertised is not None:
+            tasks["advertised address"] = partial(
+                track_advertised_name, advertised, self._check_address, lambda: self.agent, self.log
+            )
         if self.history is not None:
             from priomon_node.history.backfill import Backfill
 
@@ -429,8 +379,8 @@ class Program:
         """Return the housekeeping functions that the supervisor calls once a second, by name."""
         return {
             "clock steps": self.clock_steps.poll,
-            "data keys": self._update_data_keys,
-            "members": self._update_members,
+            "data keys": self.joining.poll,
+            "members": self._members.poll,
             "file systems": self._publish_filesystems,
             "health checks": lambda: self.shared_state.publish_checks(self.samples.checks),
             "slow lines": self.slow_line_notices.update,
@@ -465,48 +415,6 @@ class Program:
         self.shared_state.publish(self.samples.machine.disks, self.samples.missing)
         self.shared_state.publish_storage_errors(self.samples.machine.missing)
 
-    def _update_members(self) -> None:
-        agent = self.agent
-        if agent.last_round is None:
-            return  # a stopped agent receives no messages, so its view of the cluster is stale
-        agent.registry.update(agent.now_ns(), int(time.time()), self._sees_majority())
-        remove_previous_name(agent, self.previous_name)
-        self.previous_name = agent.identity.name
-        if agent.node.outbox:
-            agent.flush()
-
-    async def _track_advertised_name(self) -> None:
-        """Resolve the host name in --advertise periodically, and announce any new address."""
-        while self.settings.advertise is not None:
-            await sleep_until_tick(LOOKUP_INTERVAL_SECONDS)
-            try:
-                current = self.agent.identity.address
-                address = await self._resolve_advertised(self.settings.advertise, current)
-                self.agent.set_address(address)
-            except PriomonError as error:
-                self.log.warning("own address not found", reason=str(error))
-
-    async def _broadcast_while_isolated(self) -> None:
-        """Search the local network by broadcast while most of the cluster is unreachable.
-
-        This reunites a cluster whose machines all got new addresses, for example from a new router.
-        """
-        while True:
-            await asyncio.sleep(BROADCAST_INTERVAL_SECONDS)
-            agent = self.agent
-            peer_count = len(agent.peers.list)
-            is_isolated = peer_count > 0 and (agent.is_alone or self.alerts.outages.lacks_majority)
-            can_broadcast = (
-                self.seal is not None
-                and agent.last_round is not None
-                and not is_loopback(agent.identity.address.host)
-            )
-            # Clusters with other keys log our broadcasts as errors, so each node broadcasts with a
-            # probability of 1 / sqrt(peers): about 10 of 100 nodes per interval. A single machine
-            # that was off while the others moved then finds them in about half an hour.
-            if is_isolated and can_broadcast and SystemRandom().random() ** 2 * peer_count < 1:
-                agent.greet(Address(BROADCAST_HOST, agent.identity.address.port))
-
     async def _scan_devices(self) -> None:
         """Start measuring devices that appear later, such as a GPU whose driver is installed."""
         while True:
@@ -517,9 +425,8 @@ class Program:
 
     # Reloading
 
-    @property
-    def reload_steps(self) -> Sequence[ReloadStep]:
-        """The steps that apply changed settings and files without a restart."""
+    def _reload_steps(self) -> Sequence[ReloadStep]:
+        """Return the steps that apply changed settings and files without a restart."""
         steps = [
             ReloadStep(lambda new: self.log.set_level(new.log_level), ("log_level",)),
             ReloadStep(self._apply_keys_and_cluster, ("cluster", "key_file")),
@@ -542,42 +449,7 @@ class Program:
 
     def reload(self) -> list[str]:
         """Reread the settings and credential files, apply them, and return any error messages."""
-        self.service_manager.notify("RELOADING=1", f"MONOTONIC_USEC={time.monotonic_ns() // 1000}")
-        errors: list[str] = []
-        warnings: list[str] = []
-        self.reload_errors = errors
-        self.reload_warnings = warnings
-        try:
-            self.latest_settings = collect_warnings(self._read_settings, warnings.append)
-        except PriomonError as error:
-            errors.append(str(error))
-        if warnings:
-            self.log.warning("look at the settings", reason="; ".join(warnings))
-        steps = self.reload_steps
-        for step in steps:
-            try:
-                step.apply(self.latest_settings)
-            except PriomonError as error:
-                errors.append(str(error))
-        for message in errors:
-            advice = "the previous version stays in use; fix the error and reload again"
-            self.log.error("not reloaded", reason=message, advice=advice)
-        reloadable = {name for step in steps for name in step.setting_names}
-        changed = _changed_settings(self.settings, self.latest_settings)
-        self.restart_needed = [name for name in changed if name not in reloadable]
-        if self.restart_needed:
-            self.log.warning("settings wait for a restart", names=", ".join(self.restart_needed))
-        if not errors:
-            self.log.info("reloaded")
-        self.service_manager.notify("READY=1")
-        return errors
-
-    def warnings(self) -> list[str]:
-        """Return a warning for each error of the last reload, as a restart would fail on it too."""
-        return [
-            f"The settings cannot be reloaded: {'; '.join(message.splitlines())}."
-            for message in self.reload_errors
-        ]
+        return self.reloader.reload(self._reload_steps())
 
     def _apply_metrics(self, settings: AgentSettings) -> None:
         """Measure the metrics in these settings, and announce them together with the tags."""
@@ -590,15 +462,9 @@ class Program:
         )
 
     def _apply_keys_and_cluster(self, settings: AgentSettings) -> None:
-        if self.seal is not None:
-            keyring = self._load_keys(settings)
-            if keyring is None:
-                raise KeyringError(
-                    "the new settings have no cluster key; to run without one, restart the agent"
-                )
-            self.seal.use(keyring, settings.cluster)
-            self.keyring = keyring
-            self._notice_manual_join(settings)
+        self._keys.reload(settings)
+        if self.keyring is not None:
+            self.joining.notice_manual_join(self.keyring)
         if settings.cluster != self.agent.cluster:
             # Otherwise the old cluster's members would be reported as missing in the new one.
             self.agent.registry.members.clear()
@@ -687,16 +553,6 @@ class Program:
             return task.result()
         task.cancel()
         return None
-
-
-def _changed_settings(old: AgentSettings, new: AgentSettings) -> list[str]:
-    """Return the names of the settings whose values differ."""
-    names = [field.name for field in fields(old)]
-    return [
-        name
-        for name in names
-        if to_json_value(getattr(old, name)) != to_json_value(getattr(new, name))
-    ]
 
 
 Extension = Callable[[Program], Sequence["Route"]]

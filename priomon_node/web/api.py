@@ -83,8 +83,10 @@ if TYPE_CHECKING:
     from priomon_node.configuration.renaming import Renamer
     from priomon_node.history.service import History
     from priomon_node.inventory.service import Inventory
+    from priomon_node.joining import Joining
     from priomon_node.measure.samples import Sampler
     from priomon_node.network.keys import Key, Keyring
+    from priomon_node.settings.reloading import Reloader
     from priomon_node.shared_state import SharedState
     from priomon_node.state import StateDirectory
     from priomon_node.supervisor import Supervisor
@@ -137,12 +139,11 @@ class Components(Protocol):
     inventory: Inventory
     job_output: OutputExchange
     invitations: Invitations
-    keyring: Keyring | None
+    joining: Joining
     messenger: Dispatcher
     peer_client: PeerClient
-    reload_warnings: list[str]
+    reloader: Reloader
     renamer: Renamer
-    restart_needed: list[str]
     samples: Sampler
     shared: SharedConfig
     shared_state: SharedState
@@ -157,8 +158,9 @@ class Components(Protocol):
     def reload(self) -> list[str]:
         """Reload the settings, and return the errors that prevented it."""
 
-    def leave_cluster(self) -> str:
-        """Set the shared state aside before joining a cluster. Return what was left behind."""
+    @property
+    def keyring(self) -> Keyring | None:
+        """The cluster keys, or None."""
 
 
 class MachineNameConvertor(PathConvertor):
@@ -499,7 +501,7 @@ class Api:
         if not self._agent.peers.is_alone:
             advice = "stop the agent, and run `priomon join --replace`"
             raise HTTPException(409, f"this machine is in a cluster; {advice}")
-        return {"left_behind": self._program.leave_cluster()}
+        return {"left_behind": self._program.joining.leave_cluster()}
 
     @endpoint("POST /v1/reload")
     def reload(self, request: Request) -> Json:
@@ -508,8 +510,8 @@ class Api:
             raise HTTPException(409, f"not reloaded: {'; '.join(errors)}")
         return {
             "reloaded": True,
-            "warnings": self._program.reload_warnings,
-            "restart_needed": self._program.restart_needed,
+            "warnings": self._program.reloader.warnings,
+            "restart_needed": self._program.reloader.restart_needed,
         }
 
     @endpoint("POST /v1/leave")

@@ -33,9 +33,12 @@ MAX_DOCUMENT_BYTES = 2 * MAX_FILE_BYTES
 class ConfigurationComponents(Components, Protocol):
     """The parts of a running agent that these endpoints use."""
 
-    keyring: Keyring | None
     renamer: Renamer
     shared_state: SharedState
+
+    @property
+    def keyring(self) -> Keyring | None:
+        """The cluster keys, or None."""
 
 
 class ConfigurationApi:

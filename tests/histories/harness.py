@@ -34,6 +34,7 @@ from priomon_node.logs import Log
 from priomon_node.measure import samples
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
+from priomon_node.network import broadcast
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.seal import Seal
 from priomon_node.network.tokens import Tokens
@@ -267,6 +268,7 @@ class Cluster:
             (run, "Alerting", partial(Alerting, transport=self)),
             (run, "CheckService", partial(CheckService, probe=self._probe)),
             (run, "SystemRandom", lambda: Random(self.random.random())),
+            (broadcast, "SystemRandom", lambda: Random(self.random.random())),
             (run, "bind", bind),
             (run, "UdpTransport", lambda _socket, protocol: Socket(current_host.get(), protocol)),
             (agent, "send_from_new_port", send_from_new_port),

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
@@ -22,9 +21,9 @@ from priomon_node import machines
 from priomon_node.agent import Agent
 from priomon_node.health import MIN_SILENCE_NS, find_problems
 from priomon_node.measure.samples import this_machine
+from priomon_node.membership import MemberUpdater
 from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import BROADCAST_HOST
-from priomon_node.run import Program
 from priomon_node.web import prometheus
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
@@ -417,11 +416,7 @@ def test_temporary_name_from_a_conflict_is_not_reported_missing(
     cluster: VirtualCluster,
 ) -> None:
     def follow(agent: Agent) -> None:
-        alerts = SimpleNamespace(outages=SimpleNamespace(lacks_majority=False))
-        program: Any = SimpleNamespace(
-            agent=agent, alerts=alerts, previous_name=agent.identity.name
-        )
-        cluster.loop.create_task(call_each_second(partial(Program._update_members, program)))
+        cluster.loop.create_task(call_each_second(MemberUpdater(lambda: agent, lambda: True).poll))
 
     elder = cluster.agents["n3"]
     for agent in cluster.agents.values():

@@ -23,6 +23,7 @@ from priomon_node import run as running
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.client import Client, ClientError
+from priomon_node.network import advertised, broadcast
 from priomon_node.network.keys import Key
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
 from priomon_node.network.udp import SocketError, UdpTransport
@@ -87,8 +88,8 @@ class Inside:
 def test_isolated_agent_broadcasts_to_find_peers(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(running, "BROADCAST_INTERVAL_SECONDS", 0.01)
-    monkeypatch.setattr(running, "is_loopback", lambda _: False)  # loopback never broadcasts
+    monkeypatch.setattr(broadcast, "BROADCAST_INTERVAL_SECONDS", 0.01)
+    monkeypatch.setattr(broadcast, "is_loopback", lambda _: False)  # loopback never broadcasts
     called = asyncio.Event()
     monkeypatch.setattr(
         Agent,
@@ -369,16 +370,13 @@ def test_advertised_name_is_resolved_periodically(
             raise place
         return place  # type: ignore[no-any-return]
 
-    monkeypatch.setattr(running, "resolve", look_up)
-    program: Any = running.Program.__new__(running.Program)
-    program.settings, program.seal = AgentSettings(name="inside", advertise=name), SimpleNamespace()
-    program.agent = SimpleNamespace(
-        identity=SimpleNamespace(address=here), set_address=moved.append
-    )
-    program.log = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
+    monkeypatch.setattr(advertised, "resolve", look_up)
+    agent: Any = SimpleNamespace(identity=SimpleNamespace(address=here), set_address=moved.append)
+    log: Any = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
 
     async def scenario() -> None:
-        following = asyncio.ensure_future(program._track_advertised_name())
+        tracking = advertised.track_advertised_name(name, lambda _: None, lambda: agent, log)
+        following = asyncio.ensure_future(tracking)
         await asyncio.sleep(3.5 * LOOKUP_INTERVAL_SECONDS)
         following.cancel()
 

@@ -11,32 +11,35 @@ import pytest
 from priomon_core.metrics import Metric
 from priomon_core.state.identity import Address
 from priomon_node.network.keys import KeyringError
-from priomon_node.run import Program, ReloadStep
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.metrics import CustomMetric
+from priomon_node.settings.reloading import Reloader, ReloadStep
 from priomon_node.settings.values import SettingsError
 
 
-class Reloading(Program):
-    """A program that reloads `next_settings`, and records what it `applied` and `logged`."""
-
-    reload_steps: list[ReloadStep] = []  # noqa: RUF012
+class Reloading:
+    """Reloads `next_settings`, and records what was `applied` and `logged`."""
 
     def __init__(self) -> None:
         self.next_settings: Any = AgentSettings(
             name="a", metrics=(CustomMetric(Metric("queue", "jobs", 1.0), "file", ("queue",)),)
         )
-        self.settings = self.latest_settings = self.next_settings
         self.applied: list[Any] = []
         self.logged: list[tuple[str, dict[str, Any]]] = []
-        self.log: Any = SimpleNamespace(info=self._record, warning=self._record, error=self._record)
-        self.service_manager: Any = SimpleNamespace(
-            notify=lambda *states: self._record(states[0].partition("=")[0])
+        log: Any = SimpleNamespace(info=self._record, warning=self._record, error=self._record)
+        self.reloader = Reloader(
+            self.next_settings,
+            self._read_settings,
+            log,
+            lambda *states: self._record(states[0].partition("=")[0]),
         )
         self.reload_steps = [
             ReloadStep(lambda new: self.applied.append(new.log_level), ("log_level",)),
             ReloadStep(lambda new: self.applied.append(new.seeds), ("seeds",)),
         ]
+
+    def reload(self) -> None:
+        self.reloader.reload(self.reload_steps)
 
     def _read_settings(self) -> AgentSettings:
         if isinstance(self.next_settings, Exception):
@@ -91,12 +94,12 @@ def test_invalid_settings_are_ignored_but_other_files_are_reloaded(
     assert reloading.applied == ["debug", ()]
     assert [kind for kind, _ in reloading.logged] == ["RELOADING", "not reloaded", "READY"]
     assert "agent.yaml:3: period" in reloading.logged[1][1]["reason"]
-    assert reloading.warnings() == [
+    assert reloading.reloader.describe_problems() == [
         "The settings cannot be reloaded: agent.yaml:3: period: expected 0.02 to 3600 s, found 0."
     ]
-    reloading.next_settings = reloading.latest_settings
+    reloading.next_settings = reloading.reloader.latest
     reloading.reload()
-    assert reloading.warnings() == []
+    assert reloading.reloader.describe_problems() == []
 
 
 def test_failing_reload_step_does_not_block_the_other_steps(reloading: Reloading) -> None:

@@ -1,0 +1,37 @@
+"""Keeps the registry of the cluster's members up to date."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from priomon_core.errors import MemberError
+from priomon_node.agent import Agent
+
+
+class MemberUpdater:
+    """Records in the registry of `get_agent()` which machines that agent sees."""
+
+    def __init__(self, get_agent: Callable[[], Agent], sees_majority: Callable[[], bool]) -> None:
+        self._get_agent = get_agent
+        self._sees_majority = sees_majority
+        self._name = get_agent().identity.name  # changes during a name conflict
+
+    def poll(self) -> None:
+        """Update the registry. Call this once a second."""
+        agent = self._get_agent()
+        if agent.last_round is None:
+            return  # a stopped agent receives no messages, so its view of the cluster is stale
+        agent.registry.update(agent.now_ns(), int(time.time()), self._sees_majority())
+        remove_previous_name(agent, self._name)
+        self._name = agent.identity.name
+        if agent.node.outbox:
+            agent.flush()
+
+
+def remove_previous_name(agent: Agent, name: str) -> None:
+    """Remove `name` from the cluster's members, unless it is still this machine's name."""
+    if name != agent.identity.name:
+        with suppress(MemberError):  # another machine has that name now, or it was removed already
+            agent.registry.remove(name, agent.now_ns())
