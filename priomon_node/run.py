@@ -25,7 +25,7 @@ from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_node import data_usage
 from priomon_node.agent import Agent
-from priomon_node.alerts.older_agents import query_fullest_disk
+from priomon_node.alerts.compat.disk_queries import DiskQueries, query_fullest_disk
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
 from priomon_node.checks.recording import CheckRecorder
 from priomon_node.checks.service import CheckService
@@ -261,12 +261,14 @@ class Program:
             self.data_keys.keyring,
             self._public_url,
             None if self.history is None else self.history.series,
-            partial(query_fullest_disk, agent, self.samples.machine, self.peer_client),
         )
         self.alerting.restore(await self.state.read(ALERTS_FILE))
         self.alerts = self.alerting.evaluator
         self.messenger = self.alerting.dispatcher
         self.shared = self.alerting.shared_config
+        query_disk = partial(query_fullest_disk, agent, self.samples.machine, self.peer_client)
+        self._disk_queries = DiskQueries(self.alerts, query_disk)
+        self.messenger.before_send = self._disk_queries.refresh
         self.checks = CheckService(
             agent, self.alerts, self.data_keys.keyring, NetworkPolicy(settings.check_networks)
         )
@@ -355,7 +357,7 @@ class Program:
             ),
             "problems": partial(report_problems, lambda: self.agent, self.log),
             "forecasts": self.alerts.run_forecasts,
-            "full disks": self.alerts.run_disk_queries,
+            "full disks": self._disk_queries.run,
             "messages": self.messenger.run,
             **self.inventory.tasks(),
             "probes": self.checks.run,

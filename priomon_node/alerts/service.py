@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from priomon_node.agent import Agent
+from priomon_node.alerts.compat.upgrade import Backlogs, Upgrade
 from priomon_node.alerts.delivery.channel import Transport
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.forecasts import SeriesReader
 from priomon_node.alerts.evaluation.lifecycle import SavedAlerts, dump_alerts, parse_alerts
-from priomon_node.alerts.older_agents import Backlogs, Upgrade
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.logs import Log
 from priomon_node.network.keys import Keyring
@@ -56,11 +56,10 @@ class Alerting:
         keyring: Callable[[], Keyring | None],
         page_url: Callable[[], str],
         read_history: SeriesReader | None = None,
-        query_disk: Callable[[str], Awaitable[str]] | None = None,
         transport: Transport | None = None,
     ) -> None:
         self._agent = agent
-        self.evaluator = AlertEvaluator(agent, rules, log.report, read_history, query_disk)
+        self.evaluator = AlertEvaluator(agent, rules, log.report, read_history)
         self.dispatcher = Dispatcher(agent, self.evaluator, channels, log, page_url, transport)
         self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
         self.upgrade = Upgrade(agent, self.evaluator, self.dispatcher)

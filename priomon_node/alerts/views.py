@@ -51,7 +51,7 @@ def list_alerts(agent: Agent, evaluator: AlertEvaluator) -> list[Json]:
             "severity": alert.rule.severity,
             "state": alert.state,
             "reason": alert.reason.value,
-            "text": evaluator.describe(alert),
+            "text": evaluator.texts.describe(alert),
             "since_seconds": (now - alert.since) / SECOND,
             "ended_seconds": (now - alert.ended_at) / SECOND if alert.state == "resolved" else None,
             "silenced": evaluator.is_silenced(incident, silences),

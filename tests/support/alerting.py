@@ -5,6 +5,7 @@ import io
 
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_node.alerts import ChannelError
+from priomon_node.alerts.compat.disk_queries import DiskQueries
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
@@ -88,10 +89,11 @@ class AlertingCluster(VirtualCluster):
         super().start(*names, **options)
         for name in names:
             agent = self.agents[name]
-            evaluator = AlertEvaluator(agent, RULES, ignore_report, query_disk=query_disk)
+            evaluator = AlertEvaluator(agent, RULES, ignore_report)
             dispatcher = Dispatcher(
                 agent, evaluator, self._channels, quiet_log(), str, FakeTransport()
             )
+            dispatcher.before_send = DiskQueries(evaluator, query_disk).refresh
             self.dispatchers[name] = dispatcher
             coroutines = (call_each_second(evaluator.poll), dispatcher.run())
             self._tasks[name] = [self.loop.create_task(coroutine) for coroutine in coroutines]

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 
 from priomon_core.cluster.incidents import CLUSTER, MACHINES
@@ -60,6 +60,8 @@ class Dispatcher:
     ) -> None:
         self.senders: dict[Channel, ChannelSender] = {}
         self.router = Router(evaluator)
+        self.before_send: Callable[[], Awaitable[None]] | None = None
+        """Fetches details that a notification should include."""
         self._agent = agent
         self._evaluator = evaluator
         self._log = log
@@ -178,7 +180,8 @@ class Dispatcher:
         is_repeat = items[0].kind == Kind.REMINDER and _is_repeating(sender.channel)
         worded = [_as_repeat(item) for item in items] if is_repeat else items
         try:
-            await evaluator.query_disks()
+            if self.before_send is not None:
+                await self.before_send()
             await sender.send(self._describe(worded), is_current, is_repeat)
         except ChannelError:
             sender.outbox.abandon(agent.now_ns())
@@ -198,7 +201,7 @@ class Dispatcher:
         for item in items:
             alert = evaluator.alerts.get(item.incident)
             if alert is not None and item.episode.is_firing and evaluator.holds(item.incident):
-                details = evaluator.details(item.incident)
+                details = evaluator.texts.details(item.incident, alert)
                 episode = item.episode._replace(problem=alert.title, details=details)
                 item = item._replace(episode=episode._replace(reason=alert.reason.value))
             parts.append(describe(item, time.time()))

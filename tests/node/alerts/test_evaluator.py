@@ -30,6 +30,7 @@ from priomon_core.shared.store import Writer
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity, origin_key
 from priomon_core.state.messages import Claim, State, Update
+from priomon_node.alerts.compat.disk_queries import DiskQueries
 from priomon_node.alerts.evaluation.conditions import Conditions
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.filesystems import subject_of
@@ -56,14 +57,14 @@ METRICS = (*BUILT_IN, QUEUE)
 class Observer:
     """A fake agent with an evaluator, and methods that simulate events on other machines."""
 
-    def __init__(self, agent, rules=RULES, read_history=None, query_disk=None):
+    def __init__(self, agent, rules=RULES, read_history=None):
         self.agent = agent
         gossip = GossipSettings()
         strategy = Scuttlebutt(agent.replica, gossip)
         agent.watch = FailureDetection(
             agent.replica, strategy, agent.replica, gossip, DetectionSettings(), Random(1)
         )
-        self.alerts = AlertEvaluator(agent, rules, self._report, read_history, query_disk)
+        self.alerts = AlertEvaluator(agent, rules, self._report, read_history)
         self.reports = []
 
     def _report(self, kind, **fields):
@@ -531,11 +532,12 @@ def test_storage_notice_names_the_full_disk_found_by_querying_the_machine(
     async def ask(node: str) -> str:
         return f"/srv of {node} is 99% full."
 
-    observer = Observer(still_agent(METRICS), query_disk=ask)
+    observer = Observer(still_agent(METRICS))
+    queries = DiskQueries(observer.alerts, ask)
     observer.publish("db-1", storage=99.0)
     observer.wait(6)
     with suppress(TimeoutError):
-        virtual_loop.run_until_complete(asyncio.wait_for(observer.alerts.run_disk_queries(), 60))
+        virtual_loop.run_until_complete(asyncio.wait_for(queries.run(), 60))
     assert observer.notice_texts() == ["storage on db-1 is 99% full. /srv of db-1 is 99% full."]
 
 

@@ -7,11 +7,11 @@ import pytest
 from priomon_core.cluster.incidents import FILESYSTEM, Incident, Subject
 from priomon_core.compat.notification_log import AlertDetails
 from priomon_core.config import SECOND
-from priomon_node.alerts.compat import describe_incident
+from priomon_node.alerts.compat.disk_queries import describe_fullest_disk
+from priomon_node.alerts.compat.names import describe_incident
 from priomon_node.alerts.delivery.message import compose_message
 from priomon_node.alerts.delivery.webhooks import text_below_title
 from priomon_node.alerts.evaluation.lifecycle import Alert
-from priomon_node.alerts.older_agents import describe_fullest_disk
 from priomon_node.settings.rules import Rule
 
 
