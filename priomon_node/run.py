@@ -281,7 +281,7 @@ class Program:
             self.history,
             self.checks.pop_slowest,
         )
-        self.heartbeats = HeartbeatService(agent, self.data_keys.keyring, self._sees_majority)
+        self.heartbeats = HeartbeatService(agent, self.data_keys.keyring, self.alerts.freshness)
         job_alerts = HeartbeatAlerts(self.heartbeats, agent.node.stores.replicator.catch_up)
         self.alerts.add_source(job_alerts)
         self.alerts.dependencies.sources.append(job_alerts.dependencies)

@@ -10,7 +10,7 @@ from dataclasses import replace
 from hmac import compare_digest
 from typing import Any
 
-from priomon_core.cluster.freshness import CATCH_UP_NS
+from priomon_core.cluster.freshness import Freshness, Standing
 from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, PriomonError, SettingError
 from priomon_core.state.identity import origin_key
@@ -46,15 +46,15 @@ class TooManyPingsError(PriomonError):
 class HeartbeatService:
     """The heartbeats of the cluster.
 
-    `keyring` returns the cluster's keys, or None. `sees_majority` returns whether this agent can
-    reach most machines. A change spreads at once, but the caller has to save it to disk.
+    `keyring` returns the cluster's keys, or None. `freshness` says whether this agent's data is
+    current. A change spreads at once, but the caller has to save it to disk.
     """
 
     def __init__(
-        self, agent: Agent, keyring: Callable[[], Keyring | None], sees_majority: Callable[[], bool]
+        self, agent: Agent, keyring: Callable[[], Keyring | None], freshness: Freshness
     ) -> None:
-        self.sees_majority = sees_majority
         self._agent = agent
+        self._freshness = freshness
         self._table = EncryptedTable(agent, keyring, KIND, Heartbeat.from_stored, MAX_HEARTBEATS)
         self.entries = self._table.entries
         self._log = PingLog(agent.node.stores.pings)
@@ -62,7 +62,6 @@ class HeartbeatService:
         self._bucket_full_at: dict[str, int] = {}  # for the rate limit (ns), by id
         self._without_pings_since: dict[str, int] = {}  # ns, by id
         self._poll_at = 0
-        self._in_sync_at = agent.started_ns + CATCH_UP_NS
 
     # Definitions
 
@@ -71,13 +70,17 @@ class HeartbeatService:
         """The heartbeats, sorted by name."""
         return self._table.read()
 
+    def sees_majority(self) -> bool:
+        """Return whether this agent can reach most machines."""
+        return self._freshness.isolated_since is None
+
     def is_in_sync(self) -> bool:
         """Return whether this agent has had the chance to receive all heartbeats from its peers.
 
-        That takes `CATCH_UP_NS` after a start or a partition, and longer if the agent finds its
-        peers late or has a long gossip period.
+        That is the case once its data is current, or later if the agent finds its peers late or has
+        a long gossip period.
         """
-        if self._agent.now_ns() < self._in_sync_at or not self.sees_majority():
+        if self._freshness.standing(self._agent.now_ns()) != Standing.CURRENT:
             return False
         stores = self._agent.node.stores
         if not stores.replicator.startup_comparisons:
@@ -170,8 +173,6 @@ class HeartbeatService:
     def poll(self) -> None:
         """Maintain the stored heartbeats. Call this about once a second."""
         now = self._agent.now_ns()
-        if not self.sees_majority():
-            self._in_sync_at = now + CATCH_UP_NS
         if now >= self._poll_at:
             self._poll_at = now + POLL_INTERVAL_NS
             self._replace_lost_pings(now)

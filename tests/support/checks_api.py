@@ -29,7 +29,9 @@ class ChecksClient:
         self._cluster = cluster
         tokens = Tokens()
         tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
-        self.heartbeats = HeartbeatService(cluster.agents[name], lambda: KEYRING, lambda: True)
+        self.heartbeats = HeartbeatService(
+            cluster.agents[name], lambda: KEYRING, cluster.evaluators[name].freshness
+        )
         program = SimpleNamespace(
             agent=cluster.agents[name],
             heartbeats=self.heartbeats,

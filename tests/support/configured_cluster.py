@@ -59,9 +59,7 @@ class ConfiguredCluster(VirtualCluster):
         program.alerts = alerts = alerting.evaluator
         program.shared, program.messenger = alerting.shared_config, alerting.dispatcher
         program.checks = CheckService(agent, alerts, keyring, NetworkPolicy())
-        program.heartbeats = HeartbeatService(
-            agent, keyring, lambda: not alerts.outages.lacks_majority
-        )
+        program.heartbeats = HeartbeatService(agent, keyring, alerts.freshness)
         program.shared_state = SharedState(agent, StateDirectory(None, log))
         owners = program.shared, program.checks.catalog, program.heartbeats
         program.shared_state.encrypted += [owner.entries for owner in owners]

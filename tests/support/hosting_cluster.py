@@ -29,7 +29,9 @@ class HostingCluster(CheckingCluster):
         super().start(*names, generation=self._generation, **options)
         for name in names:
             agent, evaluator = self.agents[name], self.evaluators[name]
-            jobs = self.jobs[name] = HeartbeatService(agent, lambda: self.keyring, lambda: True)
+            jobs = self.jobs[name] = HeartbeatService(
+                agent, lambda: self.keyring, evaluator.freshness
+            )
             alerts = HeartbeatAlerts(jobs, agent.node.stores.replicator.catch_up)
             evaluator.add_source(alerts)
             evaluator.dependencies.sources.append(alerts.dependencies)

@@ -18,7 +18,7 @@ from priomon_node.settings.rules import Rule
 
 
 class AlertTexts:
-    """Adds what the cluster knows, such as a machine's busiest processes, to the texts of alerts."""
+    """Adds what the cluster knows, such as the busiest processes, to the texts of alerts."""
 
     def __init__(self, status: StatusStore, rulebook: Rulebook, causes: Causes) -> None:
         self.explain: Callable[[Alert], str] = lambda alert: ""

@@ -41,7 +41,7 @@ class HeartbeatSite(Site):
     def extend(self, name, alerting):
         agent, evaluator = self.agents[name], alerting.evaluator
         service = self.services[name] = HeartbeatService(
-            agent, lambda: self.keyrings[name], lambda: not evaluator.outages.lacks_majority
+            agent, lambda: self.keyrings[name], evaluator.freshness
         )
         evaluator.add_source(HeartbeatAlerts(service, agent.node.stores.replicator.catch_up))
         exchange = self.exchanges[name] = OutputExchange(
@@ -375,6 +375,14 @@ def test_adding_is_refused_during_a_partition_and_keeps_the_url_after_it(site):
     assert site.ping(node="n2") == 503
     site.heal()
     assert_adding_keeps_the_url(site, "n2")
+
+
+def test_agent_that_resumes_from_a_suspend_is_not_in_sync(site, monkeypatch):
+    site.wait(15)
+    assert site.services["n0"].is_in_sync()
+    an_hour_later = site.agents["n0"].now_ns() + 3600 * 10**9
+    monkeypatch.setattr(site.agents["n0"], "now_ns", lambda: an_hour_later)
+    assert not site.services["n0"].is_in_sync()
 
 
 def test_agent_without_peers_accepts_a_heartbeat(virtual_loop):
