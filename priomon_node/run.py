@@ -76,6 +76,7 @@ from priomon_node.supervisor import ServiceManager, Supervisor, TaskFunction
 if TYPE_CHECKING:
     from starlette.routing import Route
 
+    from priomon_node.history.incidents import IncidentLog
     from priomon_node.history.service import History
     from priomon_node.web.server import Certificate
 
@@ -124,6 +125,7 @@ class Program:
         log.on_error = self.supervisor.record_failure
         self.samples = Sampler(settings, log)
         self.history: History | None = None
+        self.incidents: IncidentLog | None = None
         if settings.state_dir is not None and settings.history is not None:
             from priomon_node.history.service import History
 
@@ -316,7 +318,10 @@ class Program:
             self.checks.uptime.warnings,
         ]
         if self.history is not None:
+            from priomon_node.history.incidents import IncidentLog
+
             self.history.start(agent)
+            self.incidents = IncidentLog(self.alerts.ledger, self.history)
             self.alerts.problem_sources.append(self.history.describe_problems)
 
     def _sees_majority(self) -> bool:
@@ -375,6 +380,8 @@ class Program:
             backfill = Backfill(self.agent, self.history, self.peer_client, self.log)
             tasks["history"] = self.history.run
             tasks["gaps in the history"] = backfill.run
+        if self.incidents is not None:
+            tasks["past incidents"] = self.incidents.run
         return tasks
 
     def periodic_checks(self) -> dict[str, Callable[[], object]]:

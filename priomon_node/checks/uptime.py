@@ -128,6 +128,12 @@ class UptimeLog:
         row["uptime"], row["observed_seconds"], row["days"] = self._summaries[key]
         return row
 
+    def by_step(self, starts: range) -> Iterator[tuple[CheckKey, list[float | None]]]:
+        """Yield the result of `Record.by_step` for each check that was observed in that time."""
+        for key, record in self._records.items():
+            if record.intervals and record.intervals[-1].end > starts.start:
+                yield key, record.by_step(starts)
+
     def copy_record(self, name: str) -> Record:
         """Return a copy of a shared check's record, which another thread may read."""
         record = self._records.get(("", name), Record())

@@ -107,6 +107,14 @@ class Record:
         """Return the observed parts of the 24 hours before `now`."""
         return list(_clip(self.intervals, now - DAY_SECONDS, now))
 
+    def by_step(self, starts: range) -> list[float | None]:
+        """Return the uptime in each step of a range of Unix times, or None if it is unknown."""
+        relevant = list(_clip(self.intervals, starts.start, starts.stop))
+        return [
+            _sum(part.totals() for part in _clip(relevant, start, start + starts.step)).uptime
+            for start in starts
+        ]
+
     def summarize(self, now: int) -> Summary:
         """Return the uptime of the last 1, 30 and 90 days, and that of each recent day."""
         today = now // DAY_SECONDS

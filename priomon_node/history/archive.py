@@ -174,6 +174,13 @@ class Archive:
                 return events, events[-1].at
             return events, _scalar(database, "SELECT min(at) FROM event WHERE node > ''")
 
+    def incidents(self, since: float) -> list[HistoryEvent]:
+        """Return the rows of the incidents that ended after `since`; see incidents.py."""
+        with self._transaction() as database:
+            query = "SELECT * FROM event WHERE at > ? AND node = ''"
+            # The rows at time 0 are backups of the lists of metrics.
+            return [HistoryEvent(*row) for row in database.execute(query, (max(since, 0),))]
+
     def span(self, tier: Tier, before: float) -> Span | None:
         """Return the blocks and events of the newest stored period that starts before `before`.
 

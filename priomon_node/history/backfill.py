@@ -170,7 +170,7 @@ class Backfill:
         response = self._client.get(url, path, "blocks")
         span = decode_span(response, tier, before, self._history.now())
         if span is not None:
-            received = len(response["blocks"]) + len(response["events"])
+            received = sum(len(response.get(key, ())) for key in ("blocks", "events", "incidents"))
             skipped = received - len(span.blocks) - len(span.events)
             if skipped:
                 self._log.warning("invalid history entries skipped", peer=url, entries=skipped)

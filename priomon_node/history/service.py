@@ -171,7 +171,7 @@ class History:
             chart = build_chart(blocks, since, until, points, only)
             return {"node": node, **chart, "events": entries}
 
-        periods = self._find_periods(node, since, until)
+        periods = self.find_names(node, since, until)
         unsaved_blocks = self._unsaved_blocks(periods)
         unsaved_events = [
             event
@@ -210,7 +210,7 @@ class History:
         self, node: str, metric: str, since: float, until: float
     ) -> list[tuple[float, float]]:
         """Return a metric's (time, value) pairs from `since` to `until` (Unix seconds)."""
-        periods = self._find_periods(node, since, until)
+        periods = self.find_names(node, since, until)
         unsaved = self._unsaved_blocks(periods)
 
         def extract(blocks: Iterable[Block]) -> list[tuple[float, float]]:
@@ -277,6 +277,22 @@ class History:
             return self._archive.has_room
 
         return bool(await self._run_on_disk(save))
+
+    async def add_incidents(self, rows: Sequence[HistoryEvent]) -> bool:
+        """Store the rows of incidents that have ended. Return False if the disk fails."""
+
+        def save() -> bool:
+            self._archive.save([], rows, self.now())
+            return True
+
+        return bool(await self._run_on_disk(save))
+
+    async def read_incidents(self, since: float) -> list[HistoryEvent]:
+        """Return the rows of the incidents that ended after `since`. Raises `OSError`."""
+        rows = await self._run_on_disk(partial(self._archive.incidents, since))
+        if rows is None:
+            raise OSError(f"the history cannot be read: {self.problem}")
+        return rows
 
     async def open_gap(self, since: float) -> None:
         """Mark the history as missing from `since` (Unix seconds) on, so that it is backfilled."""
@@ -437,7 +453,7 @@ class History:
                 break
         self._unsaved.append(HistoryEvent(at, node, kind, shorten(text)))
 
-    def _find_periods(self, node: str, since: float, until: float) -> list[NamePeriod]:
+    def find_names(self, node: str, since: float, until: float) -> list[NamePeriod]:
         """Return the names under which a machine's history was recorded during a period."""
         renames = list_renames(self._agent.node.stores.config, self._agent.now_ns())
         return [

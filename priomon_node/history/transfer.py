@@ -30,7 +30,9 @@ def encode_span(span: Span | None, now: float) -> dict[str, Any]:
         "start": start,
         "metrics": metrics,
         "blocks": rows,
-        "events": events,
+        "events": [event for event in events if event.node],
+        # These have no node, so releases before 0.4.0 would report them as invalid events.
+        "incidents": [event for event in events if not event.node],
     }
 
 
@@ -57,15 +59,22 @@ def decode_span(response: dict[str, Any], tier: Tier, before: float, now: float)
                 span.blocks.append(block)
         for row in response["events"]:
             with suppress(*MALFORMED_JSON_ERRORS):
-                at, node, kind, text = row
-                if start <= at < start + tier.span and kind.isprintable() and isinstance(text, str):
-                    event = HistoryEvent(
-                        float(at), _checked_name(node), shorten(kind), shorten(text)
-                    )
-                    span.events.append(event)
+                event = _decode_event(row, start, tier)
+                span.events.append(event._replace(node=_checked_name(event.node)))
+        for row in response.get("incidents", ()):
+            with suppress(*MALFORMED_JSON_ERRORS):
+                span.events.append(_decode_event(row, start, tier)._replace(node=""))
     except MALFORMED_JSON_ERRORS as error:
         raise TrackError(f"invalid response: {error}") from None
     return span
+
+
+def _decode_event(row: Any, start: int, tier: Tier) -> HistoryEvent:
+    """Return an event, with its node unchecked. Raises one of `MALFORMED_JSON_ERRORS`."""
+    at, node, kind, text = row
+    if not (start <= at < start + tier.span and kind.isprintable() and isinstance(text, str)):
+        raise ValueError("invalid event")
+    return HistoryEvent(float(at), node, shorten(kind), shorten(text))
 
 
 def _checked_name(node: str) -> str:

@@ -57,16 +57,19 @@ from priomon_node.web.checks import ChecksApi
 from priomon_node.web.chunked import ChunkedResponse
 from priomon_node.web.configuration import ConfigurationApi
 from priomon_node.web.endpoints import (
+    MAX_PERIOD_SECONDS,
     ROUTES,
     RejectedField,
     endpoint,
     number_parameter,
+    period_parameters,
     read_json_body,
 )
 from priomon_node.web.heartbeats import HeartbeatsApi
 from priomon_node.web.inventory import InventoryApi
 from priomon_node.web.overview import Overview
 from priomon_node.web.pages import Pages, error_response
+from priomon_node.web.recent import RecentApi
 from priomon_node.web.server import App, build_app
 from priomon_node.web.settings import SettingsApi
 from priomon_node.web.silences import SilencesApi
@@ -81,11 +84,12 @@ if TYPE_CHECKING:
     from priomon_node.checks.service import CheckService
     from priomon_node.checks.views import CheckView
     from priomon_node.configuration.renaming import Renamer
+    from priomon_node.history.incidents import IncidentLog
     from priomon_node.history.service import History
     from priomon_node.inventory.service import Inventory
     from priomon_node.joining import Joining
     from priomon_node.measure.samples import Sampler
-    from priomon_node.network.keys import Key, Keyring
+    from priomon_node.network.keys import Keyring
     from priomon_node.settings.reloading import Reloader
     from priomon_node.shared_state import SharedState
     from priomon_node.state import StateDirectory
@@ -93,7 +97,6 @@ if TYPE_CHECKING:
 
 DAY_SECONDS = 86_400.0
 MAX_QUERY_SECONDS = 60.0
-MAX_HISTORY_SECONDS = 100 * 365 * DAY_SECONDS
 MAX_POINTS = 2000
 MAX_PORT = 65_535
 NODES_PER_BATCH = 10
@@ -136,6 +139,7 @@ class Components(Protocol):
     heartbeats: HeartbeatService
     history: History | None
     http: Address | None
+    incidents: IncidentLog | None
     inventory: Inventory
     job_output: OutputExchange
     invitations: Invitations
@@ -234,16 +238,15 @@ class Api:
     @endpoint("GET /v1/live")
     def stream_overview(self, request: Request) -> Json | Response:
         """Stream the overview and then its changes. With ?once, return the first event as JSON."""
-        poll = partial(self._live_update, request.scope.get("since"), request.scope.get("key"))
+        poll = partial(self._live_update, request)
         if "once" in request.query_params:
             _, update = poll(0)
             return update
         return Stream(live_updates(poll), self._program.stop)
 
-    def _live_update(
-        self, login_time: float | None, key: Key | None, revision: int
-    ) -> tuple[int, Json]:
+    def _live_update(self, request: Request, revision: int) -> tuple[int, Json]:
         program = self._program
+        login_time, key = request.scope.get("since"), request.scope.get("key")
         revision, changes = self._tracker.changes_since(
             revision, self._agent, _notices(program), program.alerts.exempt, _check_rows(program)
         )
@@ -252,6 +255,7 @@ class Api:
             "cost": self._resource_usage(self._agent),
             "data": program.data_usage.status(),
             "has_history": program.history is not None,
+            "may_change": _is_admin(request),
             "ticket": self._tokens.issue_ticket(login_time, key),
             "port": program.http and program.http.port,
         }
@@ -402,11 +406,7 @@ class Api:
     @endpoint("GET /v1/happened")
     async def list_past_events(self, request: Request) -> Json:
         """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
-        now = time.time()
-        until = number_parameter(request, "until", now, now)
-        history = self._history
-        seconds = number_parameter(request, "seconds", DAY_SECONDS, MAX_HISTORY_SECONDS)
-        return await history.events(until - seconds, until)
+        return await self._history.events(*period_parameters(request, DAY_SECONDS))
 
     @endpoint("GET /v1/history")
     async def export_history(self, request: Request) -> Json:
@@ -585,7 +585,7 @@ def _read_period(request: Request, latest: float | None = None) -> Period:
     """Return the period in a request for history, which may end at `latest`, by default now."""
     now = time.time()
     return Period(
-        number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS),
+        number_parameter(request, "seconds", 3600, MAX_PERIOD_SECONDS),
         number_parameter(request, "until", now, latest or now),
         ceil(number_parameter(request, "points", 300, MAX_POINTS)),
     )
@@ -652,6 +652,7 @@ def create_app(
         ChecksApi(program),
         ConfigurationApi(program),
         HeartbeatsApi(program),
+        RecentApi(program),
         SilencesApi(program),
         SettingsApi(program),
         InventoryApi(program, api.require_machine),

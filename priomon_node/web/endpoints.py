@@ -6,6 +6,7 @@ Each feature has a class whose methods are marked with `endpoint`. `api.create_a
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -17,6 +18,7 @@ from priomon_node.machines import Json
 from priomon_node.web.server import read_body
 
 MAX_BODY_BYTES = 4 << 10
+MAX_PERIOD_SECONDS = 100 * 365 * 86_400.0
 
 Handler = TypeVar("Handler", bound=Callable[..., Any])
 ROUTES: list[tuple[str, str, str]] = []  # HTTP method, path, and the handler as "Class.method"
@@ -53,6 +55,15 @@ async def read_json_body(request: Request, max_bytes: int = MAX_BODY_BYTES) -> J
     if not isinstance(document, dict):
         raise HTTPException(400, "expected a JSON object")
     return document
+
+
+def period_parameters(request: Request, default_seconds: float) -> tuple[float, float]:
+    """Return the start and end (Unix seconds) that ?until= and ?since= or ?seconds= select."""
+    now = time.time()
+    until = number_parameter(request, "until", now, now)
+    if "since" in request.query_params:
+        return number_parameter(request, "since", until, until), until
+    return until - number_parameter(request, "seconds", default_seconds, MAX_PERIOD_SECONDS), until
 
 
 def number_parameter(request: Request, name: str, default: float, maximum: float) -> float:

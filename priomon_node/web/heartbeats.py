@@ -91,7 +91,7 @@ class HeartbeatsApi:
     def list_runs(self, request: Request) -> Json:
         """Return a heartbeat and its runs, the latest first."""
         heartbeat = self._service.get(request.path_params["name"])
-        runs = [_describe_run(run, time.time()) for run in self._service.runs(heartbeat)]
+        runs = [describe_run(run, time.time()) for run in self._service.runs(heartbeat)]
         return {"heartbeat": self._describe(request, heartbeat), "runs": runs}
 
     @endpoint("GET /v1/heartbeats/{name}/runs/{run}/output")
@@ -252,7 +252,8 @@ async def wait_until_in_sync(service: HeartbeatService, is_patient: bool = True)
     return "cannot reach most of the cluster"
 
 
-def _describe_run(run: Run, unix_now: float) -> Json:
+def describe_run(run: Run, unix_now: float) -> Json:
+    """Return a job's run as the API lists it."""
     has_code = run.outcome.isdecimal()
     knows_start = not run.has_ended or run.seconds is not None
     return {

@@ -6,17 +6,21 @@ This adds the following to the overview of `priomon_node.machines.build_overview
   instead, or neither if no check has changed.
 - `check` in each notice that is about a check or heartbeat: its {name, node}. Such a notice does
   not count against a machine.
-- The number of failing checks, at the end of `headline`.
+- `summaries`: the uptime, free space and other facts of the machines (see summaries.py). A partial
+  overview has only those that changed.
+- The number of failing checks and jobs, at the end of `headline`.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Container, Sequence
 from functools import lru_cache
 from math import floor
 from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_node.machines import Json, OverviewTracker
+from priomon_node.web.summaries import SummaryTracker
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -40,6 +44,7 @@ class Overview:
 
     def __init__(self) -> None:
         self._machines = OverviewTracker()
+        self._summaries = SummaryTracker()
         self._checks: dict[CheckKey, _TrackedCheck] = {}
         self._removed_in = 0  # the last revision in which a check disappeared
 
@@ -60,6 +65,10 @@ class Overview:
         current, overview = self._machines.changes_since(revision, agent, notices, exempt)
         if summary := summarize_checks(checks):
             overview["headline"] += f"; {summary}"
+        # The machines are sent in full whenever the metrics are.
+        known = 0 if "metrics" in overview else revision
+        if summaries := self._summaries.changes_since(known, current, agent.node.stores.status):
+            overview["summaries"] = summaries
 
         self._track(rows, current)
         changed = [row for key, row in rows.items() if self._checks[key].changed_in > revision]
@@ -83,15 +92,22 @@ class Overview:
 
 
 def summarize_checks(checks: Sequence[CheckView]) -> str:
-    """Return a phrase with the number of checks that are down, or else that have a warning.
+    """Return a phrase with the number of checks and jobs that are down, or else have a warning.
 
-    Return "" if no check is down or has a warning.
+    Return "" if none is down or has a warning.
     """
-    states = [check["state"] for check in checks]
-    if down := states.count("down"):
-        return "1 check is failing" if down == 1 else f"{down} checks are failing"
-    if warnings := states.count("warning"):
-        return "1 check has a warning" if warnings == 1 else f"{warnings} checks have warnings"
+    for state, singular, plural in (
+        ("down", "is failing", "are failing"),
+        ("warning", "has a warning", "have warnings"),
+    ):
+        counts = Counter(
+            "job" if check["kind"] == "heartbeat" else "check"
+            for check in checks
+            if check["state"] == state
+        )
+        if counts:
+            parts = [f"{n} {noun}{'' if n == 1 else 's'}" for noun, n in sorted(counts.items())]
+            return f"{' and '.join(parts)} {singular if counts.total() == 1 else plural}"
     return ""
 
 

@@ -8,6 +8,7 @@ import pytest
 from priomon_node.checks import uptime as uptime_module
 from priomon_node.checks.uptime import UPTIME_FILE, UptimeLog
 from priomon_node.checks.uptime_record import DAYS, MAX_INTERVALS
+from priomon_node.checks.uptime_record import Interval, Record
 from priomon_node.checks.views import check_view
 
 NOON = datetime(2026, 6, 1, 12, tzinfo=UTC).timestamp()
@@ -125,3 +126,10 @@ def test_uptime_log_evicts_removed_checks_and_reports_when_it_is_full(harness, m
     assert "leaves out 1 of" in next(harness.log.warnings())
     uptimes = [harness.read(name=name)["uptime"]["1d"] for name in ("old", "a", "b", "c")]
     assert uptimes == [None, 1.0, 1.0, None]
+
+
+def test_steps_show_downtime_and_time_that_was_not_observed():
+    record = Record()
+    for interval in (Interval(0, 130, 1.0), Interval(130, 200, 0.0), Interval(450, 460, 1.0)):
+        record.add(interval, 500)
+    assert record.by_step(range(0, 500, 100)) == [1.0, 0.3, None, None, 1.0]

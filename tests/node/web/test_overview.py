@@ -2,8 +2,11 @@
 
 import pytest
 
+from priomon_core.shared.facts import publish_facts
+from priomon_core.shared.filesystems import FileSystem, publish_filesystems
+from priomon_core.shared.health import Counts, publish_health
 from priomon_node.web.overview import Overview
-from tests.support.sample_status import sample_check, sample_checks
+from tests.support.sample_status import FACTS, sample_check, sample_checks
 
 
 @pytest.fixture
@@ -54,6 +57,31 @@ def test_notice_about_a_check_does_not_count_against_a_machine(agent, about, che
     overview = complete_overview(agent, [row], [notice])
     assert overview["headline"] == "This machine is fine; 1 check is failing"
     assert overview["notices"] == [notice | {"check": check}]
+
+
+def test_headline_counts_jobs_apart_from_checks(agent):
+    job = sample_check("backup", "every 1 day", "down", kind="heartbeat")
+    assert complete_overview(agent, [job])["headline"].endswith("; 1 job is failing")
+    overview = complete_overview(agent, [job, sample_check("shop", "db:5432", "down")])
+    assert overview["headline"].endswith("; 1 check and 1 job are failing")
+
+
+def test_reader_gets_a_summary_only_when_it_changes(agent):
+    status, overview = agent.node.stores.status, Overview()
+    publish_facts(status, FACTS, 0)
+    disks = [FileSystem("/", 1000, 100, 10.0), FileSystem("/srv", 200, 150, 75.0)]
+    publish_filesystems(status, disks, 0)
+    first, update = overview.changes_since(0, agent, [], (), [])
+    [summary] = update["summaries"]
+    assert (summary["free_bytes"], summary["reboot_pending"]) == (50, True)
+
+    second, update = overview.changes_since(first, agent, [], (), [])
+    assert "summaries" not in update
+
+    publish_health(status, {"container": Counts(ok=3, running=2, stopped=1)}, [], 0)
+    for revision in (second, first):  # the second reader is slower
+        [summary] = overview.changes_since(revision, agent, [], (), [])[1]["summaries"]
+        assert (summary["running_containers"], summary["stopped_containers"]) == (2, 1)
 
 
 def test_notice_about_another_metric_counts_against_its_machine(agent):
