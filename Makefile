@@ -4,13 +4,14 @@
 # make verify         run the slow tests: theory, reference figures, fuzzing, clusters of real agents
 # make mutants IN=priomon_core   plant faults, and show those that no test catches; see CONTRIBUTING.md
 # make test-plain     test the core as plain Python, and compiled with AddressSanitizer
-# make test-browser   test the web pages; needs chromium and chromedriver
+# make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
 # make test-windows   test the simulator and the agent under Wine; see docs/platforms.md
 # make test-arm       test the agent on 32-bit ARM under QEMU
 # make packages       build a wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
 # make lint           run ruff and mypy
+# make lint-page      lint the web page's scripts and styles, and check their types; needs Node 18 or later
 # make compile        recompile the core and the simulator; changed modules run as plain Python until then
 # make clean          remove the environment and all build output
 #
@@ -19,6 +20,7 @@
 PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3.14 python3; do \
 	$$p -c 'import ensurepip, sys, venv; sys.exit(not (3, 11) <= sys.version_info < (3, 15))' 2>/dev/null && echo $$p && break; done)
 BIN := .venv/bin
+NODE_TOOLS := .venv/node
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 UV = $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint constraints.txt
 PYTEST = $(BIN)/python -m pytest --quiet
@@ -29,7 +31,7 @@ TYPED := $(shell find priomon_* -name '*.pxd')
 export UV_SYSTEM_CERTS = true
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test check verify mutants test-plain test-browser test-containers test-windows test-arm packages test-packages lint compile clean
+.PHONY: help demo test check verify mutants test-plain test-browser test-containers test-windows test-arm packages test-packages lint lint-page node-tools compile clean
 
 help:
 	@sed -n 's/^# \{0,1\}//p; /^$$/q' Makefile
@@ -60,6 +62,7 @@ test-plain: .venv/test.stamp
 	cd $(CHECKED) && LD_PRELOAD=$$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=. \
 		../../$(PYTEST) $(ON_ALL_CORES) tests/core/state/test_update_log.py tests/core/tree/test_pushing.py tests/core/state/test_table.py
 
+test-browser: node-tools
 test-browser test-containers: test-%: compile
 	$(PYTEST) -m $*
 
@@ -82,6 +85,19 @@ lint: .venv/test.stamp
 	$(BIN)/ruff check --quiet .
 	$(BIN)/ruff format --quiet --check .
 	$(BIN)/mypy
+
+# `make lint-page FIX=--write` also formats the files.
+lint-page: node-tools
+	$(NODE_TOOLS)/node_modules/.bin/biome check --error-on-warnings --config-path tools/page $(FIX) priomon_node/web/page/static
+	$(NODE_TOOLS)/node_modules/.bin/tsc --project tools/page
+
+node-tools: $(NODE_TOOLS)/installed.stamp
+
+$(NODE_TOOLS)/installed.stamp: tools/page/package.json
+	mkdir -p $(NODE_TOOLS)
+	cp $< $(NODE_TOOLS)
+	npm install --prefix $(NODE_TOOLS) --ignore-scripts --no-audit --no-fund --no-package-lock --loglevel error
+	@touch $@
 
 compile: .venv/compiled.stamp
 

@@ -1,92 +1,102 @@
-"""Draw the pictures of an agent's page, with twenty demo machines, in docs/pictures.
+"""Draw the pictures of an agent's page, with the demo cluster, in docs/pictures.
 
     PYTHONPATH=. python tools/draw_page.py
 
-This needs Chromium. The pictures use the system font.
+This needs Chromium. The published pictures use the font Inter (Debian: fonts-inter).
 """
 
 from __future__ import annotations
 
 import subprocess
 import sys
-from base64 import b64decode
 from collections.abc import Iterator
 from contextlib import contextmanager
 from io import BytesIO
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from PIL import Image
-from selenium.webdriver.common.by import By
+from PIL import Image, ImageOps
 
 from priomon_node.network.keys import Key, write_key
 from tests.support.browser import Visitor, visiting
-from tests.support.page_browser import is_listening, log_in_as_admin
+from tests.support.page_browser import LARGE_PHONE, is_listening, log_in_as_admin, open_view
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
 FOLDER = Path(__file__).parents[1] / "docs/pictures"
-WIDTH = 1180
-FRONT_PAGE_HEIGHT = 920
-MARGIN = 10  # pixels around a part of the page
-COLOURS = 200  # a palette makes the file three times smaller
+DESKTOP = {"width": 1280, "deviceScaleFactor": 1.5, "mobile": False}
+MARGIN = 16  # pixels below a view, and around a phone
+PHONE_BACKGROUND = "#dde3ec"
 
 
 @contextmanager
-def demo_cluster(visitor: Visitor, *options: str) -> Iterator[None]:
-    """Run the demo cluster with these options, and point the visitor at it."""
-    port = free_port()
-    arguments = ["-m", "tests.support.demo_cluster", "20", "--http", f"127.0.0.1:{port}", *options]
-    agent = subprocess.Popen([sys.executable, *arguments])
-    try:
-        until(lambda: is_listening("127.0.0.1", port))
-        visitor.site = f"http://127.0.0.1:{port}"
-        yield
-    finally:
-        agent.kill()
+def demo_cluster(visitor: Visitor, state: str) -> Iterator[None]:
+    """Run a demo cluster of six machines, and log the visitor in to it."""
+    port, key = free_port(), Key.generate()
+    with TemporaryDirectory() as folder:
+        write_key(Path(folder, "key"), key)
+        options = ["--http", f"127.0.0.1:{port}", "--key-file", f"{folder}/key", "--show", state]
+        agent = subprocess.Popen(
+            [sys.executable, "-m", "tests.support.demo_cluster", "6", *options]
+        )
+        try:
+            until(lambda: is_listening("127.0.0.1", port))
+            visitor.site = f"http://127.0.0.1:{port}"
+            log_in_as_admin(visitor, key)
+            yield
+        finally:
+            agent.kill()
+            agent.wait()
 
 
-def save(visitor: Visitor, name: str, top: float, bottom: float) -> None:
-    """Save the part of the page between two heights, both of which must be in the window."""
-    clip = {"x": 0, "y": top, "width": WIDTH, "height": bottom - top, "scale": 1}
-    shot = visitor.driver.execute_cdp_cmd("Page.captureScreenshot", {"clip": clip})
-    picture = Image.open(BytesIO(b64decode(shot["data"]))).convert("RGB")
-    picture.quantize(COLOURS, Image.Quantize.MAXCOVERAGE).save(FOLDER / name, optimize=True)
+def screenshot(visitor: Visitor) -> Image.Image:
+    return Image.open(BytesIO(visitor.driver.get_screenshot_as_png())).convert("RGB")
 
 
-def save_element(visitor: Visitor, name: str, selector: str) -> None:
-    """Save the part of the page that an element occupies."""
-    box = visitor.driver.find_element(By.CSS_SELECTOR, selector).rect
-    save(visitor, name, box["y"] - MARGIN, box["y"] + box["height"] + MARGIN)
+def save(picture: Image.Image, name: str) -> None:
+    """Save a picture with a palette, which makes the file three times smaller."""
+    picture.quantize(256, Image.Quantize.MAXCOVERAGE, kmeans=1).save(FOLDER / name, optimize=True)
 
 
-def draw_front_page(visitor: Visitor) -> None:
-    with demo_cluster(visitor, "--checks", "up"):
-        visitor.open("/")
-        # Wait for the alert about the disk that is filling.
-        visitor.until("#notices li:nth-child(2) time", "for 2 min")
-        save(visitor, "page.png", 0, FRONT_PAGE_HEIGHT)
+def draw_view(visitor: Visitor, view: str, colours: str, last: str, name: str) -> None:
+    """Save a view from its top down to the element that the selector `last` finds."""
+    visitor.emulate(colours, height=1600, **DESKTOP)
+    open_view(visitor, view)
+    if view == "overview":
+        visitor.read("tbody tr:last-child .trend svg")
+    bottom = visitor.evaluate(
+        f"return document.querySelector('{last}').getBoundingClientRect().bottom"
+    )
+    picture = screenshot(visitor)
+    scale = picture.width / DESKTOP["width"]
+    save(picture.crop((0, 0, picture.width, round((bottom + MARGIN - 2) * scale))), name)
 
 
-def draw_checks_and_health(visitor: Visitor, key_file: Path) -> None:
-    key = Key.generate()
-    write_key(key_file, key)
-    with demo_cluster(visitor, "--checks", "down", "--health", "--key-file", str(key_file)):
-        log_in_as_admin(visitor, key)
-        visitor.until("#checks td.verdict", "Down")
-        save_element(visitor, "checks.png", "#checks")
-        visitor.open("/#machine=nas")
-        visitor.until("#health button", "Accept")
-        save_element(visitor, "health.png", "#one > .cards")
+def draw_phones(visitor: Visitor) -> None:
+    """Save three views side by side."""
+    screens = []
+    for view, colours in (("overview", "light"), ("checks", "dark"), ("jobs", "light")):
+        visitor.emulate(colours, **LARGE_PHONE | {"deviceScaleFactor": 1.5})
+        open_view(visitor, view)
+        screens.append(ImageOps.expand(screenshot(visitor), MARGIN, PHONE_BACKGROUND))
+    width, height = screens[0].size
+    sheet = Image.new("RGB", (width * len(screens), height))
+    for number, screen in enumerate(screens):
+        sheet.paste(screen, (number * width, 0))
+    save(sheet, "phone.png")
 
 
 def main() -> None:
-    with visiting(FOLDER) as visitor, TemporaryDirectory() as folder:
+    with visiting(FOLDER) as visitor:
         visitor.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
-        size = {"width": WIDTH, "height": FRONT_PAGE_HEIGHT}
-        visitor.emulate("light", deviceScaleFactor=2, mobile=False, **size)
-        draw_checks_and_health(visitor, Path(folder) / "key")
-        draw_front_page(visitor)
+        with demo_cluster(visitor, "healthy"):
+            draw_view(visitor, "overview", "light", ".cards", "page.png")
+            draw_phones(visitor)
+        with demo_cluster(visitor, "trouble"):
+            draw_view(visitor, "checks", "light", "#checks", "checks.png")
+            draw_view(visitor, "machine", "dark", "#metrics", "health.png")
+            draw_view(visitor, "history", "light", "#incidents", "history.png")
+            draw_view(visitor, "overview", "light", ".machines", "problems.png")
 
 
 if __name__ == "__main__":

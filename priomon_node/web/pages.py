@@ -12,6 +12,7 @@ A proxy may serve all this under a prefix, so the page and its redirects use rel
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from urllib.parse import parse_qs
 from zlib import crc32
@@ -53,6 +54,8 @@ PASSWORD_HINT = (
 TOKEN_HINT = "This machine uses token files. Enter a read token, or an admin token to make changes."
 # All other files are served as plain text, which browsers do not execute.
 MEDIA_TYPES = {".css": "text/css", ".js": "text/javascript", ".mjs": "text/javascript"}
+# The folders of the modules that the page needs at once. It loads those in admin/ on first use.
+PRELOADED_FOLDERS = ("vendor", "lib", "components", "frame", "dialogs", "views")
 
 
 def static_files(*extra_folders: Path) -> Mount:
@@ -147,11 +150,24 @@ def error_response(request: Request, status: int, reason: str) -> Response:
 
 
 def _render(request: Request, name: str) -> str:
-    """Return an HTML file with its {hint} and {root} placeholders filled in."""
+    """Return an HTML file with its {hint}, {preloads} and {root} placeholders filled in."""
     hint = TOKEN_HINT if request.scope.get("has_token_files") else PASSWORD_HINT
     template = (PAGE_FOLDER / f"{name}.html").read_text("utf-8")
     root = _root_path(request).translate(HTML_ESCAPES)
-    return template.replace("{hint}", hint).replace("{root}", root)
+    page = template.replace("{hint}", hint).replace("{preloads}", _preload_links())
+    return page.replace("{root}", root)
+
+
+@cache
+def _preload_links() -> str:
+    """Return a link for each module, which a browser would otherwise find only via its importer."""
+    paths = sorted(
+        path.relative_to(PAGE_FOLDER).as_posix()
+        for folder in PRELOADED_FOLDERS
+        for path in (PAGE_FOLDER / "static" / folder).rglob("*.*js")
+        if not path.name.endswith(".min.js")  # uPlot is no module, and only charts need it
+    )
+    return "\n".join(f'<link rel="modulepreload" href="{{root}}{path}">' for path in paths)
 
 
 def _root_path(request: Request) -> str:

@@ -69,6 +69,7 @@ return found;
 # layout shifts in between. This script cancels such a click. `pendingClick` is set until one hits.
 GUARD_CLICK_SCRIPT = """
 const [element] = arguments;
+element.scrollIntoView({ block: "nearest" }); // unlike the driver, this avoids the fixed bars
 window.pendingClick?.abort();
 window.pendingClick = new AbortController();
 const guard = (event) => {
@@ -155,9 +156,10 @@ class Visitor:
         until(try_click)
 
     def press(self, words: str) -> None:
-        """Click the link or button with this text."""
+        """Click the link or button with this text, in the dialog if one is open."""
+        scope = "(//dialog[@open] | //main[not(//dialog[@open])])"
         self.click(
-            f"//main//*[(self::a or self::button) and normalize-space()='{words}']", By.XPATH
+            f"{scope}//*[(self::a or self::button) and normalize-space()='{words}']", By.XPATH
         )
 
     def evaluate(self, script: str) -> Any:
@@ -175,6 +177,10 @@ class Visitor:
         WebDriverWait(self.driver, WAIT_SECONDS).until(
             lambda driver: self.read(selector).startswith(words), f"{selector} never said {words!r}"
         )
+
+    def until_gone(self, selector: str) -> None:
+        """Wait until no element matches `selector`."""
+        until(lambda: not self.driver.find_elements(By.CSS_SELECTOR, selector))
 
     def until_focused(self, selector: str) -> None:
         """Wait until an element that matches `selector` has the focus."""

@@ -1,9 +1,10 @@
 """A real agent with simulated peers, for browser tests and screenshots.
 
-    python -m tests.support.demo_cluster 20 --http 127.0.0.1:7950
+    python -m tests.support.demo_cluster 20 --http 127.0.0.1:7950 --show trouble
 
-It has six hours of history, a machine that died six minutes ago, and a disk that is filling up.
-Options add checks, and a machine with health problems.
+It has a history, a machine that died six minutes ago, and a disk that is filling up. `--show` adds
+all that the page can show (see demo_content.py), and with `healthy` takes the problems away. The
+other options add only what one test needs.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import asyncio
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -39,9 +41,11 @@ from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Claim, State, Update
 from priomon_node.logs import Log
+from priomon_node.network.keys import Key, write_key
 from priomon_node.run import Program, run
 from priomon_node.settings.agent import load
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
+from tests.support.demo_content import DEAD_MACHINE, DIED_SECONDS_AGO, DemoContent
 from tests.support.sample_status import MARKUP, publish_status, sample_checks
 
 if TYPE_CHECKING:
@@ -51,7 +55,9 @@ if TYPE_CHECKING:
 
 HISTORY_SECONDS = 6 * 3600
 STEP_SECONDS = 10  # between two samples of the history
-DIED_SECONDS_AGO = 380
+# A large cluster gets a shorter and coarser history, which takes less time to generate.
+MAX_DETAILED_MACHINES = 20
+COARSE_HISTORY_SECONDS, COARSE_STEP_SECONDS = 3600, 60
 FULL_DISKS = [
     FileSystem("/", 64 * 10**9, 25 * 10**9, 39.1),
     FileSystem("/srv/films", 4 * 10**12, 3860 * 10**9, 96.5),
@@ -150,6 +156,10 @@ class Machine:
         }
         return [known[metric] for metric in self._metrics[len(BUILT_IN) :]]
 
+    def forget_published(self) -> None:
+        """Make the next update have all values, as after a restart."""
+        self._publisher = Publisher(self._metrics)
+
     def publish(self, now: int) -> tuple[Change, ...]:
         """Return the changes to publish at `now` (ns)."""
         changes = self._publisher.select(self.values, now)
@@ -164,21 +174,26 @@ class Machine:
 class DemoCluster:
     """Feeds the agent of `program` with updates for `count` machines, including the local one."""
 
-    def __init__(self, program: Program, count: int, restless: bool) -> None:
+    def __init__(self, program: Program, count: int, restless: bool, show: str | None) -> None:
         self._program = program
         self.agent: Any = program.agent
         self.history = program.history
         # The peers' addresses are made up, so nothing may be sent to them.
         self.agent.send = lambda payload, peer: len(payload)
         program.peer_client.url_of = lambda identity: None
-        random, names = Random(11), [*FLEET][:count]
+        fleet = FLEET
+        if show:  # nas has the most to show, so even a small cluster gets it
+            fleet = {name: FLEET[name] for name in ("gateway", "nas", "web-3", "db-1")} | FLEET
+        if show == "healthy":
+            fleet = fleet | {"db-1": FLEET["db-1"]._replace(storage=63, growth=0)}
+        random, names = Random(11), [*fleet][:count]
         names += [
             f"{('edge', 'shop', 'rack', 'sensor')[i % 4]}-{i // 4 + 1}"
             for i in range(count - len(names))
         ]
         self.machines = {}
         for number, name in enumerate(names):
-            profile = FLEET.get(name) or Profile(
+            profile = fleet.get(name) or Profile(
                 *(random.uniform(*span) for span in ((3, 70), (15, 80), (1e4, 1e6), (10, 85)))
             )
             own = number == 0
@@ -191,6 +206,8 @@ class DemoCluster:
             )
             self.machines[name] = Machine(identity, profile, metrics, random, restless)
         self.own = next(iter(self.machines.values()))
+        self.content = DemoContent(program, self.machines, show == "trouble") if show else None
+        self._has_dead_machine = show != "healthy"
         self.agent._sample = lambda now: self.own.values
         program.samples.machine.storage.filesystems = ()  # a full disk on this host would alert
 
@@ -212,20 +229,28 @@ class DemoCluster:
         """Generate the history by running the machines with the clocks set back."""
         clock, began, today = self.agent.now_ns, self.agent.now_ns(), time.time_ns()
         history._recorder._tracks.clear()  # discard the real machine's samples
-        for ago in range(HISTORY_SECONDS, 0, -STEP_SECONDS):
+        length, step = HISTORY_SECONDS, STEP_SECONDS
+        if len(self.machines) > MAX_DETAILED_MACHINES:
+            length, step = COARSE_HISTORY_SECONDS, COARSE_STEP_SECONDS
+            for machine in self.machines.values():
+                machine.advance(HISTORY_SECONDS - length)
+        for ago in range(length, 0, -step):
             self.agent.now_ns = lambda ago=ago: began - ago * SECOND
             history._clock = history._recorder._clock = lambda ago=ago: today - ago * SECOND
-            for machine in self.machines.values():
-                machine.advance(STEP_SECONDS)
-                self._deliver(machine)
+            for name, machine in self.machines.items():
+                machine.advance(step)
+                if self.content and self.content.was_down(name, ago):
+                    history._recorder.end(name)
+                    machine.forget_published()
+                else:
+                    self._deliver(machine)
+            if self.content:
+                self.content.record_step(history, ago)
             self.agent.replica.survey()
-            if (
-                DIED_SECONDS_AGO - STEP_SECONDS < ago <= DIED_SECONDS_AGO
-                and "web-3" in self.machines
-            ):
+            if self._has_dead_machine and ago <= DIED_SECONDS_AGO and DEAD_MACHINE in self.machines:
                 # The machine must be registered as a member before it dies.
                 self.agent.registry.update(self.agent.now_ns(), round(today / SECOND) - ago)
-                self._declare_dead(self.machines.pop("web-3"))
+                self._declare_dead(self.machines.pop(DEAD_MACHINE))
         self.agent.now_ns, history._clock, history._recorder._clock = (
             clock,
             time.time_ns,
@@ -260,6 +285,9 @@ class DemoCluster:
         if self.history is not None:
             self.replay_history(self.history)
             self._program.alerts.set_local_rules([replace(rule, wait=0.0) for rule in RULES])
+        if self.content:
+            self.agent.registry.update(self.agent.now_ns(), int(time.time()))
+            await self.content.install()
         if health:
             publish_status(self.agent, "nas")
             unhealthy = HealthItem("container", MARKUP, HealthState.FAILING, "is unhealthy")
@@ -287,8 +315,10 @@ class DemoCluster:
 @click.option("--full-disks", is_flag=True, help="Two file systems of web-4 are full.")
 @click.option("--health", is_flag=True, help="nas and web-1 report facts and health problems.")
 @click.option("--checks", type=click.Choice(["up", "down"]), help="With down, one check fails.")
+@click.option("--show", type=click.Choice(["healthy", "trouble"]), help="Add content to all views.")
 def main(
     count: int,
+    show: str | None,
     restless: bool,
     full_disks: bool,
     health: bool,
@@ -305,12 +335,15 @@ def main(
             "disable_health": "all",
             "log_level": "warning",
         }
+        if show and not serving["key_file"]:  # heartbeats need a key
+            serving["key_file"] = f"{folder}/demo.key"
+            write_key(Path(folder, "demo.key"), Key.generate())
         settings, _ = load(given | serving | ({} if restless else {"state_dir": folder}), {})
         settings = replace(settings, metrics=(*BUILT_IN, LOAD, SWAP, TEMPERATURE))
         tasks: set[asyncio.Task[None]] = set()
 
         def extend(program: Program) -> Sequence[Route]:
-            cluster = DemoCluster(program, count, restless)
+            cluster = DemoCluster(program, count, restless, show)
             if checks:
                 cluster.add_checks(with_failure=checks == "down")
             tasks.add(asyncio.ensure_future(cluster.run(full_disks, health)))

@@ -15,6 +15,21 @@ from tests.support.waiting import until
 
 Start = Callable[..., Any]
 
+LAPTOP = {"width": 1366, "height": 768, "deviceScaleFactor": 1, "mobile": False}
+LARGE_PHONE = {"width": 390, "height": 844, "deviceScaleFactor": 2, "mobile": True}
+# The fragment of each view of a demo cluster with `--show`, and an element that it draws last.
+VIEWS = {
+    "overview": ("", ".glance .strip [data-tone]"),
+    "tiles": ("view=tiles", ".tiles tbody tr"),
+    "machine": ("machine=nas&container=jellyfin", "#containers canvas"),
+    "checks": ("page=checks", "#checks .strip [data-tone]"),
+    "check": ("check=blog", ".view:has(#incidents) canvas"),
+    "jobs": ("page=jobs", "#jobs .strip [data-tone]"),
+    "job": ("check=pg-dump", "#runs"),
+    "history": ("page=history", ".view:has(#events li) .incidents"),
+    "settings": ("page=settings", ".view:has(.card)"),
+}
+
 
 def is_listening(host: str, port: int) -> bool:
     with socket.socket() as client:
@@ -26,6 +41,14 @@ def ignore_host_usage(folder: Path) -> tuple[str, str]:
     settings = folder / "no-host-alerts.yaml"
     settings.write_text(NO_HOST_ALERTS)
     return "--config", str(settings)
+
+
+def open_view(visitor: Visitor, name: str) -> None:
+    """Open one of `VIEWS`, and wait until it has its data."""
+    fragment, selector = VIEWS[name]
+    visitor.driver.get("about:blank")  # the previous view may match the selector too
+    visitor.open(f"/#{fragment}")
+    visitor.read(selector)
 
 
 def enter_password(visitor: Visitor, password: str) -> None:

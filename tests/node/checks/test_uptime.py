@@ -7,8 +7,7 @@ import pytest
 
 from priomon_node.checks import uptime as uptime_module
 from priomon_node.checks.uptime import UPTIME_FILE, UptimeLog
-from priomon_node.checks.uptime_record import DAYS, MAX_INTERVALS
-from priomon_node.checks.uptime_record import Interval, Record
+from priomon_node.checks.uptime_record import DAYS, MAX_INTERVALS, Interval, Record
 from priomon_node.checks.views import check_view
 
 NOON = datetime(2026, 6, 1, 12, tzinfo=UTC).timestamp()

@@ -60,7 +60,7 @@ def check_appearance(visitor, name):
         visitor.keep(f"{name}-{device}")
 
 
-def test_admin_adds_silences_pauses_and_removes_a_check_on_a_phone(
+def test_admin_silences_pauses_and_removes_a_check_on_a_phone(
     visitor, start, key, broken_site, tmp_path
 ):
     gossip, port = free_port(), free_port()
@@ -77,46 +77,48 @@ def test_admin_adds_silences_pauses_and_removes_a_check_on_a_phone(
 
     visitor.open("/")
     until(lambda: "3 machines" in visitor.read("#headline"))
-    assert not visitor.read("#checks")
-    visitor.click("#add-check summary")
-    visitor.until("#add-check form", "Log in as admin")
 
     log_in_as_admin(visitor, key)
-    visitor.until("#add-check", "Add a check")
-    visitor.click("#add-check summary")
-    visitor.until("#add-check form", "Add check")
-    field = visitor.driver.switch_to.active_element
-    field.send_keys("gopher://shop\n")
-    visitor.until("#add-check [role=alert]", "That did not work")
-    visitor.keep("add-check-phone")
-    field.clear()
-    field.send_keys(f"{broken_site}\n")
-    until(lambda: visitor.read("#check").count("HTTP 502") == 3)
-    assert all(name in visitor.read("#check") for name in ("pi", "nas", "vps"))
-    name = visitor.read("#headline")
+    name = "shop"
+    script = """const { send } = await import("./static/lib/api.js");
+        await send("v1/checks", { name: arguments[0], target: arguments[1] });"""
+    visitor.driver.execute_script(script, name, broken_site)
+    visitor.open(f"/#check={name}")
+    until(lambda: visitor.read("#results").count("HTTP 502") == 3)
+    assert all(machine in visitor.read("#results") for machine in ("pi", "nas", "vps"))
 
     visitor.until("#notices", f"{name} is down: 127.0.0.1")
     visitor.until("#lead", "Down")
     check_appearance(visitor, "check")
     visitor.click("#back")
-    until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
-    visitor.until("#checks td.verdict", "Down: 127.0.0.1")
+    visitor.until("#checks td.state", "Down")
     until(lambda: "(seen from 3 of 3 machines)" in visitor.read("#checks"))
-    assert len(visitor.driver.find_elements(By.CSS_SELECTOR, "#checks .results .state")) == 3
     check_appearance(visitor, "checks")
+    visitor.click(".brand")
+    until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
 
-    visitor.click("#notices button")
-    until(lambda: "1 hour" in visitor.read("#silence"))
+    visitor.click(f"[aria-label^='Silence: {name}']")
     visitor.press("1 hour")
-    visitor.until("#silence", f"{name} is silenced for 60 min")
-    visitor.until_focused("#silence summary")
+    visitor.until_gone("dialog")
+    visitor.open(f"/#check={name}")
+    until(lambda: f"{name} is silenced until " in visitor.read("#notices"))
     visitor.tab_to("Pause")
     visitor.strike(Keys.ENTER)
+    visitor.press(f"Pause {name}")
     visitor.until("#lead", "Paused")
     assert visitor.driver.switch_to.active_element.text == "Resume"
     visitor.press("Remove")
+    second_click = """
+        const [original, requests] = [fetch, []];
+        window.fetch = (url) => requests.push(url);
+        document.querySelector(".danger").dispatchEvent(new MouseEvent("click", { detail: 2 }));
+        window.fetch = original;
+        return requests;
+    """
+    visitor.until("dialog", f"Remove {name}?")
+    assert visitor.driver.execute_script(second_click) == []  # a double click does not confirm
     visitor.press(f"Remove {name}")
-    until(lambda: "3 machines" in visitor.read("#headline") and not visitor.read("#checks"))
+    visitor.until("#checks", "No checks yet")
 
 
 def test_machine_page_shows_facts_and_health_and_admin_accepts_a_problem(
@@ -135,11 +137,11 @@ def test_machine_page_shows_facts_and_health_and_admin_accepts_a_problem(
     assert not visitor.driver.find_elements(By.CSS_SELECTOR, "img, #health button")
 
     log_in_as_admin(visitor, key)
-    until(lambda: "md0 on nas is degraded: 1 of 2 disks" in visitor.read("#notices"))
+    until(lambda: "md0 on nas is degraded: 1 of 2 disks" in visitor.read("#machines"))
     check_appearance(visitor, "front")
     visitor.open("/#machine=nas")
-    until(lambda: "Accept" in visitor.read("#health ul") and "of 16 GB" in visitor.read("#one"))
-    assert "Failing" in visitor.read("#health li")
+    until(lambda: "Accept" in visitor.read("#health") and "of 16 GB" in visitor.read("#metrics"))
+    assert visitor.read(".findings li").startswith("Failing: md0")
     assert "Reboot\npending" in visitor.read("#facts")
     until(lambda: "jellyfin" in visitor.read("#busiest"))
     check_appearance(visitor, "health")
@@ -172,7 +174,7 @@ def test_machine_page_lists_containers_and_charts_the_selected_one(visitor, tmp_
         until(lambda: agent.nodes()["nas"]["health"])
         visitor.site = f"http://127.0.0.1:{agent.http}"
         visitor.open("/#machine=nas")
-        until(lambda: "paperless stopped" in visitor.read("#containers"))
+        until(lambda: "paperless\nstopped" in visitor.read("#containers"))
         assert MARKUP in visitor.read("#containers")
         assert "2 running, 1 stopped" in visitor.read("#health")
         visitor.press("jellyfin")

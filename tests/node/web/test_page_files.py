@@ -4,15 +4,22 @@ from __future__ import annotations
 
 import re
 from configparser import ConfigParser
+from functools import cache
 from hashlib import sha256
 from pathlib import Path
 
 import pytest
 
+from priomon_node.web.pages import _preload_links
+
 ROOT = Path(__file__).parents[3]
 PAGES = {
     "priomon_node.web": ROOT / "priomon_node/web/page",
     "priomon_lab.orchestrator": ROOT / "priomon_lab/orchestrator/page",
+}
+LICENCE_PHRASES = {
+    "MIT": "Permission is hereby granted, free of charge",
+    "Apache-2.0": "Licensed under the Apache License, Version 2.0",
 }
 OURS, THEIRS = PAGES.values()
 VENDORED = [
@@ -31,7 +38,8 @@ def named(path: Path) -> str:
     ("path", "digest"), [(path, digest) for path, *_, digest in VENDORED], ids=named
 )
 def test_vendored_files_are_unmodified(path: Path, digest: str) -> None:
-    assert sha256(path.read_bytes()).hexdigest() == digest
+    original = path.read_bytes().replace(b'from"./preact.mjs"', b'from"preact"')  # see VENDOR
+    assert sha256(original).hexdigest() == digest
 
 
 def test_vendored_files_are_listed_with_their_licence() -> None:
@@ -39,13 +47,12 @@ def test_vendored_files_are_listed_with_their_licence() -> None:
         path
         for page in PAGES.values()
         for path in (page / "static/vendor").iterdir()
-        if path.name != "VENDOR"
+        if path.name != "VENDOR" and not path.name.endswith(".d.mts")
     }
     assert {path for path, *_ in VENDORED} == there
     for path, _, version, licence, _ in VENDORED:
         assert re.fullmatch(r"\d+\.\d+\.\d+", version)
-        assert licence == "MIT"
-        assert "Permission is hereby granted, free of charge" in (
+        assert LICENCE_PHRASES[licence] in (
             path.parent / f"{path.name.partition('.')[0]}.LICENSE"
         ).read_text("utf-8")
 
@@ -62,7 +69,7 @@ def test_html_has_no_inline_scripts_or_styles(path: Path) -> None:
 
 @pytest.mark.parametrize(
     "path",
-    [path for page in PAGES.values() for path in sorted(page.glob("static/*.js"))],
+    [path for page in PAGES.values() for path in sorted(page.glob("static/**/*.js"))],
     ids=named,
 )
 def test_imported_modules_exist(path: Path) -> None:
@@ -73,12 +80,18 @@ def test_imported_modules_exist(path: Path) -> None:
         assert (path.parent / name).is_file(), name
 
 
-def test_page_preloads_all_modules() -> None:
+@cache
+def imported_by(path: Path) -> set[Path]:
+    """Return a module and all that it imports, except on demand."""
+    names = re.findall(r'from ?"(\.[^"]+)"', path.read_text("utf-8"))
+    return {path}.union(*(imported_by((path.parent / name).resolve()) for name in names))
+
+
+def test_page_preloads_exactly_the_modules_that_it_imports() -> None:
     """Without preloading, a browser finds each module only after loading its importer."""
-    page = (OURS / "index.html").read_text("utf-8")
-    assert set(re.findall(r'"{root}static/(\w+\.js)"', page)) == {
-        path.name for path in OURS.glob("static/*.js")
-    } - {"login.js"}
+    preloaded = {OURS / name for name in re.findall(r'{root}([^"]+)', _preload_links())}
+    entry = OURS / "static/page.js"
+    assert preloaded == imported_by(entry) - {entry}
 
 
 @pytest.mark.parametrize(("package", "page"), PAGES.items())

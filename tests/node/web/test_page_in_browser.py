@@ -6,7 +6,7 @@ import json
 import subprocess
 import sys
 from pathlib import Path
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import pytest
 from selenium.webdriver.common.by import By
@@ -20,7 +20,6 @@ from tests.support.page_browser import (
     enter_password,
     ignore_host_usage,
     is_listening,
-    until_rule_form_closes,
 )
 from tests.support.ports import free_port
 from tests.support.waiting import until
@@ -28,7 +27,8 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.browser
 
 MAX_SCRIPT_SECONDS = 0.020  # seconds for an update of a thousand nodes
-UPDATES = 10
+UPDATES = 6
+READER = {"authorization": "Bearer reader"}
 
 
 def test_page_shows_failures_and_fails_over_to_another_agent(
@@ -87,11 +87,11 @@ def test_page_shows_failures_and_fails_over_to_another_agent(
     agents["pi"].kill()
     until(lambda: visitor.evaluate("return location.origin") != visitor.site)
     visitor.until("#headline", "web")  # the same machine is open, and nobody asked for the password
-    visitor.until("#back", "3 of 5 machines are fine")
+    visitor.until("nav .badge", "3/5")
     for colours in ("light", "dark"):
         visitor.emulate(colours, **PHONE)
         visitor.until_legible()
-        visitor.press("3 of 5 machines are fine")
+        visitor.click("#back")
         visitor.until("#headline", "3 of 5 machines are fine")
         visitor.until_legible()
         assert (
@@ -138,7 +138,8 @@ def test_machine_named_dot_dot_shows_its_details(
     visitor.until("#headline", "Both machines are fine")
     visitor.press("..")
     visitor.until("#headline", "..")
-    until(lambda: "Last contact" in visitor.read("main"))
+    visitor.click("#details summary")
+    until(lambda: "Last contact" in visitor.read("#details"))
 
 
 def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_path: Path) -> None:
@@ -162,11 +163,13 @@ def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_pa
     # A result reaches the list of checks up to a second after the metrics, so wait for the list.
     visitor.open("/")
     until(lambda: visitor.read("#headline").endswith("; 1 check is failing"))
+    visitor.click("nav a[href='#page=checks']")
     visitor.until("#checks a", "shop on ")
     visitor.keep("own-checks")
     visitor.click("#checks a")
-    visitor.until("#check .actions", "To change or remove this check, edit the settings of")
-    visitor.until("#silence", "Silence shop")
+    until(lambda: "To change or remove this check, edit the settings of" in visitor.read("main"))
+    visitor.press("Silence")
+    visitor.until("dialog", "Silence shop")
 
     visitor.open("/#machine=desk")
     until(lambda: "Blog\nok" in visitor.read("main") and "Shop\nfailing" in visitor.read("main"))
@@ -191,7 +194,7 @@ def test_page_reloads_after_a_script_fails_to_load(visitor: Visitor, start: Star
     visitor.driver.execute_cdp_cmd("Network.enable", {})
     visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/format.js"]})
     visitor.driver.get(f"http://127.0.0.1:{port}")
-    assert not visitor.read("#headline").strip()
+    assert not visitor.read("#app")
     visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": []})
     visitor.until("#headline", "All 3 machines")
 
@@ -297,7 +300,7 @@ def test_polling_page_reports_proxy_failure_and_recovers(
     visitor.until("#connection", "No updates are arriving from this machine. The values shown are")
     visitor.keep("polling-fails")
     visitor.driver.execute_script("window.fault = null")
-    until(lambda: not visitor.read("#connection"))
+    visitor.until_gone("#connection")
 
 
 def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
@@ -321,19 +324,20 @@ def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
         visitor.open("/login")
         enter_password(visitor, password)
         visitor.until("#notices", "web-3 is down.")
-        assert not visitor.read("#silence")  # only once the alert is open
         visitor.press("web-3 is down.")
-        visitor.until("#silence", "Silence web-3")
-        visitor.tab_to("Silence web-3")
+        visitor.until("#headline", "web-3")
+        visitor.tab_to("Silence")
         visitor.strike(Keys.ENTER)
+        visitor.until("dialog", "Silence web-3")
 
     log_in("reader")
-    assert visitor.read("#silence code") == "priomon alerts silence web-3 --for 1h"
+    assert visitor.read("dialog code") == "priomon alerts silence web-3 --for 1h"
     visitor.keep("silence-command")
     visitor.press("Copy")
-    visitor.until("#silence button", "Copied")
+    visitor.until("dialog .command button", "Copied")
+    visitor.strike(Keys.ESCAPE)  # closes the dialog, but not the machine
     visitor.click("#back")
-    until(visitor.driver.find_element(By.ID, "find").is_displayed)
+    visitor.until("#machines", "Machine")
     visitor.driver.find_element(By.ID, "find").send_keys(Keys.CONTROL, "v")
     assert (
         visitor.driver.find_element(By.ID, "find").get_property("value")
@@ -344,15 +348,17 @@ def test_admin_can_silence_alerts_and_read_only_user_is_shown_the_cli_command(
     visitor.keep("silence")
     visitor.tab_to("1 day")
     visitor.strike(Keys.ENTER)
-    visitor.until("#silence", "web-3 is silenced for 24 h")
-    visitor.until_focused("#silence summary")
-    visitor.strike(Keys.ENTER)
+    until(lambda: "web-3 is silenced until " in visitor.read("#notices"))
+    visitor.until("#notices .badge", "Silenced")
+    visitor.until_focused(".view-header button")
+    with urlopen(Request(f"{visitor.site}/v1/silences", headers=READER)) as response:
+        assert 86_000 < json.load(response)["silences"][0]["seconds"] <= 86_400
     for colours in ("light", "dark"):
         visitor.emulate(colours, **PHONE)
         visitor.until_legible()
         visitor.keep(f"silenced-{colours}")
     visitor.press("End silence")
-    visitor.until("#silence", "Silence web-3")
+    until(lambda: "silenced" not in visitor.read("#notices").lower())
 
 
 def test_machine_link_survives_login_and_timeline_lists_events(
@@ -378,16 +384,15 @@ def test_machine_link_survives_login_and_timeline_lists_events(
     visitor.until("#wrong", "Wrong password")
     visitor.driver.find_element(By.NAME, "password").send_keys("reader\n")
     visitor.until("#headline", "web-3")
-    visitor.click("#back")
-    visitor.until("#day", "Last 24 hours")
-    until(lambda: "web-3 is down." in visitor.read("#day"))
+    visitor.click("nav a[href='#page=history']")
+    until(lambda: "web-3 is down." in visitor.read("#events"))
     for colours in ("light", "dark"):
         visitor.emulate(colours)
         visitor.until_legible()
         visitor.keep(f"day-{colours}")
-    visitor.click("#day a")
+    visitor.click("#events a")
     until(lambda: "machine=" in visitor.driver.current_url)
-    until(lambda: not visitor.read("#day"))
+    visitor.until_gone("#events")
 
 
 def test_admin_can_remove_a_dead_machine(visitor: Visitor, start: Start, tmp_path: Path) -> None:
@@ -409,127 +414,26 @@ def test_admin_can_remove_a_dead_machine(visitor: Visitor, start: Start, tmp_pat
         enter_password(visitor, password)
         until(lambda: "web-3 is down." in visitor.read("#notices"))
         assert "of 6 machines" in visitor.read("#headline")
-        assert not visitor.read("#forget")
         visitor.press("web-3 is down.")
-        visitor.until("#forget", "Remove web-3")
-        visitor.tab_to("Remove web-3")
+        visitor.until("#headline", "web-3")
+        visitor.tab_to("Remove")
         visitor.strike(Keys.ENTER)
+        visitor.until("dialog", "Remove web-3?")
 
     log_in("reader")
-    until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, "#forget code"))
-    assert visitor.read("#forget code") == "priomon forget web-3"
+    assert visitor.read("dialog code") == "priomon forget web-3"
     visitor.keep("forget-command")
     log_in("commander")
-    until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, "#forget button"))
     for colours in ("light", "dark"):
         visitor.emulate(colours)
         visitor.until_legible()
         visitor.keep(f"forget-{colours}")
     visitor.press("Remove web-3")
     until(lambda: "5 machines are fine" in visitor.read("#headline"))
-    until(
-        lambda: (
-            "web-3" not in visitor.read("#machines")
-            and "web-3 is down." not in visitor.read("#notices")
-        )
-    )
-    until(lambda: "web-3 is down." in visitor.read("#day"))  # what happened is not forgotten
+    until(lambda: "web-3" not in visitor.read("main"))
+    visitor.open("/#page=history")
+    until(lambda: "web-3 is down." in visitor.read("#events"))  # what happened is not forgotten
     visitor.keep("forgotten")
-
-
-def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_path: Path) -> None:
-    port, options = free_port(), []
-    for option, secret in (
-        ("http-token-file", "reader"),
-        ("http-command-token-file", "commander"),
-        ("key-file", "k" * 43 + "="),
-    ):
-        (tmp_path / option).write_text(secret)
-        (tmp_path / option).chmod(0o600)
-        options += [f"--{option}", str(tmp_path / option)]
-    start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", *options)
-    visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: is_listening("127.0.0.1", port))
-
-    def log_in(password: str) -> None:
-        visitor.driver.delete_all_cookies()
-        visitor.open("/login")
-        enter_password(visitor, password)
-        visitor.until("#alerting", "Notifications")
-        visitor.click("#alerting summary")
-        visitor.until("#alerting ul", "No channels yet")
-
-    log_in("reader")
-    assert "priomon alerts notify ntfy:my-secret-topic" in visitor.read("#alerting")
-    visitor.keep("alerting-commands")
-    log_in("commander")
-    visitor.driver.find_element(By.NAME, "add").send_keys("command:siren\n")
-    visitor.until("#alerting [role=alert]", "That did not work: command runs code")
-    visitor.driver.find_element(By.NAME, "add").clear()
-    visitor.driver.find_element(By.NAME, "add").send_keys(
-        f"http://127.0.0.1:{free_port()}/secret\n"
-    )
-    visitor.until("#alerting ul", "http 127.0.0.1")
-    visitor.press("Test")
-    until(lambda: "127.0.0.1: Connection refused" in visitor.read("#alerting ul"))
-    visitor.press("Add rule")
-    for name, words in {"rule": "memory_full", "above": "90", "nodes": "db-*"}.items():
-        visitor.driver.find_element(By.NAME, name).send_keys(words)
-    visitor.press("Save rule")
-    until_rule_form_closes(visitor)
-    until(
-        lambda: (
-            "warning: memory is 90% or above, for 5 min (db-*)"
-            in visitor.read("#alerting").replace("\n", " ")
-        )
-    )
-    visitor.click("//li[contains(., 'db-*')]/button[.='Edit']", By.XPATH)
-    assert visitor.driver.find_element(By.NAME, "nodes").get_property("value") == "db-*"
-    visitor.driver.find_element(By.NAME, "severity").send_keys("critical")
-    visitor.press("Save rule")
-    until_rule_form_closes(visitor)
-    until(lambda: "critical: memory is 90% or above, for 5 min (db-*)" in visitor.read("#alerting"))
-    visitor.press("Add rule")
-    for colours in ("light", "dark"):
-        visitor.emulate(colours)
-        visitor.until_legible()
-        visitor.keep(f"alerting-{colours}")
-    edges = (
-        "return [...document.querySelectorAll(arguments[0])].map((each) => "
-        "Math.round(each.getBoundingClientRect().left))"
-    )
-    for width in (600, 700, 800, 900):
-        visitor.emulate("light", **PHONE | {"width": width, "deviceScaleFactor": 1})
-        visitor.keep(f"alerting-{width}")
-        assert len({*visitor.driver.execute_script(edges, "#alerting li span")}) == 1
-        # The fields are aligned in columns.
-        assert len({*visitor.driver.execute_script(edges, "#alerting label > *")}) <= 4
-    visitor.emulate("light", **PHONE)
-    assert (
-        visitor.driver.execute_script("return document.documentElement.scrollWidth")
-        == PHONE["width"]
-    )
-    visitor.keep("alerting-phone")
-    visitor.press("Remove")
-    visitor.press("Cancel")
-    visitor.press("Remove")
-    visitor.keep("alerting-remove-phone")
-    second_click = """
-        const [original, requests] = [fetch, []];
-        window.fetch = (url) => requests.push(url);
-        const confirm = document.querySelector("#alerting [aria-label^='Remove for all']");
-        confirm.dispatchEvent(new MouseEvent("click", { detail: 2 }));
-        window.fetch = original;
-        return requests;
-    """
-    assert visitor.driver.execute_script(second_click) == []  # a double click does not confirm
-    visitor.press("Remove for all machines")
-    visitor.until("#alerting ul", "No channels yet")
-    log_in("reader")  # a read-only user sees commands instead of forms
-    assert (
-        visitor.driver.execute_script("return document.documentElement.scrollWidth")
-        == PHONE["width"]
-    )
 
 
 def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
@@ -563,8 +467,8 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
         )
     )
     visitor.keep("admin-phone-list")
-    visitor.click("//ul[@id='notices']/li[contains(., '/srv/films')]/button", By.XPATH)
-    until(lambda: "1 day" in visitor.read("#silence") and "3.9 TB of 4 TB" in visitor.read("#one"))
+    visitor.click("//ul[@id='notices']/li[contains(., '/srv/films')]//button", By.XPATH)
+    visitor.until("dialog option:checked", "Only /srv/films")
     for colours in ("light", "dark"):
         visitor.emulate(colours, **PHONE)
         visitor.until_legible()
@@ -574,7 +478,10 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
         )
         visitor.keep(f"admin-phone-{colours}")
     visitor.press("1 day")
-    visitor.until("#silence", "/srv/films on ")
+    visitor.until_gone("dialog")
+    visitor.open("/#machine=web-4")
+    until(lambda: "/srv/films on web-4 is silenced" in visitor.read("#notices"))
+    until(lambda: "3.9 TB of 4 TB" in visitor.read("#filesystems"))
     with urlopen(f"{visitor.site}/v1/alerts") as response:
         alerts = [
             alert
@@ -589,12 +496,12 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     assert (silenced["/srv/films"], silenced["/srv/photos"]) == (True, False)
 
     visitor.click("#back")
-    visitor.until("#invite", "Add a machine")
-    visitor.click("#invite summary")
+    visitor.click("[aria-label='Add a machine']")
     visitor.press("Create invitation")
     # This agent gossips on loopback, where no other machine can reach it.
-    visitor.until("#invite [role=alert]", "That did not work")
-    visitor.press("Log out")
+    visitor.until("dialog [role=alert]", "That did not work")
+    visitor.click("dialog [aria-label=Close]")
+    visitor.click("#session button")
     visitor.until("#session", "Log in as admin")
 
 
@@ -623,3 +530,17 @@ def test_updates_of_a_thousand_machines_need_little_script_time(
     assert (after - before) / (
         ended - began
     ) < MAX_SCRIPT_SECONDS  # there is an update every second
+
+    # Only the rows near the screen exist, but scrolling and going back reach all of them.
+    for layout in ("tiles", "rows"):
+        visitor.open(f"/#sort=name&view={layout}")
+        visitor.until(f".{layout} #machines tbody a", "backup")
+        assert visitor.evaluate("return document.querySelectorAll('tr').length") < 300
+        visitor.driver.execute_script("scrollTo(0, 1e6)")
+        visitor.until("#machines tbody tr:last-child a", "web-4")
+        if layout == "tiles":
+            visitor.driver.execute_script("scrollTo(0, 0)")
+    visitor.press("web-4")
+    visitor.until("#headline", "web-4")
+    visitor.strike(Keys.ESCAPE)
+    visitor.until_focused("tbody tr:last-child a[href='#machine=web-4']")

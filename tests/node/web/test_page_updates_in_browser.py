@@ -3,17 +3,16 @@
 import pytest
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
-from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
-from tests.support.page_browser import is_listening, log_in_as_admin, until_rule_form_closes
+from tests.support.page_browser import is_listening, log_in_as_admin
 from tests.support.ports import free_port
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
 
 # Makes the page poll for complete updates, and records its requests in `requests`. A test can
-# replace responses: `window.edits` maps the end of a URL to a function that changes the JSON.
+# replace responses: `window.edits` maps a part of a URL to a function that changes the JSON.
 INTERCEPT_SCRIPT = """{
   window.EventSource = class {
     constructor() { setTimeout(() => this.onerror()); }
@@ -26,7 +25,7 @@ INTERCEPT_SCRIPT = """{
   window.fetch = async (url, options) => {
     requests.push({ url, body: JSON.parse(options?.body ?? null) });
     const response = await originalFetch(url, options);
-    const edit = Object.entries(edits).find(([ending]) => url.endsWith(ending))?.[1];
+    const edit = Object.entries(edits).find(([part]) => url.includes(part))?.[1];
     if (!edit) return response;
     const json = await response.json();
     edit(json);
@@ -44,9 +43,9 @@ def run_before_page(visitor, source):
     visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": source})
 
 
-def edit_responses(visitor, url_ending, code):
+def edit_responses(visitor, url_part, code):
     """Run JavaScript on the variable `json` of each later response from a URL."""
-    visitor.driver.execute_script(f"edits[arguments[0]] = (json) => {{ {code} }}", url_ending)
+    visitor.driver.execute_script(f"edits[arguments[0]] = (json) => {{ {code} }}", url_part)
 
 
 def requests_to(visitor, path):
@@ -116,20 +115,19 @@ def test_value_has_the_colour_of_its_worst_alert(visitor, demo):
           { node: "web-1", metric: "storage", severity, text: "Full.", since_seconds: 1 }));""",
     )
     visitor.until("#notices", "Full.")
-    until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, ".meter[data-severity=bad]"))
+    until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, ".meter[data-tone=bad]"))
     visitor.press("Full.")
-    visitor.until(".card[data-severity=bad]", "Storage")
+    visitor.until(".card[data-tone=bad]", "Storage")
 
 
 def test_pointing_at_a_value_shows_its_error_bound(visitor, demo):
     visitor.open("/#find=gateway")
     visitor.until("#found", "1 found")
-    row = find(visitor, "#machines tbody tr:not([hidden])")
-    cell = row.find_element(By.TAG_NAME, "td")
+    cell = find(visitor, "#machines td.meter")
 
     def point_at_value():
         ActionChains(visitor.driver).move_to_element(cell).perform()
-        return row.get_attribute("title")
+        return visitor.evaluate("return document.querySelector('td:hover')?.title ?? ''")
 
     # The pointer misses if a new notice moves the table at that moment.
     until(lambda: point_at_value().startswith("between "))
@@ -137,7 +135,7 @@ def test_pointing_at_a_value_shows_its_error_bound(visitor, demo):
 
 def test_sizes_are_rounded_up_to_the_next_prefix(visitor, demo):
     visitor.open("/")
-    script = """const { formatBytes } = await import("./static/format.js");
+    script = """const { formatBytes } = await import("./static/lib/format.js");
         return arguments[0].map((bytes) => formatBytes(bytes));"""
     assert visitor.driver.execute_script(script, [0, 999_400, 999_600]) == ["0 B", "999 kB", "1 MB"]
 
@@ -147,7 +145,8 @@ def test_charts_keep_their_span_if_the_browsers_clock_is_slow(visitor, demo):
     visitor.open("/#machine=web-1")
     until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, ".chart canvas"))
     wait_for_refresh(visitor, "v1/history/")
-    assert "seconds=3600&" in requests_to(visitor, "v1/history/")[-1]["url"]
+    urls = [request["url"] for request in requests_to(visitor, "v1/history/")]
+    assert all("seconds=3600&" in url for url in urls)
 
 
 def test_links_with_unknown_names_or_invalid_options(visitor, demo):
@@ -156,10 +155,15 @@ def test_links_with_unknown_names_or_invalid_options(visitor, demo):
         visitor.until("#lead", f"There is no such {kind}.")
         assert visitor.read("#headline") == "gone"
     visitor.click("#back")
+    visitor.until("#headline", "Checks")
+    visitor.open("/#page=constructor")
     until(lambda: "machines" in visitor.read("#headline"))
+    visitor.open("/#page=history&date=2026-13-45&days=-1")
+    visitor.until("[aria-pressed=true]", "Week")
+    visitor.until("#events", "All events")
 
     visitor.open("/#machine=web-1&span=soon")
-    visitor.until("#one [aria-pressed=true]", "Hour")
+    visitor.until("[aria-pressed=true]", "Hour")
     visitor.open("/#sort=__proto__&find=web")
     visitor.until("#found", "4 found")
 
@@ -168,7 +172,7 @@ def test_tab_title_and_icon_show_a_lost_connection(visitor, demo):
     visitor.open("/")
     visitor.until("#notices", "web-3 is down.")
     edit_responses(visitor, "?once", "json.notices = [];")
-    until(lambda: not visitor.read("#notices"))
+    visitor.until_gone("#notices")
     fine_icon = find(visitor, "#icon").get_attribute("href")
     demo.kill()
     visitor.until("#connection", "No machine is responding")
@@ -190,76 +194,39 @@ def test_page_does_not_reload_while_a_proxy_responds_with_502(visitor, demo):
 
 def test_read_only_commands_follow_the_check_and_report_a_failed_copy(visitor, demo):
     visitor.open("/#check=blog")
-    visitor.until("#check code", "priomon check pause blog")
+    visitor.press("Pause")
+    visitor.until("dialog code", "priomon check pause blog")
+    visitor.click("dialog [aria-label=Close]")
     edit_responses(visitor, "?once", "for (const check of json.checks) check.paused = true;")
-    visitor.until("#check code", "priomon check resume blog")
+    visitor.press("Resume")
+    visitor.until("dialog code", "priomon check resume blog")
     visitor.driver.execute_script("document.execCommand = () => false")
-    visitor.click("#check .actions button")
-    visitor.until("#check .actions button", "Could not copy")
+    visitor.click("dialog .command button")
+    visitor.until("dialog .command button", "Could not copy")
 
 
 def test_refreshes_keep_the_focus_and_typed_text(visitor, demo, key):
     log_in_as_admin(visitor, key)
     visitor.until("#notices", "web-3 is down.")
     assert find(visitor, "#notices button").accessible_name == "Silence: web-3 is down."
-    visitor.click("#alerting summary")
-    visitor.until("#alerting ul", "No channels yet")
-    find(visitor, "[name=add]").send_keys(f"http://127.0.0.1:{free_port()}/\n")
-    visitor.until("#alerting ul", "http 127.0.0.1")
-    until(lambda: not find(visitor, "[name=add]").get_property("value"))  # the form is reset last
-    find(visitor, "[name=add]").send_keys("unfinished")
-
-    for selector in ("#alerting ul button", "#alerting ul:last-of-type button"):
-        visitor.driver.execute_script("document.querySelector(arguments[0]).focus()", selector)
-        wait_for_refresh(visitor, "v1/alerts")
-        assert focused(visitor) == find(visitor, selector)
-    assert find(visitor, "[name=add]").get_property("value") == "unfinished"
+    visitor.click("#notices button")
+    find(visitor, "[name=reason]").send_keys("unfinished")
+    wait_for_refresh(visitor, "v1/silences")
+    assert focused(visitor).get_property("value") == "unfinished"
+    visitor.open("/#page=history")
 
     events = "[{ unix_seconds: 1, nodes: ['web-1'], text: 'was edited' }]"
     edit_responses(visitor, "v1/happened", f"json.events = {events};")
     wait_for_refresh(visitor, "v1/happened")
-    until(lambda: "was edited" in visitor.read("#day"))
-    visitor.driver.execute_script("document.querySelector('#day a').focus()")
+    until(lambda: "was edited" in visitor.read("#events"))
+    visitor.driver.execute_script("document.querySelector('#events a').focus()")
     wait_for_refresh(visitor, "v1/happened")
-    assert focused(visitor) == find(visitor, "#day a")
+    assert focused(visitor) == find(visitor, "#events a")
 
     # The demo agent is on loopback and refuses to invite, so the response is replaced.
     edit_responses(visitor, "v1/invitations", "json.invitation = { line: 'priomon join' };")
-    visitor.click("#invite summary")
+    visitor.open("/#")
+    visitor.click("[aria-label='Add a machine']")
     visitor.press("Create invitation")
-    visitor.until("#invite code", "priomon join")
-    assert focused(visitor).text == "Copy"
-
-
-def test_editing_a_rule_changes_only_the_edited_fields(visitor, demo, key):
-    def edit(rule):
-        visitor.click(f"//li[b='{rule}']/button[.='Edit']", By.XPATH)
-
-    def type_into(name, text):
-        find(visitor, f"[name={name}]").send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.DELETE, text)
-
-    log_in_as_admin(visitor, key)
-    visitor.until("#alerting", "Notifications")
-    visitor.click("#alerting summary")
-    visitor.until("#alerting ul", "No channels yet")
-
-    edit("away")
-    type_into("for", "30m\n")
-    until_rule_form_closes(visitor)
-    until(lambda: "has not come back, for 30 min" in visitor.read("#alerting"))
-    assert requests_to(visitor, "v1/alerts/rules")[-1]["body"] == {"rule": "away", "for": "30m"}
-    assert visitor.read("#alerting").count("has not come back") == 1  # the default is overridden
-
-    edit("disk_filling")
-    type_into("for", "soon\n")
-    visitor.until("#alerting > :last-child", "That did not work")
-    visitor.press("Cancel")
-    assert not visitor.read("#alerting > :last-child")
-    assert focused(visitor).accessible_name == "Edit disk_filling"
-
-    edit("disk_filling")
-    type_into("rule", "filling_too")
-    type_into("nodes", "all")
-    visitor.press("Save as new rule")
-    expected = 'within 12 h at its current rate (all). No machine matches "all".'
-    until(lambda: expected in visitor.read("#alerting"))
+    visitor.until("dialog code", "priomon join")
+    assert focused(visitor).text == "Create another"

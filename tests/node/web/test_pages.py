@@ -211,5 +211,5 @@ def test_static_files_are_cached_by_etag(site: Callable[[Tokens], App]) -> None:
     app = site(known(reader=Permission.READ))
     status, headers, style = ask(app, "/static/page.css")
     assert (status, headers["cache-control"]) == (200, "no-cache")
-    assert ":root" in style
+    assert "@import" in style
     assert ask(app, "/static/page.css", **{"if-none-match": headers["etag"]})[0] == 304

@@ -32,18 +32,18 @@ def test_runs_are_listed_and_only_an_admin_can_open_the_output(visitor, start, t
         build_opener(ProxyHandler({})).open(url + suffix, output, WAIT_SECONDS).close()
 
     visitor.open("/#check=backup")
-    until(lambda: "failed with exit code 1 on nas" in visitor.read(".runs"))
-    assert visitor.read(".runs").count("12 min") == 8
-    visitor.press("Show all")
-    until(lambda: visitor.read(".runs").count("12 min") == 11)
-    visitor.click(".runs summary")
-    visitor.until(".runs pre", "Log in as admin")
+    until(lambda: "failed with exit code 1 on nas" in visitor.read("#runs"))
+    assert visitor.read("#runs").count("12 min") == 8
+    visitor.press("Show all 13")
+    until(lambda: visitor.read("#runs").count("12 min") == 11)
+    visitor.click("#runs td button")
+    visitor.until(".output", "Log in as admin")
 
     log_in_as_admin(visitor, key)
     visitor.open("/#check=backup")
-    visitor.until(".runs summary", "Output")
-    visitor.click(".runs summary")
-    until(lambda: MARKUP in visitor.read(".runs pre"))
+    visitor.until("#runs td button", "Output")
+    visitor.click("#runs td button")
+    until(lambda: MARKUP in visitor.read("#runs pre"))
     visitor.keep("runs-desktop")
     visitor.emulate("dark", **PHONE)
     visitor.until_legible()

@@ -4,6 +4,7 @@
 
 const RETRY_MS = 2000;
 
+/** @param {string} url */
 async function reloadWhenAvailable(url) {
   const response = await fetch(url, { cache: "no-store" }).catch(() => null);
   // A proxy responds with a status from 502 to 504 while the agent is down.
@@ -11,6 +12,7 @@ async function reloadWhenAvailable(url) {
   else setTimeout(reloadWhenAvailable, RETRY_MS, url);
 }
 
+/** @param {Event} event */
 function onLoadError({ target }) {
   if (target instanceof HTMLScriptElement) setTimeout(reloadWhenAvailable, RETRY_MS, target.src);
 }

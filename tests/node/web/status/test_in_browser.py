@@ -14,6 +14,7 @@ from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.web.status.rendering import PAGE_PATH, render_documents
 from tests.support.agent_process import Running
+from tests.support.axe import find_violations
 from tests.support.browser import PHONE
 from tests.support.ports import free_port
 from tests.support.proxies import EXECUTE, caddy_command, nginx_command
@@ -106,4 +107,4 @@ def test_every_state_is_accessible_and_fits_the_screen(visitor, tmp_path):
             assert (
                 visitor.evaluate("return document.documentElement.scrollWidth") <= device["width"]
             )
-        visitor.until_legible()
+        assert find_violations(visitor) == []

@@ -1,0 +1,43 @@
+// The dialog that shows how to make a job ping its new heartbeat.
+
+import { Button } from "../components/button.js";
+import { closeDialog, Dialog } from "../components/dialog.js";
+import { Command, shellQuote } from "../components/text.js";
+import { agentUrl } from "../lib/api.js";
+import { html } from "../lib/preact.js";
+
+const CURL = "curl -fsS -m 10 --retry 5 -o /dev/null";
+
+/**
+ * Return a command that pings the first of these URLs that works.
+ * @param {string[]} urls
+ */
+function pingCommand(urls) {
+  const requests = urls.map((url) => `${CURL} ${shellQuote(url)}`).join(" || ");
+  // Without the parentheses, a failed job would report success to the second agent.
+  return `COMMAND && ${urls.length > 1 ? `(${requests})` : requests}`;
+}
+
+/**
+ * The properties are the response of POST /v1/heartbeats.
+ * @param {{ heartbeat: Json, fallbacks: string[] }} props
+ */
+export function PingDialog({
+  heartbeat: { name, cron, ping_url: ownUrl, ping_path: path },
+  fallbacks,
+}) {
+  const url = ownUrl ?? agentUrl(path.slice(1));
+  const command = pingCommand([url, ...fallbacks.slice(0, 1).map((agent) => agent + path)]);
+  const line = cron ? `${cron} ${command.replaceAll("%", "\\%")}` : command; // cron reads % as a line break
+  return html`
+    <${Dialog} title="Let ${name} report its runs">
+      <p>The job requests this URL after each success. Keep it secret.</p>
+      <${Command} text=${url} />
+      <p>${cron ? "Put this line in its crontab" : "Start it like this"}, with your own <code>COMMAND</code>:</p>
+      <${Command} text=${line} />
+      <p class="note">
+        To report failures and durations too, start the job with <code>priomon heartbeat run URL -- COMMAND</code>.
+      </p>
+      <div class="actions"><${Button} kind="primary" onClick=${closeDialog}>Done<//></div>
+    <//>`;
+}

@@ -1,0 +1,72 @@
+// The card that lists the alert rules.
+
+import { Button } from "../components/button.js";
+import { ConfirmDialog, showDialog } from "../components/dialog.js";
+import { Badge } from "../components/icon.js";
+import { Card } from "../components/layout.js";
+import { Message, shellQuote } from "../components/text.js";
+import { send } from "../lib/api.js";
+import { formatExactDuration } from "../lib/format.js";
+import { html } from "../lib/preact.js";
+import { Item, ItemList } from "./item.js";
+import { RuleDialog } from "./rule_form.js";
+
+/** @type {Record<string, Tone>} */
+const SEVERITY_TONES = { critical: "bad", warning: "warn", off: "gone" };
+
+/** @param {Json} rule */
+const identityOf = ({ rule, nodes, subjects }) =>
+  JSON.stringify([rule, nodes.toSorted(), subjects.toSorted()]);
+
+/** @param {Json} rule */
+function titleOf({ rule, nodes, subjects }) {
+  const scope = [...nodes, ...subjects].join(", ");
+  return scope ? `${rule} (${scope})` : rule;
+}
+
+/** @param {Json} rule */
+function describeRule({ rule, metric, condition, for_seconds: seconds }) {
+  const word = rule === "reminder" && !metric ? "every" : "for";
+  return seconds ? `${condition}, ${word} ${formatExactDuration(seconds)}` : condition;
+}
+
+/** @param {{ rule: Json }} props */
+function RemoveRuleDialog({ rule }) {
+  const { rule: name, nodes, subjects } = rule;
+  return html`
+    <${ConfirmDialog}
+      title="Remove ${titleOf(rule)}?"
+      action="Remove rule"
+      command="priomon alerts rule ${shellQuote(name)} --remove"
+      onConfirm=${() => send("v1/alerts/rules", { remove: name, nodes, subjects })}
+    >
+      <p>If a built-in or a broader rule has this name, it applies again.</p>
+    <//>`;
+}
+
+/** @param {{ rule: Json }} props */
+function RuleItem({ rule }) {
+  const actions = {
+    Edit: () => showDialog(RuleDialog, { rule }),
+    Remove: rule.shared && (() => showDialog(RemoveRuleDialog, { rule })),
+  };
+  const badge = html`<${Badge} tone=${SEVERITY_TONES[rule.severity]}>${rule.severity}<//>`;
+  return html`
+    <${Item} name=${titleOf(rule)} badge=${badge} actions=${actions}>
+      <small><${Message} text=${describeRule(rule)} /></small>
+      ${rule.unmatched.length > 0 && html`<small class="error">No machine matches ${rule.unmatched.join(", ")}</small>`}
+    <//>`;
+}
+
+/** @param {{ rules: Json[] }} props */
+export function RulesCard({ rules }) {
+  const add = html`<${Button} icon="add" onClick=${() => showDialog(RuleDialog, {})}>Add rule<//>`;
+  // Of several rules with the same name and scope, the first applies.
+  const identities = rules.map(identityOf);
+  const items = rules.flatMap((rule, index) =>
+    identities.indexOf(identities[index]) === index
+      ? [html`<${RuleItem} key=${identities[index]} rule=${rule} />`]
+      : [],
+  );
+  return html`<${Card} id="rules" title="Alert rules" aside=${add}><${ItemList} items=${items} /><//>`;
+}

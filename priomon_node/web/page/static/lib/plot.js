@@ -1,0 +1,154 @@
+// Draws a series with uPlot: a line for the mean, a band from minimum to maximum, and outages as
+// shaded periods. uPlot is loaded on first use.
+
+import { agentUrl } from "./api.js";
+import { formatAxisTime } from "./format.js";
+
+const MIN_TRAFFIC_SCALE = 1e5; // B/s; on a smaller scale an idle machine would look busy
+const MIN_OUTAGE_PIXELS = 3;
+
+/**
+ * @typedef {object} PlotContent
+ * @property {number[]} times
+ * @property {Series} series
+ * @property {string} unit
+ * @property {(value: number) => string} formatValue
+ * @property {[start: number, end: number][]} [outages]
+ * @property {(index: number | null) => void} [onHover] Gets the index under the pointer.
+ */
+
+/** @type {Promise<unknown> | null} */
+let libraryLoaded = null;
+
+/** Load uPlot. If that fails, the next call tries again. */
+export function loadPlotLibrary() {
+  libraryLoaded ??= new Promise((onload, onerror) => {
+    const [href, src] = ["uPlot.min.css", "uPlot.iife.min.js"].map((name) =>
+      agentUrl(`static/vendor/${name}`),
+    );
+    document.head.append(
+      Object.assign(document.createElement("link"), { rel: "stylesheet", href }),
+      Object.assign(document.createElement("script"), { src, onload, onerror }),
+    );
+  }).catch((error) => {
+    libraryLoaded = null;
+    throw error;
+  });
+  return libraryLoaded;
+}
+
+/**
+ * @param {PlotContent} content
+ * @returns {import("uplot").AlignedData}
+ */
+export const plotData = ({ times, series }) => [times, series.low, series.high, series.mean];
+
+/** @param {HTMLElement} element */
+export const plotSize = (element) => ({ width: element.clientWidth, height: element.clientHeight });
+
+/**
+ * @param {string} unit
+ * @param {number} highestValue
+ */
+function axisMaximum(unit, highestValue) {
+  if (unit === "%") return 100;
+  return Math.max(highestValue * 1.1, unit === "B/s" ? MIN_TRAFFIC_SCALE : 0) || 1;
+}
+
+/**
+ * @param {import("uplot")} plot
+ * @param {[number, number][]} outages
+ * @param {string} colour
+ */
+function shadeOutages(plot, outages, colour) {
+  const { ctx, bbox } = plot;
+  const right = bbox.left + bbox.width;
+  ctx.save();
+  for (const [start, end] of outages) {
+    const from = Math.max(plot.valToPos(start, "x", true), bbox.left);
+    const to = Math.min(plot.valToPos(end, "x", true), right);
+    if (to < from) continue;
+    const width = Math.max(to - from, MIN_OUTAGE_PIXELS);
+    ctx.fillStyle = `${colour}2e`;
+    ctx.fillRect(from, bbox.top, width, bbox.height);
+    ctx.fillStyle = colour;
+    ctx.fillRect(from, bbox.top, width, 2 * devicePixelRatio);
+  }
+  ctx.restore();
+}
+
+/**
+ * Create a plot in the colour of the CSS variable `--series`. `content` returns what to draw.
+ * @param {HTMLElement} element
+ * @param {() => PlotContent} content
+ * @returns {import("uplot")}
+ */
+export function createPlot(element, content) {
+  const style = getComputedStyle(element);
+  // The tokens are colours of the form #rrggbb, so two more digits make them translucent.
+  const token = (/** @type {string} */ name) => style.getPropertyValue(name).trim();
+  const colour = token("--series");
+  const fontSize = Number.parseFloat(style.fontSize);
+  const axis = {
+    stroke: token("--soft"),
+    font: `${Math.round(fontSize)}px ${style.fontFamily}`,
+    ticks: { show: false },
+    grid: { stroke: token("--line"), width: 1 },
+  };
+  const bandEdge = { stroke: "transparent", points: { show: false } };
+
+  /** @param {import("uplot")} plot */
+  function fadingFill({ ctx, bbox }) {
+    const gradient = ctx.createLinearGradient(0, bbox.top, 0, bbox.top + bbox.height);
+    gradient.addColorStop(0, `${colour}4d`);
+    gradient.addColorStop(1, `${colour}0d`);
+    return gradient;
+  }
+
+  /** @type {import("uplot").Options} */
+  const options = {
+    ...plotSize(element),
+    padding: [8, 0, 0, 0],
+    legend: { show: false },
+    cursor: {
+      y: false,
+      drag: { x: false },
+      sync: { key: "view" },
+      points: { fill: colour, size: 7 },
+    },
+    scales: { y: { range: (_plot, _low, high) => [0, axisMaximum(content().unit, high)] } },
+    axes: [
+      {
+        ...axis,
+        grid: { show: false },
+        size: 2 * fontSize,
+        space: 6.5 * fontSize,
+        // A label at the right edge would be cut off.
+        values: (plot, times, _axis, _space, step) =>
+          times.map((time) => {
+            const room = plot.bbox.width / devicePixelRatio - plot.valToPos(time, "x");
+            return room < 2.2 * fontSize ? "" : formatAxisTime(time, step);
+          }),
+      },
+      {
+        ...axis,
+        size: (_plot, labels) =>
+          (1.2 + 0.6 * Math.max(4, ...(labels ?? []).map(({ length }) => length))) * fontSize,
+        space: 2.8 * fontSize,
+        values: (_plot, ticks) => ticks.map((tick) => content().formatValue(tick)),
+      },
+    ],
+    series: [
+      {},
+      bandEdge,
+      bandEdge,
+      { stroke: colour, width: 1.6, fill: fadingFill, points: { show: false } },
+    ],
+    bands: [{ series: [2, 1], fill: `${colour}38` }],
+    hooks: {
+      drawAxes: [(plot) => shadeOutages(plot, content().outages ?? [], token("--bad-fill"))],
+      setCursor: [({ cursor }) => content().onHover?.(cursor.idx ?? null)],
+    },
+  };
+  return new uPlot(options, plotData(content()), element);
+}

@@ -1,0 +1,132 @@
+// Tables of incidents, and the outages that charts shade.
+
+import { useFold } from "../../components/fold.js";
+import { Badge } from "../../components/icon.js";
+import { Card } from "../../components/layout.js";
+import { Named } from "../../components/named.js";
+import { Table } from "../../components/table.js";
+import { ErrorLine } from "../../components/text.js";
+import { agentTime, useCluster } from "../../lib/cluster.js";
+import { DAY_SECONDS, formatDuration, formatLength, formatTime } from "../../lib/format.js";
+import { html } from "../../lib/preact.js";
+import { checkHash, machineHash } from "../../lib/router.js";
+import { useApi } from "../../lib/use_api.js";
+
+const RECENT_DAYS = 30;
+const RECENT_AT_FIRST = 5;
+/** The ways in which an incident can end other than by recovering. */
+const ENDINGS = new Map(
+  Object.entries({
+    rule_off: "Its rule was switched off",
+    removed: "The machine was removed",
+    unmounted: "It was unmounted",
+    not_measured: "It is no longer measured",
+    deleted: "It was removed",
+    paused: "It was paused",
+    accepted: "It was accepted",
+  }),
+);
+
+/** @param {Incident} incident */
+export const durationOf = ({ started, ended }) => (ended ?? agentTime()) - started;
+
+/**
+ * @param {Incident} incident
+ * @returns {Tone}
+ */
+const toneOf = ({ severity }) => (severity === "critical" ? "bad" : "warn");
+
+/**
+ * Return the fragment of the check or heartbeat that is the subject, if it is one.
+ * @param {Subject} [subject]
+ */
+export function subjectHash(subject) {
+  return subject && ["check", "heartbeat"].includes(subject.kind) ? checkHash(subject) : undefined;
+}
+
+/**
+ * Fetch the incidents of a machine or check in the last `seconds`.
+ * @param {string} about
+ * @param {number} seconds
+ * @returns {{ incidents?: Incident[], error?: string }}
+ */
+function useIncidents(about, seconds) {
+  const query = new URLSearchParams({ about, seconds: `${seconds}` });
+  const { data, error } = useApi(useCluster().has_history ? `v1/incidents?${query}` : null, 15);
+  return { incidents: data?.incidents, error };
+}
+
+/**
+ * Return the start and end of each incident that one of `rules` raised in the last `seconds`.
+ * @param {string} about
+ * @param {number} seconds
+ * @param {string[]} rules
+ */
+export function useOutages(about, seconds, rules) {
+  const { incidents = [] } = useIncidents(about, seconds);
+  return incidents
+    .filter(({ rule }) => rules.includes(rule))
+    .map(({ started, ended }) => [started, ended ?? Infinity]);
+}
+
+/**
+ * With a `period` in Unix time, each row shows where in it the incident lies, and links to its
+ * subject.
+ * @param {{ incidents: Incident[], period?: [number, number], empty: string }} props
+ */
+export function IncidentTable({ incidents, period, empty }) {
+  /** @type {import("../../components/table.js").Column<Incident>[]} */
+  const columns = [
+    {
+      title: "Incident",
+      cell(incident) {
+        const { node, subject, title, severity, reason } = incident;
+        const href = period && (node ? machineHash(node) : subjectHash(subject));
+        return html`<${Named} tone=${toneOf(incident)} state=${severity} name=${title} href=${href}>${ENDINGS.get(reason ?? "")}<//>`;
+      },
+    },
+    {
+      title: "Started",
+      class: "number started",
+      cell: ({ started }) => formatTime(started, agentTime()),
+    },
+    {
+      title: "Duration",
+      class: "number lasted",
+      cell(incident) {
+        const seconds = durationOf(incident);
+        if (incident.ended !== null) return formatLength(seconds);
+        return html`<${Badge} tone=${toneOf(incident)}>${formatDuration(seconds)} so far<//>`;
+      },
+    },
+  ];
+  if (period) {
+    const [since, until] = period;
+    const place = (/** @type {number} */ time) =>
+      `${(100 * Math.min(Math.max((time - since) / (until - since), 0), 1)).toFixed(1)}%`;
+    columns.splice(1, 0, {
+      title: "When",
+      class: "wide when",
+      cell: ({ started, ended }) =>
+        html`<i class="extent" style=${{ "--from": place(started), "--to": place(ended ?? agentTime()) }} />`,
+    });
+  }
+  return html`
+    <${Table} class="incidents" label="Incidents" columns=${columns} rows=${incidents} empty=${empty}
+      rowKey=${(/** @type {Incident} */ { id, started }) => `${id} ${started}`} rowTone=${toneOf} />`;
+}
+
+/**
+ * The card with the last month's incidents of a machine or check.
+ * @param {{ about: string }} props
+ */
+export function RecentIncidents({ about }) {
+  const { incidents, error } = useIncidents(about, RECENT_DAYS * DAY_SECONDS);
+  const [shown, foldButton] = useFold(incidents ?? [], RECENT_AT_FIRST);
+  if (!incidents && !error) return null;
+  return html`
+    <${Card} id="incidents" title=${html`Incidents <small>last ${RECENT_DAYS} days</small>`} aside=${foldButton}>
+      <${ErrorLine} prefix="Cannot load them" error=${error} />
+      ${incidents && html`<${IncidentTable} incidents=${shown} empty="No incidents were recorded." />`}
+    <//>`;
+}

@@ -1,0 +1,70 @@
+// The metrics of one machine, each with its history. Outages of the machine are shaded.
+
+import { ChartCard, useSpan } from "../../components/chart.js";
+import { Bar } from "../../components/meter.js";
+import { ErrorLine } from "../../components/text.js";
+import { pathSegment } from "../../lib/api.js";
+import { isOff, useCluster } from "../../lib/cluster.js";
+import { formatPercent, formatReading, formatUsage, metricTitle } from "../../lib/format.js";
+import { html } from "../../lib/preact.js";
+import { metricTones } from "../../lib/states.js";
+import { useHistory } from "../../lib/use_history.js";
+import { useOutages } from "../history/incidents.js";
+import { describeCapacity } from "./capacity.js";
+
+const OUTAGE_RULES = ["down", "away"];
+/** The number of each metric's `--series` token. All others have the fourth. */
+const COLOURS = new Map(
+  Object.entries({ cpu: 1, load: 1, gpu: 1, memory: 2, swap: 2, gpu_memory: 2, network: 3 }),
+);
+
+/**
+ * Return the file system that a metric measures, if any. "storage" follows the fullest one.
+ * @param {string} metricName
+ * @param {FileSystemUsage[]} filesystems
+ */
+function filesystemOf(metricName, filesystems) {
+  if (metricName === "storage") return filesystems.toSorted((a, b) => b.percent - a.percent)[0];
+  return filesystems.find(({ metric }) => metric === metricName);
+}
+
+/** @param {{ machine: Machine, filesystems?: FileSystemUsage[] }} props */
+export function MachineCharts({ machine, filesystems = [] }) {
+  const { metrics, notices, summaries, has_history: hasHistory } = useCluster();
+  const [span, spanChoice] = useSpan();
+  const { history, error } = useHistory(
+    hasHistory ? `v1/history/${pathSegment(machine.name)}` : null,
+    span,
+  );
+  const outages = useOutages(machine.name, span, OUTAGE_RULES);
+  const toneOf = metricTones(notices);
+
+  const cards = metrics.map((metric, index) => {
+    const { name, unit } = metric;
+    const [reading, series] = [machine.values[index], history?.metrics[name]];
+    if (!reading && !series) return null;
+    const tone = isOff(machine) ? "gone" : toneOf(machine.name, name);
+
+    let title = metricTitle(name);
+    let value = reading ? formatReading(reading[0], metric) : "not measured";
+    let note = describeCapacity(name, summaries.get(machine.name));
+    // The exact usage agrees with the list of file systems, unlike the metric's rounded value.
+    const filesystem = filesystemOf(name, filesystems);
+    if (filesystem && reading) {
+      title = `Storage: ${filesystem.path}`;
+      [value, note] = [formatPercent(filesystem.percent), formatUsage(filesystem)];
+    } else if (note && name !== "storage") {
+      note = `of ${note}`;
+    }
+    return html`
+      <${ChartCard} key="${name} ${unit}" title=${title} metric=${metric} value=${value} tone=${tone}
+        note=${isOff(machine) ? "last known" : note} times=${history?.times} series=${series}
+        outages=${outages} colour=${COLOURS.get(name) ?? 4}>
+        ${reading && unit === "%" && html`<${Bar} percent=${reading[0]} tone=${tone ?? "fine"} />`}
+      <//>`;
+  });
+  return html`
+    ${hasHistory && html`<div class="toolbar"><h2>Metrics</h2>${spanChoice}</div>`}
+    <${ErrorLine} prefix="Cannot load the history" error=${error} />
+    <div id="metrics" class="charts">${cards}</div>`;
+}

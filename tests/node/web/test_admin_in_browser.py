@@ -1,0 +1,391 @@
+"""The admin's forms, in a real browser at the width of a phone, on two real agents.
+
+The tests share the agents and the browser, and each uses names of its own. The first one needs the
+cluster to be empty.
+"""
+
+import os
+import subprocess
+from contextlib import ExitStack, closing
+from datetime import date, timedelta
+from types import SimpleNamespace
+
+import pytest
+from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
+
+from priomon_node.client import Client
+from priomon_node.network.keys import Key, write_key
+from priomon_node.network.tokens import Permission, derive_token
+from tests.support.agent_process import Running
+from tests.support.axe import find_violations
+from tests.support.browser import PHONE, retry_while_page_changes, visiting
+from tests.support.page_browser import enter_password, ignore_host_usage
+from tests.support.ports import free_port
+from tests.support.status_page import serving_site
+from tests.support.waiting import until
+from tests.support.webhook_server import WebhookServer, serving
+
+pytestmark = pytest.mark.browser
+
+DESKTOP = {"width": 1280, "height": 900, "deviceScaleFactor": 1, "mobile": False}
+# Native pickers cannot be typed into in the same way in every locale.
+PICK_SCRIPT = """
+const [control, value] = arguments;
+control.value = value;
+control.dispatchEvent(new Event("input", { bubbles: true }));
+"""
+RECORD_SCRIPT = """
+const original = fetch;
+window.bodies = [];
+window.fetch = (url, options) => {
+  if (options?.body) bodies.push(JSON.parse(options.body));
+  return original(url, options);
+};
+"""
+# Changes a setting without the form, which makes the page fetch all its data again.
+CHANGE_ELSEWHERE_SCRIPT = """
+const { send } = await import("./static/lib/api.js");
+await send("v1/settings", { public_url: "https://a.example" });
+"""
+IS_ALERT_IN_VIEW_SCRIPT = """
+const alert = document.querySelector("dialog [role=alert]");
+const { x, y, width, height } = alert.getBoundingClientRect();
+return alert.contains(document.elementFromPoint(x + width / 2, y + height - 5));
+"""
+OVERFLOW_SCRIPT = """
+const box = document.querySelector("dialog") ?? document.documentElement;
+return box.scrollWidth > box.clientWidth;
+"""
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    """Start the agents pi and nas. The browser uses pi, and `get` reads from nas."""
+    folder, key = tmp_path_factory.mktemp("cluster"), Key.generate()
+    write_key(folder / "key", key)
+    options = [*ignore_host_usage(folder), "--key-file", str(folder / "key"), "--period", "0.5"]
+    options += ["--check-networks", "127.0.0.1/32"]
+    with ExitStack() as stack:
+        pi = Running(folder, "pi", *options)
+        stack.callback(pi.end)
+        nas = Running(folder, "nas", *options, "--seeds", pi.address)
+        stack.callback(nas.end)
+        password = derive_token(key, Permission.COMMAND)
+        client = stack.enter_context(closing(Client(f"http://127.0.0.1:{nas.http}", password)))
+        yield SimpleNamespace(
+            url=f"http://127.0.0.1:{pi.http}",
+            password=password,
+            get=lambda path, key: client.request("GET", path, key)[key],
+            nas=nas,
+        )
+
+
+@pytest.fixture(scope="module")
+def browser(cluster, screenshots):
+    with visiting(screenshots) as visitor:
+        visitor.site = cluster.url
+        visitor.emulate("light", **PHONE)
+        yield visitor
+
+
+@pytest.fixture
+def admin(browser, cluster):
+    """Yield the browser, logged in as admin."""
+    browser.open("/")
+    if "Log out" not in until(lambda: browser.read("#session")):
+        browser.open("/login")
+        enter_password(browser, cluster.password)
+        browser.until("#session", "Logged in")
+    yield browser
+    assert [text for text in browser.complaints() if "status of 4" not in text] == []
+
+
+def go_to(visitor, page):
+    visitor.click(f"nav a[href='#page={page}']")
+
+
+def control(visitor, name):
+    return retry_while_page_changes(lambda: visitor.driver.find_element(By.NAME, name))
+
+
+def fill(visitor, **values):
+    for name, value in values.items():
+        element = control(visitor, name)
+        if element.tag_name == "select" or element.get_attribute("type").endswith(
+            ("time", "local")
+        ):
+            visitor.driver.execute_script(PICK_SCRIPT, element, value)
+        else:
+            element.send_keys(Keys.CONTROL, "a", Keys.NULL, Keys.DELETE, value)
+
+
+def unfold(visitor, title):
+    visitor.click(f"//dialog//summary[.='{title}']", By.XPATH)
+
+
+def press_labelled(visitor, label):
+    visitor.click(f"[aria-label='{label}']")
+
+
+def until_closed(visitor):
+    until(lambda: not visitor.evaluate("return document.querySelector('dialog') !== null"))
+
+
+def until_listed(visitor, card, text):
+    until(lambda: text in visitor.read(card))
+
+
+def until_error_at(visitor, name, text):
+    """Wait until a control has the focus, and an error that starts with `text`."""
+    visitor.until_focused(f"[name={name}][aria-invalid]")
+    visitor.until(f"[name={name}] ~ .error", text)
+
+
+def inspect(visitor, name):
+    """Check the accessibility and the width of what is on the screen, in both themes."""
+    for device, size, colours in (("desktop", DESKTOP, "dark"), ("phone", PHONE, "light")):
+        visitor.emulate(colours, **size)
+        assert not visitor.evaluate(OVERFLOW_SCRIPT)
+        assert find_violations(visitor) == []
+        if "SCREENSHOTS" in os.environ:  # they take longer than the rest of the test
+            visitor.keep(f"admin-{name}-{device}")
+
+
+def test_read_only_user_gets_next_steps_and_commands(browser):
+    browser.driver.delete_all_cookies()
+    browser.open("/")
+    browser.until("#next-steps", "Next steps")
+    inspect(browser, "next-steps")
+    browser.press("Add channel")
+    browser.until("dialog code", "priomon alerts notify")
+    press_labelled(browser, "Close")
+    go_to(browser, "settings")
+    until_listed(browser, "#rules", "memory_full")
+    assert "Edit" not in browser.read("#rules")
+
+
+def test_admin_sets_up_a_check_a_heartbeat_a_channel_and_maintenance(admin, cluster):
+    webhook = WebhookServer()
+    with serving_site() as site, serving(webhook):
+        go_to(admin, "checks")
+        admin.press("Add check")
+        fill(admin, target=site, name="shop")
+        unfold(admin, "Group and status page")
+        fill(admin, public="Online shop")
+        admin.press("Add check")
+        admin.until("#headline", "shop")
+        until(lambda: cluster.get("/v1/checks/shop", "check")["state"] == "up")
+
+        go_to(admin, "jobs")
+        admin.press("Add heartbeat")
+        admin.press("On a cron schedule")
+        fill(admin, name="backup", cron="0 25 * * *")
+        admin.press("Add heartbeat")
+        until_error_at(admin, "cron", "bad hour")
+        inspect(admin, "heartbeat")
+        fill(admin, cron="0 3 * * * restic backup /srv")
+        admin.press("Add heartbeat")
+        admin.until("dialog h2", "Let backup report its runs")
+        inspect(admin, "ping")
+        line = admin.read("dialog .command ~ .command code")
+        assert line.startswith("0 3 * * * COMMAND && curl")
+        job = line.removeprefix("0 3 * * * ").replace("COMMAND", "true")
+        subprocess.run(["sh", "-c", job], check=True, env={"PATH": os.defpath})
+        until(lambda: cluster.get("/v1/heartbeats", "heartbeats")[0]["state"] == "up")
+        admin.press("Done")
+
+        go_to(admin, "settings")
+        admin.press("Add channel")
+        admin.press("Webhook")
+        fill(admin, address=f"http://{webhook.address}/hook", severity="critical")
+        admin.press("Add channel")
+        until_listed(admin, "#channels", "Gets critical alerts")
+        admin.press("Test")
+        until_listed(admin, "#channels", "Worked")
+        assert [path for path, _, _ in webhook.requests] == ["/hook"]
+
+        admin.press("Add maintenance")
+        admin.press("Repeatedly")
+        fill(admin, nodes="shpo", repeat="sat", time="04:30", timezone="Europe/Berlin", length="2")
+        admin.press("Plan maintenance")
+        until_error_at(admin, "nodes", "")
+        inspect(admin, "maintenance")
+        fill(admin, nodes="shop", reason="new disks")
+        admin.press("Plan maintenance")
+        until_listed(admin, "#maintenance", "Saturdays at 04:30 (Europe/Berlin), for 2 h")
+        (plan,) = until(lambda: cluster.get("/v1/silences", "maintenance"))
+        assert (plan["nodes"], plan["cron"], plan["seconds"]) == ("shop", "30 4 * * sat", 7200)
+
+        fill(admin, status_title="Our services", public_url="monitor")
+        admin.press("Save settings")
+        until_error_at(admin, "public_url", "expected a URL")
+        fill(admin, public_url="")
+        admin.press("Save settings")
+        admin.until("#cluster-settings [role=status]", "Saved")
+        inspect(admin, "settings")
+        until(lambda: cluster.get("/v1/settings", "settings")["status_title"] == "Our services")
+        page = cluster.nas.get_text("/status")
+        assert all(text in page for text in ("Our services", "Online shop", "<h2>Maintenance"))
+
+
+def test_failing_check_is_saved_only_on_request_and_an_edit_keeps_its_secrets(admin, cluster):
+    def definitions():
+        return cluster.get("/v1/check-definitions", "checks")
+
+    with serving_site(502) as site:
+        go_to(admin, "checks")
+        admin.press("Add check")
+        unfold(admin, "Request and response")
+        fill(admin, target=site, name="api", headers="X-Key: secret", expect="status is ok")
+        unfold(admin, "Request and response")
+        admin.press("Add check")
+        until_error_at(admin, "expect", "expected")
+        fill(admin, expect="status == ok\nqueue < 100")
+        admin.press("Add check")
+        admin.until("dialog [role=alert]", "Not saved")
+        assert admin.read("dialog [role=alert]").count("HTTP 502") == 2
+        assert admin.evaluate(IS_ALERT_IN_VIEW_SCRIPT)
+        until(lambda: "api" not in definitions())
+        inspect(admin, "check")
+        admin.press("Save anyway")
+        admin.until("#headline", "api")
+        admin.press("Pause")
+        admin.press("Pause api")
+        before = until(lambda: definitions().get("api", {}).get("paused") and definitions()["api"])
+        assert before["expect"] == ["status == ok", "queue < 100"]
+
+        until_closed(admin)
+        admin.press("Edit")
+        assert control(admin, "headers").get_property("value") == "X-Key: ***"
+        fill(admin, every="5 min")
+        admin.press("Save")
+        until_closed(admin)
+        assert admin.driver.switch_to.active_element.text == "Edit"
+        until(lambda: definitions()["api"] == before | {"every": "5m"})
+
+
+def test_heartbeat_is_edited_but_never_replaced_by_a_new_one(admin, cluster):
+    def find_sync():
+        heartbeats = cluster.get("/v1/heartbeats", "heartbeats")
+        return next((each for each in heartbeats if each["name"] == "sync"), None)
+
+    go_to(admin, "jobs")
+    admin.press("Add heartbeat")
+    fill(admin, name="sync", every="1h\n")
+    admin.press("Done")
+    before = until(find_sync)
+    until_listed(admin, "main", "sync")
+    admin.press("Add heartbeat")
+    fill(admin, name="sync", every="2h\n")
+    until_error_at(admin, "name", "a check or job is named sync")
+    admin.open("/#check=sync")
+    admin.press("Edit")
+    fill(admin, grace="20m\n")
+    until(lambda: find_sync()["grace_seconds"] == 1200)
+    assert (find_sync()["every_seconds"], find_sync()["ping_path"]) == (3600, before["ping_path"])
+
+
+def test_channel_is_edited_and_removed(admin, cluster):
+    go_to(admin, "settings")
+    admin.press("Add channel")
+    admin.press("Other")
+    fill(admin, address="command:siren\n")
+    until_error_at(admin, "address", "command runs code")
+    admin.press("E-mail")
+    fill(
+        admin, address=f"127.0.0.1:{free_port()}", user="ann", password="p@/?#", to="a@example.org"
+    )
+    inspect(admin, "channel")
+    admin.press("Add channel")
+    press_labelled(admin, "Test smtp 127.0.0.1")
+    until_listed(admin, "#channels", "Connection refused")
+    press_labelled(admin, "Edit smtp 127.0.0.1")
+    fill(admin, rules="disk_ful\n")
+    admin.until("dialog h2", "Saved, with a warning")
+    admin.press("Done")
+    until_listed(admin, "#channels", "Gets alerts of disk_ful")
+    press_labelled(admin, "Remove smtp 127.0.0.1")
+    admin.press("Remove channel")
+    until(lambda: "smtp" not in admin.read("#channels"))
+
+
+def test_rule_form_has_the_fields_of_its_rule_and_sends_only_changes(admin, cluster):
+    def field_names():
+        control(admin, "severity")
+        return admin.evaluate(
+            "return [...document.querySelectorAll('dialog [name]')].map((each) => each.name)"
+        )
+
+    go_to(admin, "settings")
+    press_labelled(admin, "Edit heartbeat_late")
+    assert field_names() == ["severity", "for", "subjects", "advice"]
+    admin.press("Cancel")
+    admin.until_focused("[aria-label='Edit heartbeat_late']")
+
+    press_labelled(admin, "Edit away")
+    admin.driver.execute_script(RECORD_SCRIPT)
+    fill(admin, **{"for": "soon\n"})
+    until_error_at(admin, "for", "expected a time")
+    fill(admin, **{"for": "30m\n"})
+    until_listed(admin, "#rules", "has not come back, for 30 min")
+    assert admin.evaluate("return bodies.at(-1)") == {"rule": "away", "for": "30m"}
+    assert admin.read("#rules").count("has not come back") == 1  # the default is overridden
+    until_closed(admin)
+
+    press_labelled(admin, "Edit disk_filling")
+    fill(admin, rule="filling_too", nodes="db-*")
+    inspect(admin, "rule")
+    admin.press("Save as new rule")
+    until_listed(admin, "#rules", "within 12 h at its current rate, for 10 min\nNo machine matches")
+    press_labelled(admin, "Remove filling_too (db-*)")
+    admin.press("Remove rule")
+    until(lambda: "filling_too" not in admin.read("#rules"))
+
+    admin.press("Add rule")
+    fill(admin, rule="busy", metric="cpu")
+    admin.press("Add rule")
+    until_error_at(admin, "above", "a custom rule needs")
+    fill(admin, above="99.5", severity="off")
+    admin.press("Add rule")
+    until_listed(admin, "#rules", "cpu is 99.5% or above")
+
+
+def test_silence_is_ended_and_a_plan_is_moved(admin, cluster):
+    def plans():
+        return [
+            each for each in cluster.get("/v1/silences", "maintenance") if each["nodes"] == "nas"
+        ]
+
+    go_to(admin, "settings")
+    admin.press("Add maintenance")
+    fill(admin, nodes="pi\n")
+    until_listed(admin, "#maintenance", "Silenced for another 60 min")
+    press_labelled(admin, "End pi")
+    admin.press("End silence")
+    until(lambda: "Silenced" not in admin.read("#maintenance"))
+
+    day = date.today() + timedelta(days=3)
+    admin.press("Add maintenance")
+    admin.press("Later")
+    fill(admin, nodes="nas", at=f"{day}T02:00", timezone="Asia/Tokyo")
+    admin.press("Plan maintenance")
+    (plan,) = until(plans)
+    press_labelled(admin, "Edit nas")
+    assert control(admin, "at").get_property("value") == f"{day}T02:00"
+    fill(admin, at=f"{day}T03:00")
+    admin.press("Save")
+    until(lambda: [each["at"] for each in plans()] == [plan["at"] + 3600])
+    until_closed(admin)
+    press_labelled(admin, "Remove nas")
+    admin.press("Remove maintenance")
+    until(lambda: not plans())
+
+
+def test_refresh_keeps_the_focus_and_typed_text(admin, cluster):
+    go_to(admin, "settings")
+    fill(admin, status_notice="unfinished")
+    admin.driver.execute_script(CHANGE_ELSEWHERE_SCRIPT)
+    until(lambda: control(admin, "public_url").get_property("value") == "https://a.example")
+    admin.until_focused("[name=status_notice]")
+    assert control(admin, "status_notice").get_property("value") == "unfinished"

@@ -1,0 +1,114 @@
+"""Every view of the page with the demo cluster's content, in a real browser."""
+
+import pytest
+from selenium.webdriver.common.by import By
+
+from tests.support.axe import find_violations
+from tests.support.page_browser import LAPTOP, LARGE_PHONE, VIEWS, is_listening, open_view
+from tests.support.ports import free_port
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.browser
+
+FIRST_ROW_BOTTOM = "return document.querySelector('tbody tr').getBoundingClientRect().bottom"
+NAVIGATION_PIXELS = 60  # at the bottom of a phone
+
+
+def tones(visitor, selector):
+    script = "return [...document.querySelectorAll(arguments[0])].map((bar) => bar.dataset.tone)"
+    return visitor.driver.execute_script(script, selector)
+
+
+def row_of(visitor, name):
+    return visitor.driver.find_element(By.XPATH, f"//tr[.//a[.='{name}']]").text
+
+
+def check_overview(visitor):
+    visitor.until("nav a[href='#page=checks'] .badge", "5/9")
+    visitor.until("#notices li", "web-3 is down.")
+    assert visitor.read(".effects").split() == ["Affects", "shop", "gitea", "nextcloud"]
+    assert "Reboot pending" in row_of(visitor, "web-1")
+    assert all(fact in row_of(visitor, "nas") for fact in ("1.5 TB free", "1 stopped", "80 days"))
+    for device in (LARGE_PHONE, LAPTOP):
+        visitor.emulate("light", **device)
+        until(lambda d=device: visitor.evaluate(FIRST_ROW_BOTTOM) < d["height"] - NAVIGATION_PIXELS)
+    visitor.click(".problems [aria-expanded=false]")
+    visitor.until("#notices code", "priomon heartbeat show pg-dump")
+    assert "`" not in visitor.read("#notices")
+    assert "shop is down" not in visitor.read("#notices")  # its cause stands for it
+
+
+def check_checks(visitor):
+    groups = visitor.driver.find_elements(By.CSS_SELECTOR, "#checks h2")
+    assert [group.text for group in groups] == ["Services", "Websites", "Network"]
+    assert "6 days" in row_of(visitor, "docs")
+    shop, blog = (tones(visitor, f"tr:has([href='#check={name}']) i") for name in ("shop", "blog"))
+    assert (shop[0], shop[-1], blog[-1]) == ("fine", "bad", "fine")
+    assert "bad" in blog
+
+
+def check_jobs(visitor):
+    assert tones(visitor, "#jobs tbody tr:first-child i")[-3:] == ["fine", "bad", "bad"]
+    assert all(fact in row_of(visitor, "pg-dump") for fact in ("2 h ago", "on db-1", "in 3 h"))
+
+
+def check_history(visitor):
+    assert row_of(visitor, "shop is down: timeout").endswith("25 min")
+    assert row_of(visitor, "web-3 is down").endswith("so far")
+    assert "HTTP 500" not in visitor.read("#incidents")  # 17 days ago
+    for _ in range(2):
+        visitor.click("[aria-label=Earlier]")
+    until(lambda: "HTTP 500" in visitor.read("#incidents"))
+    assert "web-3" not in visitor.read("#incidents")
+    visitor.click("[aria-label=Earlier]")
+    visitor.until("#incidents", "No data.")  # which must not read as "no incidents"
+
+
+def check_machine(visitor):
+    """The outage is the only red in the chart."""
+    has_red = """const canvas = document.querySelector("canvas");
+        const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
+        return data.some((red, index) => index % 4 === 0 && red > 200 && data[index + 1] < 100);"""
+    until(lambda: visitor.evaluate(has_red))
+    assert "nas is down" in visitor.read("#incidents")
+
+
+CHECKS = {
+    "overview": check_overview,
+    "checks": check_checks,
+    "jobs": check_jobs,
+    "history": check_history,
+    "machine": check_machine,
+}
+
+
+def test_views_show_their_content_and_are_accessible(visitor, start):
+    port = free_port()
+    start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", "--show=trouble")
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: is_listening("127.0.0.1", port))
+    for number, name in enumerate(VIEWS):
+        visitor.emulate("light", **LAPTOP)
+        open_view(visitor, name)
+        visitor.keep(f"view-{name}")
+        if name in CHECKS:
+            CHECKS[name](visitor)
+            open_view(visitor, name)
+        # benchmarks/page.py runs axe-core on all four combinations.
+        visitor.emulate("dark" if number % 2 else "light", **LARGE_PHONE)
+        visitor.keep(f"view-{name}-phone")
+        assert visitor.evaluate("return document.documentElement.scrollWidth") == 390, name
+        assert find_violations(visitor) == [], name
+    assert visitor.complaints() == []
+
+
+def test_problems_are_grouped_under_the_root_of_their_causes(visitor, start):
+    port = free_port()
+    start("-m", "tests.support.demo_cluster", "1", "--http", f"127.0.0.1:{port}", "--restless")
+    until(lambda: is_listening("127.0.0.1", port))
+    visitor.driver.get(f"http://127.0.0.1:{port}")
+    script = """const { groupByCause } = await import("./static/views/problems.js");
+        const problems = groupByCause(arguments[0].map(([id, cause]) => ({ id, cause })));
+        return problems.map(({ notice, effects }) => [notice, ...effects].map(({ id }) => id));"""
+    causes = [["c", "b"], ["b", "a"], ["a", None], ["d", "gone"], ["x", "y"], ["y", "x"]]
+    assert visitor.driver.execute_script(script, causes) == [["a", "c", "b"], ["d"], ["x"], ["y"]]
