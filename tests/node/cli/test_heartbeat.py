@@ -10,7 +10,7 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from priomon_node.cli import heartbeat, heartbeat_run, heartbeat_setup
+from priomon_node.cli import common, heartbeat_run, heartbeat_setup
 from priomon_node.client import Client, UnreachableError
 from tests.support.agent_process import IN_TERMINAL
 from tests.support.agent_server import run
@@ -243,4 +243,4 @@ def test_terminal_is_recognized_so_that_the_job_gets_ctrl_c_only_once():
 def test_time_zone_is_taken_from_the_environment(monkeypatch, value):
     monkeypatch.setenv("TZ", value)
     monkeypatch.setattr("tzlocal.unix._cache_tz_name", None)
-    assert heartbeat._local_timezone() == "Asia/Tokyo"
+    assert common.local_timezone() == "Asia/Tokyo"
