@@ -1,5 +1,6 @@
 """`sim.Protocol` with `has_replica = False`, and its agreement with the other two levels."""
 
+from contextlib import nullcontext
 from typing import ClassVar
 
 import numpy as np
@@ -235,3 +236,14 @@ def test_three_levels_agree():
         standard_error = np.sqrt((replica.var(axis=0, ddof=1) + other.var(axis=0, ddof=1)) / 6)
         assert (abs(replica.mean(axis=0) - other.mean(axis=0)) < 3 * standard_error).all()
         assert (standard_error < 0.06 * replica.mean(axis=0)).all()
+
+
+@pytest.mark.parametrize(
+    ("protocol", "allow_disconnected", "is_refused"),
+    [(Logger, False, True), (Logger, True, False), (ArrayPushSum, True, True)],
+)
+def test_fanout_above_a_degree_needs_allow_disconnected(protocol, allow_disconnected, is_refused):
+    topology = {"kind": "star", "allow_disconnected": allow_disconnected}
+    refusal = pytest.raises(PriomonError, match="node 1 of the topology has 1 neighbours")
+    with refusal if is_refused else nullcontext():
+        run(protocol, gossip={"fanout": 2}, topology=topology)

@@ -92,6 +92,8 @@ def test_traffic_after_a_fault_does_not_extend_the_warmup() -> None:
 def test_long_run_keeps_a_bounded_number_of_windows() -> None:
     windows = run(rounds([6000, 900, 400], 220, 5_000))
     assert len(windows._windows) <= MAX_WINDOWS
+    # Only the newest window keeps its empty bins in memory.
+    assert all(window.distributions.lag._bins is not None for window in windows._windows[:-1])
     start, after, settled = windows.split()
     assert start is not None
     assert start.distributions.lag.total + after.lag.total == 5_555

@@ -202,3 +202,13 @@ def test_unwritable_output_folder_is_reported_in_one_line(store: Path, tmp_path:
     result = invoke("compare", store, "-o", tmp_path / "file" / "pictures")
     assert (result.exit_code, result.stdout) == (1, "")
     assert len(result.stderr.splitlines()) == 1 and "file" in result.stderr
+
+
+@pytest.mark.parametrize("position", [0, 1])
+def test_missing_database_is_reported_and_not_created(
+    store: Path, tmp_path: Path, position: int
+) -> None:
+    paths = [store]
+    paths.insert(position, tmp_path / "typo.db")
+    assert "typo.db: there is no such file" in invoke("compare", *paths).output
+    assert not list(tmp_path.iterdir())

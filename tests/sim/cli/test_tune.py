@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -56,6 +57,7 @@ def test_tune_writes_a_database_a_plot_and_settings_files(
         and "chosen" in result.stdout
         and "bytes per node" in result.stdout
     )
+    assert len(re.findall(r"^\W*chosen\s", result.stdout, re.MULTILINE)) == 1  # in the table
     assert "chosen: strategy=" in result.stdout and "4 trials" in result.stdout
     files = {path.name for path in folder.iterdir()}
     assert files == {

@@ -95,3 +95,17 @@ def test_unknown_node_name_in_the_older_or_routers_setting_is_refused(
         scenario("older=nobody")
     with pytest.raises(ScenarioError, match=r"network\.routers.*nobody"):
         scenario('network.routers=["nobody"]')
+
+
+def test_node_behind_nat_sends_every_message_of_its_outbox(
+    scenario: Callable[..., Scenario],
+) -> None:
+    driver = build_simulation(
+        scenario("nodes=3", 'network.routers=["node0"]', "detection.detector=swim")
+    ).driver
+    driver.clock.run_to(5 * SECOND)
+    before = driver.traffic.datagrams_sent[0]
+    for peer in driver.nodes[1:]:
+        driver.nodes[0].detection.ping(peer.replica.key)
+    driver.flush(0)
+    assert driver.traffic.datagrams_sent[0] == before + 2

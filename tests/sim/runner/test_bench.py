@@ -10,9 +10,18 @@ from priomon_results.store import Store
 from priomon_sim.runner import bench
 
 
+def assert_time_per_event_adds_up(figures: dict) -> None:
+    seconds = figures["microseconds_per_event"] * figures["events"] / 1e6
+    assert seconds == pytest.approx(figures["wall_seconds"])
+
+
 def test_exchange_benchmark_converges_and_is_deterministic() -> None:
     figures = bench.exchange(nodes=40, seconds=20, loss=0.2)
     assert figures["coverage"] == 1.0
+    assert_time_per_event_adds_up(figures)
+    assert figures["events_per_second"] * figures["wall_seconds"] == pytest.approx(
+        figures["events"]
+    )
     rounds = 40 * 20
     # Each round is one timer and up to three messages.
     assert rounds + 0.8 * rounds * 0.9 < figures["events"] < 4 * rounds
@@ -27,6 +36,7 @@ def test_clock_benchmark_fires_as_many_events_as_an_exchange(
 ) -> None:
     figures = bench.clock(nodes=100, seconds=50, loss=loss)
     assert figures["events"] == pytest.approx(100 * 50 * events_per_round, rel=0.03)
+    assert_time_per_event_adds_up(figures)
 
 
 def test_store_benchmark_writes_every_row_in_both_modes(tmp_path: Path) -> None:

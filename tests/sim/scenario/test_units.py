@@ -193,6 +193,8 @@ def test_every_unit_has_the_size_that_its_name_says() -> None:
     for quantity in (units.DURATION, units.SHARE, units.RATE, units.SIZE, units.BUDGET):
         for unit in quantity.units:
             assert quantity.parse(f"16 {unit}") == 16 * sizes[unit], unit
+    for quantity, text in [(units.DURATION, "1.4 ns"), (units.SIZE, "1.4 B")]:
+        assert quantity.parse(text) == 1
 
 
 @pytest.mark.parametrize(
