@@ -1,4 +1,4 @@
-# One image for the agents and the orchestrator. See docs/deploy.md.
+# One image for the agents and the orchestrator. See docs/guides/deploy.md.
 
 FROM python:3.11-slim AS libraries
 

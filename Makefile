@@ -6,7 +6,7 @@
 # make test-plain     test the core as plain Python, and compiled with AddressSanitizer
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
-# make test-windows   test the simulator and the agent under Wine; see docs/platforms.md
+# make test-windows   test the simulator and the agent under Wine; see docs/getting-started/platforms.md
 # make test-arm       test the agent on 32-bit ARM under QEMU
 # make packages       build a wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run

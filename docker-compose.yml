@@ -1,5 +1,5 @@
 # `docker-compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live10.yaml, and shows it at
-# http://localhost:4000. The results are written to ./results. See docs/deploy.md.
+# http://localhost:4000. The results are written to ./results. See docs/guides/deploy.md.
 
 services:
   # Creates the cluster's key and the agents' HTTP token on the first start.

@@ -59,12 +59,12 @@ def simulate(*arguments: str | Path, folder: Path = ROOT) -> None:
 
 
 def examples() -> None:
-    """Draw the pictures in docs/simulator.md from that page's examples."""
+    """Draw the pictures in docs/getting-started/simulator.md from that page's examples."""
     folder = FOLDER / "examples"
     folder.mkdir(parents=True, exist_ok=True)
     if not (folder / "scenarios").exists():
         (folder / "scenarios").symlink_to(ROOT / "scenarios")
-    blocks = EXAMPLE.findall((ROOT / "docs/simulator.md").read_text("utf-8"))
+    blocks = EXAMPLE.findall((ROOT / "docs/getting-started/simulator.md").read_text("utf-8"))
     for _, name, text in blocks:
         (folder / (name or "mine.py")).write_text(text, "utf-8")
     for scenario in ("scenarios/quick.yaml", "site.yaml", "bad-day.yaml"):
@@ -98,17 +98,17 @@ def examples() -> None:
 
 
 def sweeps() -> None:
-    """Draw the pictures in docs/sweeps.md."""
+    """Draw the pictures in docs/guides/sweeps.md."""
     for name in ("fanout-loss", "period-nodes", "strategy-nodes", "bounds-saving"):
         simulate("sweep", f"scenarios/{name}.yaml", "-o", FOLDER / name)
         copy(FOLDER / name / "plots/sweep.png", PICTURES / f"sweep-{name}.png")
 
 
 def tuning() -> None:
-    """Draw the picture in docs/tuning.md, and print the table that the page quotes."""
+    """Draw the picture in docs/guides/tuning.md, and print the table that the page quotes."""
     folder = FOLDER / "tuning"
     folder.mkdir(parents=True, exist_ok=True)
-    page = (ROOT / "docs/tuning.md").read_text("utf-8")
+    page = (ROOT / "docs/guides/tuning.md").read_text("utf-8")
     (folder / "site.yaml").write_text(EXAMPLE.findall(page)[0][2], "utf-8")
     command = next(
         line for line in page.splitlines() if line.startswith("$ python -m priomon_sim tune")

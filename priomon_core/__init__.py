@@ -1,7 +1,7 @@
 """The PrioMon protocol as a pure state machine, without clocks, sockets, files or numpy.
 
-Start reading at `node.GossipNode`. docs/algorithm.md explains the theory and lists the invariants.
-Each group of modules below imports only from itself and the groups under it:
+Start reading at `node.GossipNode`. docs/design/algorithm.md explains the theory and lists the
+invariants. Each group of modules below imports only from itself and the groups under it:
 
     cluster/, conflicts         members, outages and notifications; identity conflicts
     node, wire/                 one node's inputs and outputs; messages as bytes

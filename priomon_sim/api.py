@@ -255,7 +255,7 @@ def run(
     run is saved there and can be loaded again with `reopen`.
 
     `processes` are SimPy generator functions that take `(env, cluster)`. They can restart each node
-    up to `restarts` times. See docs/python.md.
+    up to `restarts` times. See docs/guides/python.md.
 
     Raises `PriomonError`.
     """

@@ -76,7 +76,7 @@ def reference(pattern: str) -> str:
 
 @pytest.mark.parametrize("module_name", ["priomon", "priomon_sim", "priomon.plugins"])
 def test_api_page_lists_exactly_the_exported_names(module_name: str) -> None:
-    page = (ROOT / "docs/api.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/api.md").read_text("utf-8")
     section = page.partition(f"\n## `{module_name}`\n")[2].partition("\n## ")[0]
     listed = re.findall(r"^\| `(\w+)` \|", section, re.MULTILINE)
     module = importlib.import_module(module_name)
@@ -157,7 +157,7 @@ def test_reference_lists_every_agent_setting() -> None:
 
 
 def test_docs_list_every_route_and_every_metric_key() -> None:
-    page = (ROOT / "docs/http-api.md").read_text("utf-8") + reference("metrics")
+    page = (ROOT / "docs/reference/http-api.md").read_text("utf-8") + reference("metrics")
     agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))

@@ -1,4 +1,4 @@
-"""Draw the lag in a sweep of scenarios/line-speed.yaml, for docs/bandwidth.md.
+"""Draw the lag in a sweep of scenarios/line-speed.yaml, for docs/design/bandwidth.md.
 
 Usage: python tools/draw_line_speed.py results/line-speed/line-speed-sweep.db
 """

@@ -48,8 +48,8 @@ SCENARIO = """\
 
 A scenario is a YAML mapping, and unknown keys are refused. A quantity is a number with a unit, such
 as `250 ms`. Where the type names a *plain* unit, a number without a unit is read in that unit. The
-first table is the top level, and its types link to the others. [The simulator](../simulator.md)
-explains scenarios by example.
+first table is the top level, and its types link to the others. [The
+simulator](../getting-started/simulator.md) explains scenarios by example.
 """
 PROTOCOL = """\
 # Protocol settings
@@ -83,13 +83,14 @@ AGENTS = """\
 These are the settings of `priomon run` and `priomon up`. A flag overrides an environment variable,
 and a variable overrides the YAML file named by `--config` or `PRIOMON_CONFIG`. In that file, the
 key is the setting's name. `priomon config` prints the values in effect and their sources.
-[Metrics](../metrics.md#custom-metrics) explains the `metrics` setting.
+[Metrics](../guides/metrics.md#custom-metrics) explains the `metrics` setting.
 """
 CONFIGURATION = """\
 # Configuration file
 
 These are the sections and keys of the file that [`priomon export` and `priomon
-apply`](../configuration.md) use. Editors can use its [JSON schema](configuration.schema.json).
+apply`](../guides/configuration.md) use. Editors can use its [JSON
+schema](configuration.schema.json).
 """
 CONFIGURATION_SCHEMA = "docs/reference/configuration.schema.json"
 COMMANDS = """\

@@ -1,4 +1,4 @@
-# An agent on each node of a Kubernetes cluster. docs/deploy.md shows how to create the secret's two files.
+# An agent on each node of a Kubernetes cluster. docs/guides/deploy.md shows how to create the secret's two files.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: priomon

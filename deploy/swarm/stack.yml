@@ -1,4 +1,4 @@
-# An agent on each node of a Docker swarm. docs/deploy.md shows how to create the two secrets.
+# An agent on each node of a Docker swarm. docs/guides/deploy.md shows how to create the two secrets.
 version: "3.8"
 
 services:

@@ -77,7 +77,7 @@ def missing_name_error(module: str, name: str) -> Exception:
         return AttributeError(f"module {module!r} has no attribute {name!r}")
     return ImportError(
         f"{module}.{name} was replaced by {replacement}, which has different fields; "
-        "see docs/algorithm.md"
+        "see docs/design/algorithm.md"
     )
 
 

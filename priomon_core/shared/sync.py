@@ -1,4 +1,4 @@
-"""The `Sync` message, which replicates the stores, and its encoding; see docs/wire.md.
+"""The `Sync` message, which replicates the stores, and its encoding; see docs/reference/wire.md.
 
 Entries that are written together tend to differ only in the end of their keys, such as the
 incidents of a mass failure. So an entry leaves out what it has in common with the one before it:

@@ -1,4 +1,4 @@
-"""Encodes messages as bytes, and decodes them. docs/wire.md specifies the format.
+"""Encodes messages as bytes, and decodes them. docs/reference/wire.md specifies the format.
 
 Each message has a `put` function next to its `read` function. Lists are sorted by key and no
 field can be written in two ways, so every message has exactly one encoding.

@@ -8,7 +8,7 @@
     schema.py     the JSON schema of a document
     file.py       reads and writes YAML files; only the command line uses it
 
-docs/configuration.md describes the document.
+docs/guides/configuration.md describes the document.
 """
 
 ENCRYPTION_PURPOSE = "configuration export"  # see `Keyring.encrypt`

@@ -1,4 +1,4 @@
-"""Tells the cluster what this machine is and what runs on it. docs/health.md is the manual.
+"""Tells the cluster what this machine is and what runs on it. docs/guides/health.md is the manual.
 
 service.py            wires the parts together; start here
 facts.py              reads the operating system, processor, boot time and pending reboots

@@ -1,4 +1,6 @@
-"""An agent's JSON API, which runs in the agent's event loop. docs/http-api.md lists the endpoints.
+"""An agent's JSON API, which runs in the agent's event loop.
+
+docs/reference/http-api.md lists the endpoints.
 
 An error response is {"error": reason}. access.py checks credentials before a request gets here, and
 pages.py has the routes for browsers.

@@ -1,4 +1,4 @@
-"""The endpoints for checks. docs/http-api.md describes them."""
+"""The endpoints for checks. docs/reference/http-api.md describes them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The endpoints for the cluster's whole configuration. docs/http-api.md describes them."""
+"""The endpoints for the cluster's whole configuration.
+
+docs/reference/http-api.md describes them.
+"""
 
 from __future__ import annotations
 

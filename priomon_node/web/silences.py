@@ -1,4 +1,4 @@
-"""The endpoints for silences and maintenance. docs/http-api.md describes them."""
+"""The endpoints for silences and maintenance. docs/reference/http-api.md describes them."""
 
 from __future__ import annotations
 

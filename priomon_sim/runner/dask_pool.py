@@ -1,6 +1,6 @@
 """A pool that computes the runs of a sweep on a local or remote Dask cluster.
 
-docs/sweeps.md has examples for SSH, Kubernetes and SLURM.
+docs/guides/sweeps.md has examples for SSH, Kubernetes and SLURM.
 """
 
 from __future__ import annotations

@@ -283,7 +283,7 @@ def test_rules_of_the_first_release_still_fire(cluster: VirtualCluster, tmp_path
     "config",
     re.findall(
         r"```yaml\n(scrape_configs:.*?)```",
-        (ROOT / "docs/prometheus.md").read_text("utf-8"),
+        (ROOT / "docs/guides/prometheus.md").read_text("utf-8"),
         re.DOTALL,
     ),
 )

@@ -1,4 +1,4 @@
-"""Queries a node with a client that is written from docs/wire.md alone."""
+"""Queries a node with a client that is written from docs/reference/wire.md alone."""
 
 from __future__ import annotations
 

@@ -145,10 +145,10 @@ def python_names(source: Path) -> dict[str, list[str]]:
 def public_names(source: Path) -> dict[str, list[str]]:
     """Return the public top-level names of each module.
 
-    These are the names in docs/api.md. In releases without that page, they are all classes,
+    These are the names on the page api.md. In releases without that page, they are all classes,
     functions and constants without a leading underscore.
     """
-    if (page := source / "docs/api.md").exists():
+    if page := next(source.glob("docs/**/api.md"), None):
         sections = re.findall(r"^## `(.+?)`$(.*?)(?=^## )", page.read_text("utf-8"), re.M | re.S)
         return {name: sorted(re.findall(r"^\| `(\w+)`", text, re.M)) for name, text in sections}
     found = {}

@@ -1,7 +1,7 @@
 """A fuzzer that forges well-formed gossip messages about itself, real nodes and invented nodes.
 
-The fuzzer has its own encoder for the format in docs/wire.md, because the real encoder cannot
-produce false messages.
+The fuzzer has its own encoder for the format in docs/reference/wire.md, because the real encoder
+cannot produce false messages.
 """
 
 from __future__ import annotations
@@ -294,7 +294,7 @@ class Liar:
     def _keys(self, most: int) -> list[int]:
         return sorted({self._key() for _ in range(self._random.randint(0, most))})
 
-    # The messages, see docs/wire.md
+    # The messages, see docs/reference/wire.md
 
     def _answer(self) -> bytes:
         out = bytearray(self._random.randbytes(2))

@@ -1,4 +1,4 @@
-"""Parses datagrams using only the tables in docs/wire.md, so that tests catch errors in that page.
+"""Parses datagrams with only the tables in docs/reference/wire.md, so that tests check that page.
 
 Generating the page from code instead would require a schema for every message, which nothing else
 would use.
@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 from typing import Any
 
-PAGE = Path(__file__).parent.parent.parent / "docs/wire.md"
+PAGE = Path(__file__).parent.parent.parent / "docs/reference/wire.md"
 COUNTED = re.compile("(ones of |2\\^)?(.+) \N{MULTIPLICATION SIGN} (.+)")
 SIZED = re.compile(r"(\d+|varint|text|long text) (.+)")
 OPTIONAL = re.compile(r"(.+) (if|unless) (.+?)(?: is ([\d or]+))?")
@@ -19,7 +19,7 @@ Fields = dict[str, Any]
 
 
 class Layout:
-    """The tables of docs/wire.md, parsed.
+    """The tables of docs/reference/wire.md, parsed.
 
     `kinds` maps a datagram's first byte to its message kind. `flags` maps (message or part, field,
     bit) to the name of a flag.

@@ -1,4 +1,4 @@
-"""docs/wire.md matches the codec."""
+"""docs/reference/wire.md matches the codec."""
 
 from __future__ import annotations
 

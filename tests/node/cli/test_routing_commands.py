@@ -12,7 +12,7 @@ from priomon_core.state.identity import Address, Identity
 from priomon_node import machines
 from tests.support.agent_server import Service, run
 
-PAGE = Path(__file__).parents[3] / "docs/notifications.md"
+PAGE = Path(__file__).parents[3] / "docs/guides/notifications.md"
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Tests `priomon export` and `priomon apply`, and the examples in docs/configuration.md."""
+"""Tests `priomon export` and `priomon apply`, and the examples in docs/guides/configuration.md."""
 
 import json
 import re
@@ -14,7 +14,7 @@ from priomon_node.cli import configuration
 from priomon_node.network.keys import Key, Keyring, write_key
 from tests.support.agent_server import run
 
-PAGE = Path(__file__).parents[3] / "docs/configuration.md"
+PAGE = Path(__file__).parents[3] / "docs/guides/configuration.md"
 WITH_SECRETS = ("export", "--secrets", "--key-file", "key")
 
 

@@ -1,4 +1,4 @@
-"""The page and API behind real proxies, configured as in docs/deploy.md."""
+"""The page and API behind real proxies, configured as in docs/guides/deploy.md."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.browser
 
 GUIDE = (
-    (Path(__file__).parents[3] / "docs/deploy.md")
+    (Path(__file__).parents[3] / "docs/guides/deploy.md")
     .read_text("utf-8")
     .partition("## Behind a proxy\n")[2]
 )

@@ -1,4 +1,4 @@
-// The shapes of the agent's responses. docs/http-api.md describes their keys.
+// The shapes of the agent's responses. docs/reference/http-api.md describes their keys.
 
 /** Selects the colour and the symbol of a state. */
 type Tone = "fine" | "warn" | "bad" | "gone" | "paused" | "planned";

@@ -1,4 +1,4 @@
-"""The status page in a browser, and behind real proxies configured as in docs/status-page.md."""
+"""The status page in a browser, and behind the real proxies of docs/guides/status-page.md."""
 
 import re
 import shutil
@@ -23,7 +23,7 @@ from tests.support.waiting import WAIT_SECONDS, until
 
 pytestmark = pytest.mark.browser
 
-GUIDE = (Path(__file__).parents[4] / "docs/status-page.md").read_text("utf-8")
+GUIDE = (Path(__file__).parents[4] / "docs/guides/status-page.md").read_text("utf-8")
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", GUIDE, re.DOTALL))
 DESKTOP = {"width": 1100, "height": 800, "deviceScaleFactor": 1, "mobile": False}
 
