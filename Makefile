@@ -8,6 +8,7 @@
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
 # make test-windows   test the simulator and the agent under Wine; see docs/getting-started/platforms.md
 # make test-arm       test the agent on 32-bit ARM under QEMU
+# make docs           build the documentation as a searchable site in build/site
 # make packages       build a wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
 # make lint           run ruff and mypy
@@ -31,7 +32,7 @@ TYPED := $(shell find priomon_* -name '*.pxd')
 export UV_SYSTEM_CERTS = true
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test check verify mutants test-plain test-browser test-containers test-windows test-arm packages test-packages lint lint-page node-tools compile clean
+.PHONY: help demo test check verify mutants test-plain test-browser test-containers test-windows test-arm docs packages test-packages lint lint-page node-tools compile clean
 
 help:
 	@sed -n 's/^# \{0,1\}//p; /^$$/q' Makefile
@@ -71,6 +72,10 @@ export EMULATED ?= $(CURDIR)/.venv/emulated
 test-windows test-arm: test-%: compile
 	PATH="$(CURDIR)/$(BIN):$$PATH" tests/platforms/prepare-$* "$(EMULATED)/$*"
 	$(PYTEST) -m $* tests/platforms
+
+docs: .venv/site.stamp
+	$(BIN)/mkdocs build
+	@echo "To read and search it at http://localhost:8000, run: $(BIN)/mkdocs serve"
 
 packages: .venv/bin/python
 	rm -rf dist
@@ -120,6 +125,12 @@ endef
 .venv/test.stamp: .venv/bin/python setup.cfg pyproject.toml constraints.txt
 	$(call install,test)
 	@touch $@ .venv/demo.stamp .venv/compiled.stamp
+
+# Building the site does not need PrioMon itself, so uv installs only the dependencies.
+.venv/site.stamp: .venv/bin/python setup.cfg pyproject.toml constraints.txt
+	$(PIP) uv
+	$(UV) --requirements pyproject.toml --extra site || $(PIP) --editable '.[site]'
+	@touch $@
 
 .venv/bin/python:
 	@test -n "$(PYTHON)" || { \

@@ -389,20 +389,19 @@ def _agent_settings_table() -> str:
     for setting in fields(AgentSettings):
         name, documented = setting.name, setting.metadata
         if name in FILE_ONLY:
-            flag, variable = "only in a file", ""
+            overrides = "only in a file"
         else:
-            flag, variable = flags_by_name[name], _code(PREFIX + name.upper())
+            overrides = f"{flags_by_name[name]}, {_code(PREFIX + name.upper())}"
         rows.append(
             (
                 _code(name),
                 documented["unit"],
                 documented["default"],
-                flag,
-                variable,
+                overrides,
                 ("*Advanced.* " if name in ADVANCED else "") + documented["reason"],
             )
         )
-    return _table(("Name", "Unit", "Default", "Flag", "Variable", "Meaning"), rows)
+    return _table(("Name", "Unit", "Default", "Flag and variable", "Meaning"), rows)
 
 
 # Commands

@@ -1,0 +1,109 @@
+# `make docs` builds this site into build/site.
+site_name: PrioMon
+site_dir: build/site
+strict: true
+use_directory_urls: false  # so that links work without a web server
+hooks: [tools/docs_site.py]
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false  # web fonts would be loaded from the internet
+  icon: {logo: material/lan}
+  features: [navigation.tabs, navigation.sections, navigation.footer, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, primary: teal}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: teal}
+extra_css: [site.css]
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}  # as on GitHub
+
+nav:
+  - Home: index.md
+  - Getting started:
+      - Monitor machines: getting-started/monitoring.md
+      - Run a simulation: getting-started/simulator.md
+      - Other systems: getting-started/platforms.md
+  - Guides:
+      - Monitoring:
+          - guides/page.md
+          - guides/metrics.md
+          - guides/health.md
+          - guides/checks.md
+          - guides/heartbeats.md
+          - guides/history.md
+          - guides/status-page.md
+          - guides/prometheus.md
+      - Alerting:
+          - guides/alerts.md
+          - guides/notifications.md
+          - guides/maintenance.md
+      - Running a cluster:
+          - guides/machines.md
+          - guides/settings.md
+          - guides/configuration.md
+          - guides/deploy.md
+          - guides/networks.md
+          - guides/security.md
+          - guides/upgrading.md
+          - guides/troubleshooting.md
+      - Simulating:
+          - guides/python.md
+          - Your own protocol: guides/your-own.md
+          - guides/sweeps.md
+          - guides/tuning.md
+          - guides/orchestrator.md
+  - Reference:
+      - Agent:
+          - Agent commands: reference/agent-commands.md
+          - Agent settings: reference/agent-settings.md
+          - Configuration file: reference/configuration.md
+          - reference/alert-rules.md
+          - reference/channels.md
+          - reference/checks.md
+          - reference/pings.md
+          - reference/metrics.md
+          - reference/health.md
+          - reference/logs.md
+          - reference/limits.md
+          - reference/failure-modes.md
+          - reference/compatibility.md
+      - Simulator:
+          - Simulator commands: reference/sim-commands.md
+          - Live validation commands: reference/lab-commands.md
+          - Scenario settings: reference/scenarios.md
+          - Protocol settings: reference/protocol.md
+          - Result tables: reference/tables.md
+      - Interfaces:
+          - reference/http-api.md
+          - reference/series.md
+          - reference/api.md
+          - reference/wire.md
+      - Measurements:
+          - reference/performance.md
+          - reference/agent-performance.md
+          - reference/tested-platforms.md
+  - Design:
+      - Protocol:
+          - design/algorithm.md
+          - design/shared-state.md
+          - design/addresses.md
+      - Agent:
+          - design/alerting.md
+          - design/verdicts.md
+          - design/threat-model.md
+      - Evaluation:
+          - design/saving.md
+          - design/bandwidth.md
+          - design/validation.md
+      - design/decisions.md
