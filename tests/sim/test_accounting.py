@@ -122,3 +122,16 @@ def test_data_budget_applies_to_the_chosen_nodes(scenario, nodes, count):
     metered = scenario(f"data={{budget: 10 MB/month, nodes: {nodes}}}")
     budgets = build_simulation(metered).driver.traffic.budgets
     assert sorted(budgets) == [0] * (8 - count) + [10_000_000] * count
+
+
+@pytest.mark.parametrize("strategy", ["demon", "scuttlebutt"])
+@pytest.mark.parametrize("bandwidth", ["none", "1 Mbit/s"])
+def test_driver_sends_every_stream_and_datagram_of_an_outbox(scenario, strategy, bandwidth):
+    settings = f"gossip.strategy={strategy}", f"network.bandwidth={bandwidth}"
+    driver = build_simulation(scenario(*settings)).driver
+    driver.clock.run_to(3 * SECOND)
+    node, before = driver.nodes[0], driver.traffic.messages_sent
+    node.strategy.round([1, 2, 3], driver.now)
+    queued = len(node.outbox)
+    driver.flush(0)
+    assert driver.traffic.messages_sent - before == queued >= 3
