@@ -13,6 +13,8 @@ from typing import NamedTuple
 
 from priomon_node.state import replace_file
 
+VERSION = 1
+
 
 class LastRun(NamedTuple):
     """The last known state of an agent's run. Times are Unix seconds."""
@@ -30,9 +32,11 @@ class LastRunFile:
         self._written: str | None = None
 
     def read(self) -> LastRun | None:
-        """Return the previous run, or None if the file is missing or unusable."""
+        """Return the previous run, or None if the file is missing, damaged or of a later release."""
         try:
             content = json.loads(self._path.read_bytes())
+            if content["version"] != VERSION:
+                return None
             missing_since = content["missing_since"]
             if missing_since is not None:
                 missing_since = float(missing_since)
@@ -48,7 +52,11 @@ class LastRunFile:
         To spare flash storage, the content is written only if it has changed. Raises `OSError`.
         """
         text = json.dumps(
-            {"version": 1, "has_shut_down": run.has_shut_down, "missing_since": run.missing_since}
+            {
+                "version": VERSION,
+                "has_shut_down": run.has_shut_down,
+                "missing_since": run.missing_since,
+            }
         )
         if text != self._written or not self._path.exists():
             replace_file(self._path, text + "\n")

@@ -33,6 +33,7 @@ from priomon_node.history.blocks import (
     encode_metrics,
     read_segments,
 )
+from priomon_node.history.last_run import LastRun, LastRunFile
 from priomon_node.history.service import DISK_TIMEOUT_SECONDS, History
 from priomon_node.history.timeline import (
     MAX_TEXT_LENGTH,
@@ -42,7 +43,6 @@ from priomon_node.history.timeline import (
 )
 from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app
-from priomon_node.web.check_maxima import Period, read_maxima
 from priomon_node.web.streams import EventSource
 from tests.support.app_client import get
 
@@ -626,8 +626,19 @@ def test_own_probes_count_towards_the_maxima_that_peers_fetch(harness: Harness) 
     for _ in range(4):
         recorder.poll()
         harness.wait(5)
-    maxima = asyncio.run(read_maxima(harness.history, "shop", Period(20, START + 80, 2)))
-    assert maxima == {"high": pytest.approx([140, 100], rel=0.05)}
+    program: Any = SimpleNamespace(agent=harness.agent, history=harness.history)
+    app = create_app(program, Tokens(), EventSource(), lambda: None)
+    _, answer = get(app, "/v1/checks/shop/maxima", f"seconds=20&until={START + 80}&points=2")
+    maxima = {"high": pytest.approx([140, 100], rel=0.05)}
+    assert answer == {"node": harness.agent.identity.name, "maxima": maxima}
+
+
+def test_last_run_of_a_later_release_is_not_misread(tmp_path: Path) -> None:
+    file = tmp_path / "history.json"
+    LastRunFile(tmp_path).write(LastRun(START, True, None))
+    assert LastRunFile(tmp_path).read() == (START, True, None)
+    file.write_text(file.read_text().replace('"version": 1', '"version": 2'))
+    assert LastRunFile(tmp_path).read() is None
 
 
 def test_one_slow_probe_is_the_highest_response_time_but_not_the_mean(harness: Harness) -> None:
