@@ -31,7 +31,7 @@ from priomon_core.state.replica import Replica
 from priomon_core.strategy import Outbox, Peer
 
 URGENT_FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
-ROUTINE_FANOUT = 3  # the comparisons of the next rounds reach the rest
+ROUTINE_FANOUT = 4  # reaches 98% without loss
 BULK_FANOUT = 3  # reaches 94% without loss
 EMPTY_HASH = RangeIndex().hash(Range())
 MAX_LISTED = 32  # a range with more entries is split
@@ -44,6 +44,8 @@ MAX_ENTRIES_PER_ANSWER = 1024
 # cases.
 COMPARE_INTERVALS = (1, 1, 1, 1, 1, 1, 1, 1, 4, 16, 64, 128)
 AFTER_URGENT_CHANGE, AFTER_OTHER_CHANGE = 0, 6
+# A comparison that overtakes a push is costly, and routine changes may never pause.
+AFTER_ROUTINE_CHANGE = 8
 BULK_SPREAD_ROUNDS = 8  # by then a bulk push has died out, and a comparison shows what it missed
 STARTUP_COMPARISONS = 8
 
@@ -149,7 +151,8 @@ class Replicator:
             if store.is_urgent(item.entry):
                 urgent.append(item)
                 if store not in self._transient:
-                    self._compare_soon(AFTER_URGENT_CHANGE)
+                    is_routine = store.is_routine(item.entry)
+                    self._compare_soon(AFTER_ROUTINE_CHANGE if is_routine else AFTER_URGENT_CHANGE)
             elif source is None or not self._budget:
                 self._bulk_queue.add((item.store, item.entry.key))
                 self._countdown = min(self._countdown, BULK_SPREAD_ROUNDS)

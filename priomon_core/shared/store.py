@@ -152,7 +152,7 @@ class Store:
         return True
 
     def is_routine(self, entry: Entry) -> bool:
-        """Return whether an urgent change may reach a few nodes some rounds later than the rest."""
+        """Return whether an urgent change may reach a few nodes later than the rest."""
         return False
 
     # Reading

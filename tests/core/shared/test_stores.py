@@ -223,7 +223,7 @@ def test_later_change_wins_after_a_partition(earlier, later):
 
 
 @pytest.mark.parametrize(
-    ("keys", "spared", "copies"), [(["end"], 0, 3), (["end", "reset"], 0, 6), (["end"], 7, 6)]
+    ("keys", "spared", "copies"), [(["end"], 0, 4), (["end", "reset"], 0, 6), (["end"], 7, 6)]
 )
 def test_routine_ping_has_fewer_copies_and_still_reaches_all(monkeypatch, keys, spared, copies):
     cluster = running(8)
@@ -236,7 +236,7 @@ def test_routine_ping_has_fewer_copies_and_still_reaches_all(monkeypatch, keys, 
     assert len(outbox) == copies
     stores.peers.groups.unmetered[:] = stores.peers.groups.current
     copies_of_store = [stores_of(cluster, name).pings for name in cluster.live()]
-    cluster.until(lambda: all(each.get("end job", cluster.now) for each in copies_of_store), 10)
+    cluster.until(lambda: all(each.get("end job", cluster.now) for each in copies_of_store), 150)
 
 
 def test_anti_entropy_sends_only_the_entries_that_differ():
