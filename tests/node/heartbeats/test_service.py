@@ -109,7 +109,8 @@ def test_job_that_never_reports_is_late_once_and_recovers_once(site):
     site.wait(110)
     assert site.titles == []
     site.wait(15)
-    assert site.titles == ["job is late: it has never reported"]
+    assert site.titles == ["job is late"]
+    assert site.job_titles == ["job is late: it has never reported"]
     site.restart_all()
     site.wait(15)
     assert site.ping(node="n2") == 200
