@@ -32,7 +32,7 @@ class LastRunFile:
         self._written: str | None = None
 
     def read(self) -> LastRun | None:
-        """Return the previous run, or None if the file is missing, damaged or of a later release."""
+        """Return the previous run, or None if the file is missing, damaged or too new."""
         try:
             content = json.loads(self._path.read_bytes())
             if content["version"] != VERSION:
