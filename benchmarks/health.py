@@ -120,10 +120,10 @@ def measure_agents(folder: Path, seconds: float, baselines: list[str]) -> None:
             stack.callback(agent.end)
             agent.started()
         wait(WARM_UP_SECONDS)
-        before = {label: _cpu_seconds(agent) for label, agent in agents.items()}
+        before = {label: cpu_seconds(agent) for label, agent in agents.items()}
         wait(seconds)
         for label, agent in agents.items():
-            per_minute = (_cpu_seconds(agent) - before[label]) * 60 / seconds
+            per_minute = (cpu_seconds(agent) - before[label]) * 60 / seconds
             memory = psutil.Process(agent.process.pid).memory_info().rss
             print(f"{label}: {1000 * per_minute:.0f} ms of CPU a minute, {memory / 1e6:.1f} MB")
 
@@ -146,7 +146,7 @@ async def measure_history(folder: Path) -> None:
     print(f"{size / 1e6:.1f} MB; reading a week takes {time.process_time() - started:.2f} s of CPU")
 
 
-def _cpu_seconds(agent: Running) -> float:
+def cpu_seconds(agent: Running) -> float:
     """Return the CPU time of all threads. psutil would round it to 10 ms."""
     threads = Path(f"/proc/{agent.process.pid}/task").glob("*/schedstat")
     return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
