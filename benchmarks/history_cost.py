@@ -29,9 +29,9 @@ from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Update
 from priomon_node.agent import Agent
 from priomon_node.history.service import History
-from priomon_node.logs import Log
 from priomon_node.measure import SLOW_INTERVAL_NS
 from priomon_node.network.peers import Peers
+from priomon_node.runtime.logs import Log
 
 TRACE = Path(__file__).parent.parent / "scenarios/traces/workstation.csv.gz"
 METRICS = (*BUILT_IN, LOAD, SWAP, TEMPERATURE, DISK)

@@ -42,8 +42,8 @@ from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Ask, Call, Update
 from priomon_node import run
 from priomon_node.agent import Agent
-from priomon_node.logs import Log
 from priomon_node.network.keys import Key, write_key
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
 
 CASES = {"status": (2000, 0), "incidents": (500, 50_000)}  # members and resolved incidents

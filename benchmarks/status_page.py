@@ -25,9 +25,9 @@ from tempfile import TemporaryDirectory
 from priomon_node.alerts.maintenance import parse_plan, put_plans
 from priomon_node.checks.definitions import MAX_CHECKS, parse_definition
 from priomon_node.checks.uptime_record import MAX_OUTAGES
-from priomon_node.logs import Log
 from priomon_node.network.keys import Key, write_key
 from priomon_node.run import Program, run
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
 from tests.support.status_page import sample_record, save_records, serving_site
 

@@ -13,8 +13,8 @@ The functions connect to the agent on this machine, which knows the state of all
 TYPE_CHECKING = False  # importing `typing` would delay installing the Ctrl-C handler
 if TYPE_CHECKING:
     from priomon_core.errors import PriomonError
-    from priomon_node.cluster import Event, Node, NoMatchError, events, nodes, pick
-    from priomon_node.cluster_status import (
+    from priomon_node.client.nodes import Event, Node, NoMatchError, events, nodes, pick
+    from priomon_node.client.status import (
         Check,
         CheckResult,
         Facts,
@@ -47,9 +47,9 @@ __all__ = [
 def __getattr__(name: str) -> object:
     """Import the library on first use, so that the command line starts without it."""
     if name in __all__:
-        from priomon_node import cluster, cluster_status
+        from priomon_node.client import nodes, status
 
-        return getattr(cluster if hasattr(cluster, name) else cluster_status, name)
+        return getattr(nodes if hasattr(nodes, name) else status, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

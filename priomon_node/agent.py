@@ -35,16 +35,6 @@ from priomon_core.state.messages import DETOUR_BYTES, Ask, Call, Message
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_core.state.replica import AgentReplica
 from priomon_core.wire import Codec
-from priomon_node.bounded_dict import BoundedDict
-from priomon_node.concurrency import align_ticks, now_ns
-from priomon_node.logs import (
-    NAME_CONFLICT,
-    describe_identity_change,
-    event_fields,
-    event_type_name,
-    logged_event_name,
-    raise_error,
-)
 from priomon_node.network import nat, other_releases
 from priomon_node.network.errors import BOUNCED, UNREADABLE, error_name
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY, NatProbes, Routes, wrap_for_relay
@@ -54,6 +44,16 @@ from priomon_node.network.paths import is_path_validation
 from priomon_node.network.peers import Peers
 from priomon_node.network.sender import DatagramSender
 from priomon_node.network.udp import Endpoint, send_from_new_port, size_on_wire
+from priomon_node.runtime.bounded_dict import BoundedDict
+from priomon_node.runtime.concurrency import align_ticks, now_ns
+from priomon_node.runtime.logs import (
+    NAME_CONFLICT,
+    describe_identity_change,
+    event_fields,
+    event_type_name,
+    logged_event_name,
+    raise_error,
+)
 
 if TYPE_CHECKING:
     from priomon_node.network.seal import Seal  # slow to import, and unused without a key

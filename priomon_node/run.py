@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING, TypeVar
 from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.nat_addresses import local_address_of
-from priomon_node import data_usage
 from priomon_node.agent import Agent
 from priomon_node.alerts.compat.disk_queries import DiskQueries, query_fullest_disk
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
@@ -31,10 +30,21 @@ from priomon_node.checks.recording import CheckRecorder
 from priomon_node.checks.service import CheckService
 from priomon_node.checks.uptime import UPTIME_FILE
 from priomon_node.checks.uptime_backfill import UptimeBackfill
-from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.client.peers import PeerClient
+from priomon_node.cluster import data_usage
+from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
+from priomon_node.cluster.diagnosis import raise_when_broken, report_problems, stuck_reason
+from priomon_node.cluster.joining import Joining
+from priomon_node.cluster.membership import MemberUpdater
+from priomon_node.cluster.persistence import (
+    agent_files,
+    notes_file,
+    restore_members,
+    restore_stores,
+)
+from priomon_node.cluster.shared_state import SharedState
+from priomon_node.cluster.slow_lines import SlowLineNotices
 from priomon_node.configuration.renaming import Renamer, announce_new_name
-from priomon_node.data_keys import DATA_KEYS_FILE, DataKeys
-from priomon_node.health import raise_when_broken, report_problems, stuck_reason
 from priomon_node.heartbeats.alerts import HeartbeatAlerts
 from priomon_node.heartbeats.output import OUTPUT_FILE
 from priomon_node.heartbeats.output_exchange import OutputExchange
@@ -42,10 +52,7 @@ from priomon_node.heartbeats.service import HeartbeatService
 from priomon_node.inspection.host import Host
 from priomon_node.inventory.publisher import HEALTH_FILE
 from priomon_node.inventory.service import Inventory
-from priomon_node.joining import Joining
-from priomon_node.logs import Log
 from priomon_node.measure.samples import Sampler
-from priomon_node.membership import MemberUpdater
 from priomon_node.network import invitations
 from priomon_node.network.address import LOOPBACK_HOSTS, OwnAddress, is_local, lookup, resolve
 from priomon_node.network.address_tracker import AddressTracker
@@ -53,25 +60,19 @@ from priomon_node.network.advertised import check_address, resolve_advertised, t
 from priomon_node.network.broadcast import broadcast_while_isolated
 from priomon_node.network.cluster_keys import ClusterKeys
 from priomon_node.network.keys import Keyring
-from priomon_node.network.peers import PeerClient, Peers, look_up_seeds
+from priomon_node.network.peers import Peers, look_up_seeds
 from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import UdpTransport, bind, family
-from priomon_node.persistence import (
-    agent_files,
-    notes_file,
-    restore_members,
-    restore_stores,
-)
 from priomon_node.platform import signals
 from priomon_node.probes.guard import NetworkPolicy
+from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.logs import Log
+from priomon_node.runtime.supervisor import ServiceManager, Supervisor, TaskFunction
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.cluster import read_cluster_settings
 from priomon_node.settings.reloading import Reloader, ReloadStep
 from priomon_node.settings.values import is_loopback
-from priomon_node.shared_state import SharedState
-from priomon_node.slow_lines import SlowLineNotices
-from priomon_node.state import DISKS, MEMBERS, PEERS, SavedFile, StateDirectory
-from priomon_node.supervisor import ServiceManager, Supervisor, TaskFunction
+from priomon_node.state.directory import DISKS, MEMBERS, PEERS, SavedFile, StateDirectory
 
 if TYPE_CHECKING:
     from starlette.routing import Route

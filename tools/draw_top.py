@@ -16,7 +16,7 @@ from rich.console import Console
 from rich.terminal_theme import MONOKAI
 from rich.text import Text
 
-from priomon_node.client import Client
+from priomon_node.client.http_client import Client
 from priomon_node.display.table import View
 from priomon_node.display.text import line_formatter
 from priomon_node.top.screen import render_frame

@@ -46,7 +46,7 @@ from priomon_core.state.identity import Address
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
-from priomon_node.concurrency import now_ns
+from priomon_node.runtime.concurrency import now_ns
 from priomon_sim.faults.actions import (
     Action,
     PauseNode,

@@ -15,8 +15,8 @@ from priomon_core.state.identity import Address, Identity
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
-from priomon_node.logs import event_type_name
 from priomon_node.network.peers import Peers
+from priomon_node.runtime.logs import event_type_name
 from priomon_sim.network.links import Links
 
 if TYPE_CHECKING:

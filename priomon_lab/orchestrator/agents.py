@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.identity import Address
-from priomon_node.client import Client, ReleaseError, UnreachableError
+from priomon_node.client.http_client import Client, ReleaseError, UnreachableError
 from priomon_node.settings.values import parse_address
 from priomon_sim.runner.experiment import InterruptedRunError
 

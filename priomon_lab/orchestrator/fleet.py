@@ -22,7 +22,7 @@ from typing import Any
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.identity import Address
 from priomon_lab.orchestrator.agents import Member
-from priomon_node.client import Client
+from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import PREFIX
 from priomon_node.settings.values import parse_address

@@ -27,7 +27,7 @@ from priomon_core.metrics import Metric
 from priomon_lab.experiment.json_fields import from_json
 from priomon_lab.experiment.participant import LATE_NS
 from priomon_lab.orchestrator.history import History, count_published
-from priomon_node.logs import EVENT_TYPES
+from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.warmup import SampleCounts, Traffic

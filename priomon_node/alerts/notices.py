@@ -8,8 +8,8 @@ from priomon_core.cluster.incidents import MACHINE, Subject
 from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.lifecycle import Alert
-from priomon_node.health import NO_ANSWER, find_problems
-from priomon_node.machines import Json
+from priomon_node.cluster.diagnosis import NO_ANSWER, find_problems
+from priomon_node.cluster.machines import Json
 
 NOTICE_SEVERITIES = {"critical": "bad", "warning": "warn"}  # by the severity of the rule
 

@@ -14,11 +14,11 @@ from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.forecasts import SeriesReader
 from priomon_node.alerts.evaluation.lifecycle import SavedAlerts, dump_alerts, parse_alerts
 from priomon_node.alerts.shared_config import SharedConfig
-from priomon_node.logs import Log
 from priomon_node.network.keys import Keyring
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import Rule
-from priomon_node.state import SavedFile, Stored, unchanged
+from priomon_node.state.directory import SavedFile, Stored, unchanged
 
 # The interval between saves while an alert is pending. After a crash the saved state is then recent
 # enough for the alert's wait time to continue instead of restarting.

@@ -18,7 +18,7 @@ from priomon_core.config import SECOND
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.agent import Agent
 from priomon_node.checks.definitions import CheckDefinition
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import matches
 
 OLDER_RELEASES = ("0.1.", "0.2.")  # these have no shared checks

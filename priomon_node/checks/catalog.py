@@ -12,7 +12,7 @@ from priomon_node.agent import Agent
 from priomon_node.checks.compat import hide_from_older_agents, reveal_target
 from priomon_node.checks.definitions import MAX_CHECKS, READERS, CheckDefinition, parse_definition
 from priomon_node.checks.redacted import restore_secrets
-from priomon_node.encrypted_table import EncryptedTable
+from priomon_node.cluster.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import suggest_name
 

@@ -29,7 +29,7 @@ from priomon_core.state.identity import origin_key
 from priomon_node.agent import Agent
 from priomon_node.checks.candidates import location_of
 from priomon_node.checks.definitions import CheckDefinition
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.probes.guard import is_public, parse_address
 from priomon_node.probes.result import Cause, ProbeResult
 from priomon_node.probes.target import is_ip_address

@@ -10,7 +10,7 @@ from priomon_core.cluster.votes import Outcome
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.checks.definitions import CheckDefinition
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 
 
 class MemberHosts:

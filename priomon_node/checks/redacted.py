@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.errors import FieldError
-from priomon_node.redaction import HIDDEN
+from priomon_node.runtime.redaction import HIDDEN
 
 if TYPE_CHECKING:
     from priomon_node.checks.definitions import CheckDefinition

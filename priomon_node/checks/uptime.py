@@ -15,7 +15,7 @@ from typing import Any
 from priomon_node.checks.compat import convert_hourly_counters
 from priomon_node.checks.uptime_record import Interval, Record, Summary
 from priomon_node.checks.views import CheckView
-from priomon_node.state import SavedFile, Stored, unchanged
+from priomon_node.state.directory import SavedFile, Stored, unchanged
 
 # This includes the machines' own checks, and removed checks until their room is needed.
 MAX_CHECKS = 1000

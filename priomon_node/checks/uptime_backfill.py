@@ -14,9 +14,10 @@ from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.checks.uptime import CheckKey, UptimeLog, parse_records
 from priomon_node.checks.uptime_record import Record
-from priomon_node.concurrency import Worker, sleep_until_tick
-from priomon_node.logs import Log
-from priomon_node.network.peers import PeerClient, live_peers
+from priomon_node.client.peers import PeerClient
+from priomon_node.network.peers import live_peers
+from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.logs import Log
 
 POLL_SECONDS = 5.0
 INTERVALS_SECONDS = (30, 30, 60, 600, 3600, 6 * 3600)  # the last one repeats

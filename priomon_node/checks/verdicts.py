@@ -24,7 +24,7 @@ from priomon_core.state.messages import State
 from priomon_node.agent import Agent
 from priomon_node.checks.candidates import Shortlists, is_running
 from priomon_node.checks.definitions import CheckDefinition
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 
 # This agent's copy of a machine's votes may be old when either of them has just started, resumed or
 # returned from a partition. Failing votes count only once the stores have had time to synchronize.

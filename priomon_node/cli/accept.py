@@ -15,7 +15,7 @@ from priomon_node.cli.common import (
 )
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client, Json
+    from priomon_node.client.http_client import Client, Json
 
 
 @click.command(

@@ -17,7 +17,7 @@ from priomon_node.cli.routing import require_filters, show_route
 from priomon_node.cli.silence import format_plan, format_silence, require_subjects, silence
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
 
 # This must exceed the agent's own timeout for sending a notification.
 TEST_TIMEOUT_SECONDS = 50.0

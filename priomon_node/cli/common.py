@@ -16,8 +16,7 @@ import click
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.state.identity import is_plain_name
-from priomon_node.cluster import connect
-from priomon_node.default_paths import DEFAULT_URL, local_agent_url
+from priomon_node.client.nodes import connect
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import (
     TOKEN_VARIABLES,
@@ -27,10 +26,11 @@ from priomon_node.network.tokens import (
     find_local_token,
     find_token,
 )
+from priomon_node.settings.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.settings.values import RawValue, parse_duration
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
 
 COMPLETION_TIMEOUT_SECONDS = 1.0
 
@@ -99,7 +99,7 @@ def open_client(
 
     Raises `click.UsageError` or `PriomonError`.
     """
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
 
     url = url or local_agent_url(os.environ)
     parts = urlsplit(url)

@@ -17,8 +17,8 @@ from priomon_node.cli.run import (
     load_up_settings,
     setting_options,
 )
-from priomon_node.default_paths import find_agent_paths
 from priomon_node.settings.agent import AgentSettings, to_json_value
+from priomon_node.settings.default_paths import find_agent_paths
 
 JSON_OPTION = click.Option(
     ["--json", "as_json"], is_flag=True, help="Print {name: {value, origin, unit, reason}}."

@@ -19,7 +19,6 @@ from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_duration, format_names
 from priomon_core.state.identity import Address
-from priomon_node import slow_lines
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options
 from priomon_node.cli.doctor_health import health_findings
@@ -27,8 +26,9 @@ from priomon_node.cli.doctor_history import history_findings
 from priomon_node.cli.local_checks import check_findings
 from priomon_node.cli.routing import routing_findings
 from priomon_node.cli.services import local_service
-from priomon_node.client import Client, Json, UnreachableError
-from priomon_node.cluster import host_of
+from priomon_node.client.http_client import Client, Json, UnreachableError
+from priomon_node.client.nodes import host_of
+from priomon_node.cluster import slow_lines
 from priomon_node.network.tokens import load_local_keys, sign_ticket
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterator
 
 from priomon_node.cli import inspect_service, systemd
-from priomon_node.client import Json
+from priomon_node.client.http_client import Json
 from priomon_node.inspection import containers, smart, zfs
 from priomon_node.inspection import systemd as units
 from priomon_node.inspection.host import Host

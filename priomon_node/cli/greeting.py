@@ -20,16 +20,16 @@ from priomon_core.state.nat_addresses import local_address_of
 from priomon_node.cli import systemd
 from priomon_node.cli.passwords import admin_password_rows
 from priomon_node.cli.saved_options import load_options
-from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Keyring
 from priomon_node.network.tokens import Permission, derive_token, find_local_token, find_token
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.default_paths import find_agent_paths
 from priomon_node.settings.values import parse_address
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
     from priomon_node.run import Program
 
 Row = tuple[str, str, str]  # a label, a URL or command, and a remark
@@ -93,7 +93,7 @@ def local_client(settings: AgentSettings, permission: Permission | None = None) 
     Pass `permission` to authenticate with a token; read-only requests need none. With TLS, the
     client trusts only the agent's own certificate file.
     """
-    from priomon_node.client import Client  # a running agent should not spend memory on this
+    from priomon_node.client.http_client import Client
 
     assert settings.http is not None
     host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host

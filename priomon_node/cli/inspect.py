@@ -12,14 +12,14 @@ import click
 from priomon_core.formatting import escape_terminal
 from priomon_node.cli import examples
 from priomon_node.cli.systemd import command_line
-from priomon_node.default_paths import find_agent_paths
+from priomon_node.cluster.machine_status import NOUNS
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.items import Item, Reading, State, format_count
 from priomon_node.inspection.runner import READINGS, inspect_host
-from priomon_node.machine_status import NOUNS
 from priomon_node.platform import IS_LINUX, IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
-from priomon_node.state_file import NewerVersionError, StoredError, replace_file
+from priomon_node.settings.default_paths import find_agent_paths
+from priomon_node.state.file import NewerVersionError, StoredError, replace_file
 
 _COLOURS = {State.FAILING: "red", State.WARNING: "yellow", State.UNKNOWN: "yellow"}
 

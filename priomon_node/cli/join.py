@@ -30,18 +30,18 @@ from priomon_node.cli.run import (
 )
 from priomon_node.cli.services import local_service, require_service_support
 from priomon_node.cli.up import COMMON_SETTINGS, SERVICE_OPTION, refuse_second_agent, start_agent
-from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.errors import LIKELY_CAUSES, error_name
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission
 from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.default_paths import find_agent_paths
 from priomon_node.settings.values import GOSSIP_PORT, parse_address
-from priomon_node.state import CLUSTER, PEERS, replace_file
+from priomon_node.state.directory import CLUSTER, PEERS, replace_file
 
 if TYPE_CHECKING:
-    from priomon_node.client import Json
+    from priomon_node.client.http_client import Json
     from priomon_node.network.handshake import Request
 
 FIRST_PEER_TIMEOUT_SECONDS = 10.0
@@ -326,7 +326,7 @@ def _parse_response(inviter: Address, response: Json) -> _Cluster:
 
 def _set_state_aside(state_dir: Path) -> None:
     """Move the previous cluster's state out of the way, and say what it contained."""
-    from priomon_node.joining import leave_cluster_while_stopped
+    from priomon_node.cluster.joining import leave_cluster_while_stopped
 
     try:
         # The holders of open invitations must not get the new keys.

@@ -9,8 +9,8 @@ from pathlib import Path
 import click
 
 from priomon_node.cli import examples
-from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.keys import VARIABLES, Key, Keyring, write_key
+from priomon_node.settings.default_paths import find_agent_paths
 
 
 @click.command(

@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator
 
 from priomon_core.formatting import format_duration
-from priomon_node.client import Json
+from priomon_node.client.http_client import Json
 from priomon_node.probes.result import Cause
 
 _ADVICE: dict[str, str] = {

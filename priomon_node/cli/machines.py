@@ -22,7 +22,7 @@ from priomon_node.cli.common import (
     format_columns,
     print_result,
 )
-from priomon_node.cluster import choose_node, describe_address, host_of
+from priomon_node.client.nodes import choose_node, describe_address, host_of
 from priomon_node.display.checks import MARKS, natural_check_width, render_checks
 from priomon_node.display.status import (
     describe_capacity,
@@ -35,7 +35,7 @@ from priomon_node.display.table import format_reading, with_listed_metrics
 from priomon_node.display.text import BOLD, Line, line_formatter
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client, Json
+    from priomon_node.client.http_client import Client, Json
 
 QUERY_MARGIN_SECONDS = 5.0  # added to a query's deadline to get the HTTP timeout
 DETAILS_TIMEOUT_SECONDS = 15.0  # the agent may have to ask another machine
@@ -160,7 +160,7 @@ def _check_section(agent: Client) -> list[Line]:
 
 def _get_if_supported(agent: Client, path: str, field: str) -> Any:
     """Return a field of the response, or None if the agent's release lacks the endpoint."""
-    from priomon_node.client import ReleaseError  # slow to import, and `--help` does not need it
+    from priomon_node.client.http_client import ReleaseError
 
     try:
         return agent.request("GET", path, field, timeout=DETAILS_TIMEOUT_SECONDS)[field]
@@ -266,7 +266,7 @@ def watch(agent: Client, as_json: bool) -> None:
 
     With --json it prints every event, one object per line.
     """
-    from priomon_node.logs import BriefHandler, style_for
+    from priomon_node.runtime.logs import BriefHandler, style_for
 
     handler = BriefHandler(sys.stdout, logging.Filter())
     with suppress(KeyboardInterrupt):

@@ -12,11 +12,11 @@ import click
 from priomon_node.cli import examples, systemd
 from priomon_node.cli.common import agent_options
 from priomon_node.cli.services import local_service
-from priomon_node.default_paths import local_agent_url
 from priomon_node.platform.processes import is_root
+from priomon_node.settings.default_paths import local_agent_url
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
 
 
 @click.command(epilog=examples("priomon reload"))

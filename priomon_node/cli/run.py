@@ -20,11 +20,11 @@ import click
 from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
 from priomon_node.cli.saved_options import load_options, options_file
-from priomon_node.default_paths import AgentPaths, find_agent_paths
 from priomon_node.network.keys import VARIABLES
 from priomon_node.platform import event_loop, signals
 from priomon_node.settings import deprecated
 from priomon_node.settings.agent import ADVANCED, FILE_ONLY, REPEATABLE, AgentSettings, load
+from priomon_node.settings.default_paths import AgentPaths, find_agent_paths
 from priomon_node.settings.values import (
     GOSSIP_PORT,
     HTTP_PORT,
@@ -243,9 +243,9 @@ def serve(
 
     The exit code is 2 for invalid settings and 1 for other errors.
     """
-    from priomon_node.logs import Log
     from priomon_node.platform.log_file import rotate_output
     from priomon_node.run import run as run_agent
+    from priomon_node.runtime.logs import Log
 
     warnings: list[str] = []
     settings = load_or_exit(read, warnings.append)

@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_node.default_paths import AgentPaths
 from priomon_node.settings.agent import READERS
+from priomon_node.settings.default_paths import AgentPaths
 from priomon_node.settings.values import RawValue, SettingWarning
-from priomon_node.state import Stored, replace_file, unchanged
+from priomon_node.state.directory import Stored, replace_file, unchanged
 
 SAVED_SETTINGS = ("name", "tags", "data")
 

@@ -11,7 +11,7 @@ from priomon_node.cli.common import agent_options, format_columns, print_result
 from priomon_node.settings.cluster import CLUSTER_SETTINGS
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
 
 
 @click.command(

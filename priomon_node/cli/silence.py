@@ -12,7 +12,7 @@ from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name, local_timezone
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
+    from priomon_node.client.http_client import Client
 
 
 @click.command(

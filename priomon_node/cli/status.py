@@ -11,11 +11,11 @@ from priomon_core.formatting import format_quantity
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options, format_columns, print_result
 from priomon_node.cli.local_checks import describe_check
+from priomon_node.cluster.slow_lines import describe_slow_line
 from priomon_node.settings.values import format_megabytes
-from priomon_node.slow_lines import describe_slow_line
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client, Json
+    from priomon_node.client.http_client import Client, Json
 
 Row = tuple[str, str]  # label and value
 

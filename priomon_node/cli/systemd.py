@@ -21,10 +21,10 @@ import click
 
 import priomon_core
 import priomon_node
-from priomon_node.default_paths import find_agent_paths
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
-from priomon_node.state import replace_file
+from priomon_node.settings.default_paths import find_agent_paths
+from priomon_node.state.directory import replace_file
 
 UNIT_FILE = Path("/etc/systemd/system/priomon.service")
 UNIT_TEMPLATE = Path(priomon_node.__file__).with_name("priomon.service")

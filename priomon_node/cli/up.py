@@ -33,12 +33,12 @@ from priomon_node.cli.services import (
     require_service_support,
 )
 from priomon_node.cli.systemd import command_line
-from priomon_node.default_paths import find_agent_paths, paths_for_user
 from priomon_node.network.keys import Key, write_key
 from priomon_node.platform import IS_WINDOWS
 from priomon_node.platform.files import sudo_user_home
 from priomon_node.platform.processes import is_root
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.default_paths import find_agent_paths, paths_for_user
 
 SERVICE_OPTION = click.Option(
     ["--service"], is_flag=True, help="Install and start a systemd or launchd service."
@@ -80,7 +80,7 @@ def down() -> None:
     """
     # A running agent imports this module too, and should not spend memory on the client.
     from priomon_node.cli.membership import leave
-    from priomon_node.client import UnreachableError
+    from priomon_node.client.http_client import UnreachableError
 
     has_service = local_service().is_service_installed()
     if has_service:

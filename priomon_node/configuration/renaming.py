@@ -27,9 +27,9 @@ from priomon_node.alerts.silences import (
 from priomon_node.configuration.plan import Plan
 from priomon_node.configuration.section import Components, Section
 from priomon_node.configuration.service import Configuration
-from priomon_node.logs import Log
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.rules import matches
-from priomon_node.state import SavedMembers
+from priomon_node.state.directory import SavedMembers
 
 # Until its rules and silences follow it, a renamed machine would raise alerts that they mute.
 HOLD_SECONDS = 60

@@ -10,10 +10,10 @@ from typing import Any
 from priomon_core.errors import FieldError
 from priomon_core.formatting import format_names
 from priomon_core.shared.store import PIECE_BYTES, StoreFullError
+from priomon_node.cluster.machines import collect_machines
 from priomon_node.configuration.plan import Change, DocumentError, Plan, Problem
 from priomon_node.configuration.section import Components, Fields, Section
 from priomon_node.configuration.sections import SECTIONS
-from priomon_node.machines import collect_machines
 from priomon_node.settings.rules import is_pattern
 
 # For estimating the room that an item takes in the store. Its text is encrypted once for each of

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Container, Mapping
 from typing import Any
 
-from priomon_node.state import SavedFile, Stored, unchanged
+from priomon_node.state.directory import SavedFile, Stored, unchanged
 
 MAX_OUTPUT_BYTES = 4096
 MAX_OUTPUTS = 250  # on one agent

@@ -13,12 +13,13 @@ from functools import partial
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_node.agent import Agent
-from priomon_node.concurrency import Worker
+from priomon_node.client.peers import PeerClient
 from priomon_node.heartbeats.definitions import Heartbeat
 from priomon_node.heartbeats.runs import Run
 from priomon_node.heartbeats.service import HeartbeatService
 from priomon_node.network.keys import Keyring
-from priomon_node.network.peers import PeerClient, live_peers
+from priomon_node.network.peers import live_peers
+from priomon_node.runtime.concurrency import Worker
 
 ENCRYPTED_PATH = "/v1/job-output"
 CLEAN_UP_INTERVAL_NS = 300 * SECOND

@@ -16,7 +16,7 @@ from priomon_core.errors import FieldError, PriomonError, SettingError
 from priomon_core.state.identity import origin_key
 from priomon_node.agent import Agent
 from priomon_node.checks.views import CheckView, check_view
-from priomon_node.encrypted_table import EncryptedTable
+from priomon_node.cluster.encrypted_table import EncryptedTable
 from priomon_node.heartbeats.definitions import KIND, MAX_HEARTBEATS, Heartbeat, parse_heartbeat
 from priomon_node.heartbeats.output import OutputStore, clean_output
 from priomon_node.heartbeats.pings import PingDetails, PingLog, Pings, run_limit

@@ -43,7 +43,7 @@ from priomon_node.history.blocks import (
     merge_tracks,
 )
 from priomon_node.history.salvage import PAGE_BYTES, PageReader, Row
-from priomon_node.state import make_private
+from priomon_node.state.directory import make_private
 
 # SQLite's `user_version` is this number followed by one byte for the schema version.
 FILE_MAGIC = 0x507248

@@ -21,12 +21,13 @@ from random import sample
 
 from priomon_core.state.identity import Identity
 from priomon_node.agent import Agent
-from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.client.peers import PeerClient
 from priomon_node.history.blocks import EXACT, TIERS, Span, Tier
 from priomon_node.history.service import History
 from priomon_node.history.transfer import decode_span
-from priomon_node.logs import Log
-from priomon_node.network.peers import PeerClient, live_peers
+from priomon_node.network.peers import live_peers
+from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.logs import Log
 
 POLL_SECONDS = 5.0  # between checks whether the agent is cut off or a peer was upgraded
 DETECTION_SECONDS = 60.0  # an agent may be cut off for this long before it notices

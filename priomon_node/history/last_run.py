@@ -11,7 +11,7 @@ import os
 from pathlib import Path
 from typing import NamedTuple
 
-from priomon_node.state import replace_file
+from priomon_node.state.directory import replace_file
 
 VERSION = 1
 

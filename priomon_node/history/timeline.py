@@ -19,7 +19,7 @@ from typing import Any
 from priomon_core.state.identity import MAX_NAME_BYTES, truncate_utf8
 from priomon_node.history.blocks import HistoryEvent
 from priomon_node.history.compat import text_without_node_name
-from priomon_node.logs import EVENTS, UP
+from priomon_node.runtime.logs import EVENTS, UP
 
 DUPLICATE_SECONDS = 30.0  # two agents' records of one event can differ by their clock skew
 GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry

@@ -31,7 +31,7 @@ from priomon_node.inspection.usage import (
     read_counters,
     select_busiest,
 )
-from priomon_node.state_file import StoredError
+from priomon_node.state.file import StoredError
 
 # The agent itself runs systemctl less often than the root service does, to keep its own load low.
 AGENT_INTERVALS_SECONDS = {systemd.KIND: 240.0}

@@ -16,7 +16,7 @@ from priomon_node.inspection.items import Reading
 from priomon_node.inspection.runner import READINGS
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS, write_snapshot
 from priomon_node.platform.sd_notify import notify_systemd
-from priomon_node.state_file import NewerVersionError, StoredError, replace_file
+from priomon_node.state.file import NewerVersionError, StoredError, replace_file
 
 READINGS_PATH = f"var/lib/priomon-inspect/{READINGS.name}"  # relative to the root directory
 SAVE_INTERVAL_SECONDS = 3600.0

@@ -11,7 +11,7 @@ from priomon_node.inspection.host import Host, ReadError
 from priomon_node.inspection.items import Item, Reading, Report, State, make_item, unreadable
 from priomon_node.inspection.presence import add_missing
 from priomon_node.platform import IS_LINUX
-from priomon_node.state_file import Stored, unchanged
+from priomon_node.state.file import Stored, unchanged
 
 
 class Source(NamedTuple):

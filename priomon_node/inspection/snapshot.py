@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from priomon_node.inspection.items import Activity, Item, State
 from priomon_node.inspection.usage import Usage
-from priomon_node.state_file import Stored, StoredError, replace_file, unchanged
+from priomon_node.state.file import Stored, StoredError, replace_file, unchanged
 
 SERVICE_NAME = "priomon-inspect.service"
 SNAPSHOT_PATH = "run/priomon-inspect/health.json"  # relative to the root directory

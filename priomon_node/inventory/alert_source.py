@@ -22,8 +22,8 @@ from priomon_core.shared.health import (
 from priomon_core.shared.stores import Stores
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason, Statement
+from priomon_node.cluster.machine_status import NOUNS
 from priomon_node.inspection.runner import SERVICE_KINDS
-from priomon_node.machine_status import NOUNS
 from priomon_node.settings.rules import (
     ARRAY_DEGRADED,
     CONTAINER_FAILING,

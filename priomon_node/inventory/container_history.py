@@ -22,7 +22,7 @@ from statistics import fmean
 from typing import NamedTuple
 
 from priomon_core.shared.status import DECODE_ERRORS, decode_amount
-from priomon_node.concurrency import DiskWorker
+from priomon_node.runtime.concurrency import DiskWorker
 
 FOLDER_NAME = "containers"  # in the state directory
 STEP_SECONDS = 300

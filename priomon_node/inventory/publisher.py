@@ -16,7 +16,6 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.shared.health import Health, HealthItem, ItemKey, publish_health, read_health
 from priomon_node.agent import Agent
-from priomon_node.concurrency import Worker, sleep_until_tick
 from priomon_node.inspection.compat import upgrade_readings
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.inspector import Inspector
@@ -25,8 +24,9 @@ from priomon_node.inspection.runner import SOURCES
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS, MAX_AGE_SECONDS, Snapshot
 from priomon_node.inventory.required import RequiredItems
 from priomon_node.inventory.tracker import Memory, Tracker
-from priomon_node.state import SavedFile
-from priomon_node.state_file import Stored, unchanged
+from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.state.directory import SavedFile
+from priomon_node.state.file import Stored, unchanged
 
 # By then the agent has received what it published before a restart, even without a state directory.
 START_DELAY_SECONDS = 10.0

@@ -9,7 +9,7 @@ from functools import partial
 from priomon_core.shared.facts import publish_facts
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_node.concurrency import Worker, sleep_until_tick
+from priomon_node.client.peers import PeerClient
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.runner import KINDS, SERVICE_KINDS
 from priomon_node.inventory.alert_source import HealthAlerts
@@ -20,9 +20,9 @@ from priomon_node.inventory.facts import find_container, read_system_facts
 from priomon_node.inventory.publisher import HealthPublisher, SavedHealth
 from priomon_node.inventory.queries import MachineQueries
 from priomon_node.measure.samples import Machine
-from priomon_node.network.peers import PeerClient
+from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.supervisor import TaskFunction
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.supervisor import TaskFunction
 
 FACTS_INTERVAL_SECONDS = 120.0
 

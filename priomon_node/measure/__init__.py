@@ -25,7 +25,7 @@ from typing import ClassVar, Protocol, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
-from priomon_node.concurrency import now_ns
+from priomon_node.runtime.concurrency import now_ns
 
 ROOT = Path("/")
 IS_LINUX = sys.platform == "linux"  # tests turn this off to get the collectors of other systems

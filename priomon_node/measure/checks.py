@@ -15,12 +15,12 @@ from pathlib import PurePath
 from typing import Any
 
 from priomon_core.shared.checks import LocalCheck
-from priomon_node.concurrency import CommandError, run_command
 from priomon_node.measure import Value
 from priomon_node.probes.failure_window import FailureWindow
 from priomon_node.probes.guard import PublicRedirectGuard
 from priomon_node.probes.result import Cause, ProbeResult
-from priomon_node.redaction import redact
+from priomon_node.runtime.concurrency import CommandError, run_command
+from priomon_node.runtime.redaction import redact
 from priomon_node.settings.metrics import CustomMetric
 
 CHECK_INTERVAL_SECONDS = 30.0

@@ -13,13 +13,18 @@ import os
 from codecs import BOM_UTF8, BOM_UTF16_LE
 from typing import Any
 
-from priomon_node.concurrency import MAX_OUTPUT_BYTES, Worker, check_output_size, run_command
 from priomon_node.measure import Value
 from priomon_node.measure.checks import HealthCheck
 from priomon_node.platform.files import READ_WITHOUT_BLOCKING
 from priomon_node.probes.guard import PublicRedirectGuard
 from priomon_node.probes.result import ProbeError
-from priomon_node.redaction import redact
+from priomon_node.runtime.concurrency import (
+    MAX_OUTPUT_BYTES,
+    Worker,
+    check_output_size,
+    run_command,
+)
+from priomon_node.runtime.redaction import redact
 from priomon_node.settings.metrics import CustomMetric
 
 

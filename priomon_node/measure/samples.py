@@ -34,8 +34,6 @@ from priomon_core.filter import MetricRule
 from priomon_core.formatting import format_names
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, STANDARD_METRICS, STORAGE, Metric
 from priomon_core.state.description import STORAGE_PREFIX, standard_metric
-from priomon_node.concurrency import TimedWorker, Worker, now_ns
-from priomon_node.logs import Log
 from priomon_node.measure import (
     ROOT,
     SLOW_INTERVAL_NS,
@@ -51,6 +49,8 @@ from priomon_node.measure.checks import HealthCheck
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
+from priomon_node.runtime.concurrency import TimedWorker, Worker, now_ns
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings
 
 MAX_PERCENT = 100.0

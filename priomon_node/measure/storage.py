@@ -29,7 +29,6 @@ from pathlib import Path
 
 from priomon_core.metrics import DISK, STORAGE, Metric
 from priomon_core.state.description import STORAGE_PREFIX
-from priomon_node.concurrency import TimedWorker
 from priomon_node.measure import (
     AccessDenied,
     Collector,
@@ -41,6 +40,7 @@ from priomon_node.measure import (
     zfs,
 )
 from priomon_node.measure.mounts import FaultDetector, Mount, parse_mounts
+from priomon_node.runtime.concurrency import TimedWorker
 
 # Prefixes of file system types.
 NETWORK_FILESYSTEMS = (

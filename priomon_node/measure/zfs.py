@@ -19,7 +19,7 @@ from typing import NamedTuple
 from priomon_core.config import SECOND
 from priomon_node.inspection.snapshot import read_snapshot
 from priomon_node.inspection.zfs import LIST_ARGUMENTS, parse_pool_space
-from priomon_node.state_file import StoredError
+from priomon_node.state.file import StoredError
 
 DEVICE = "dev/zfs"
 LIST_INTERVAL_NS = 300 * SECOND  # a pool's size rarely changes, and starting a process is costly

@@ -17,7 +17,6 @@ from typing import NamedTuple
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_node.concurrency import Worker
 from priomon_node.network.udp import (
     UdpTransport,
     bind,
@@ -26,6 +25,7 @@ from priomon_node.network.udp import (
     from_sockaddr,
     to_sockaddr,
 )
+from priomon_node.runtime.concurrency import Worker
 from priomon_node.settings.values import is_loopback
 
 # These errors mean that the machine is short of resources, and say nothing about the network.

@@ -7,11 +7,11 @@ from ipaddress import ip_address
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_node.concurrency import sleep_until_tick
-from priomon_node.logs import Log
 from priomon_node.network.address import resolve
 from priomon_node.network.address_tracker import TrackedAgent
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
+from priomon_node.runtime.concurrency import sleep_until_tick
+from priomon_node.runtime.logs import Log
 
 
 def check_address(address: Address, has_key: bool) -> None:

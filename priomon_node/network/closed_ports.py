@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from priomon_core.config import SECOND
 from priomon_core.state.identity import Address
-from priomon_node.bounded_dict import BoundedDict
+from priomon_node.runtime.bounded_dict import BoundedDict
 
 # After an ICMP "port unreachable" error, the machine is assumed to be up but not running an agent.
 # The assumption expires after REFUSAL_TTL_NS, or when MAX_UNANSWERED_TRIES consecutive datagrams

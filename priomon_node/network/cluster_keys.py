@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from priomon_node.logs import Log
 from priomon_node.network.keys import Keyring, KeyringError
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import errno
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
-from priomon_node.bounded_dict import BoundedDict
+from priomon_node.runtime.bounded_dict import BoundedDict
 
 ERROR_TTL_NS = 60 * SECOND  # an error that has not recurred for this long is forgotten
 MAX_TOLERATED_ERRORS = 3  # a few errors, such as stray datagrams, are not yet a problem

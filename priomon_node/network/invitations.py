@@ -23,7 +23,7 @@ from priomon_core.state.nat_addresses import local_address_of, nat_group_of
 from priomon_node.network.keys import Keyring
 from priomon_node.network.peers import AgentView, live_peers
 from priomon_node.settings.values import GOSSIP_PORT, is_loopback
-from priomon_node.state import SavedFile, Stored
+from priomon_node.state.directory import SavedFile, Stored
 
 MAX_INVITATIONS = 32  # older ones are forgotten
 MAX_USES = 1000

@@ -39,10 +39,10 @@ from priomon_core.state.identity import KEY_BYTES, Address
 from priomon_core.state.messages import DETOUR_BYTES
 from priomon_core.state.nat_addresses import local_address_of, nat_group_of
 from priomon_core.state.replica import AgentReplica
-from priomon_node.bounded_dict import BoundedDict
-from priomon_node.concurrency import now_ns
 from priomon_node.network.paths import MAX_PEERS, PathSelector
 from priomon_node.network.udp import MAX_DATAGRAM_BYTES, bind_towards, to_sockaddr
+from priomon_node.runtime.bounded_dict import BoundedDict
+from priomon_node.runtime.concurrency import now_ns
 
 # First bytes that no gossip message uses.
 FORMAT = b"\xe3"

@@ -24,7 +24,7 @@ from priomon_core.errors import WireError
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import Release, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node.bounded_dict import BoundedDict
+from priomon_node.runtime.bounded_dict import BoundedDict
 
 FORMAT = b"\xe4"  # the first byte, which no gossip message uses
 ANSWER = 0

@@ -33,7 +33,7 @@ from priomon_core.config import SECOND
 from priomon_core.relays import NAT_TIMEOUT_NS
 from priomon_core.state.identity import KEY_BYTES, Address
 from priomon_core.state.nat_addresses import describe_router, local_address_of, nat_group_of
-from priomon_node.bounded_dict import BoundedDict
+from priomon_node.runtime.bounded_dict import BoundedDict
 
 FORMAT = b"\xe3"
 NONCE_BYTES = 8

@@ -13,26 +13,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from contextlib import closing, suppress
-from ipaddress import ip_address
-from typing import TYPE_CHECKING, Any, Protocol
+from contextlib import suppress
+from typing import Protocol
 
 from priomon_core.cluster.incidents import live_keys
 from priomon_core.node import GossipNode
 from priomon_core.state.identity import Address, Identity
-from priomon_core.state.nat_addresses import nat_group_of
 from priomon_core.state.replica import AgentReplica
-from priomon_node.logs import Log
 from priomon_node.network.address import lookup
 from priomon_node.network.nat import Routes
-
-if TYPE_CHECKING:
-    from priomon_node.network.tokens import Tokens
+from priomon_node.runtime.logs import Log
 
 MAX_REMEMBERED_ADDRESSES = 256
 LOOKUP_INTERVAL_SECONDS = 60.0
 LOOKUP_INTERVAL_ALONE_SECONDS = 5.0  # while no other live node is known
-MAX_RESPONSE_BYTES = 16_000_000  # the size limit for an HTTP response from a peer
 
 
 class Peers:
@@ -163,46 +157,3 @@ async def look_up_seeds(agent: AgentView, log: Log) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(interval):
                 await peers.seeds_changed.wait()
-
-
-class PeerClient:
-    """An HTTP client for the API of other agents.
-
-    `http` returns this agent's HTTP address, or None if it has none; peers are assumed to use the
-    same port. Peer addresses come from gossip and cannot be fully trusted, so requests carry a
-    short-lived signed ticket instead of a token (see tokens.py).
-    """
-
-    def __init__(
-        self, agent: AgentView, tokens: Tokens, http: Callable[[], Address | None], tls: bool
-    ) -> None:
-        self._agent = agent
-        self._tokens = tokens
-        self._http = http
-        self._tls = tls
-
-    def url_of(self, peer: Identity) -> str | None:
-        """Return the base URL of a peer's API, or None if it cannot be reached safely."""
-        http = self._http()
-        host = self._agent.routes.reached_at(peer.address).host
-        own_group = nat_group_of(self._agent.identity.address.host)
-        is_reachable = nat_group_of(peer.address.host) in (None, own_group)
-        if http is None or not is_reachable:
-            return None
-        if ip_address(host).is_global and not self._tls:
-            return None  # the ticket would cross the internet in plain text
-        scheme = "https" if self._tls else "http"
-        return f"{scheme}://{Address(host, http.port)}"
-
-    def get(self, url: str, path: str, field: str) -> dict[str, Any]:
-        """Fetch `path` from the agent at `url`, and return a JSON object that contains `field`.
-
-        This call blocks. Raises `ClientError`.
-        """
-        from priomon_node.client import Client  # loads ssl and http.client
-        from priomon_node.network.tokens import sign_ticket
-
-        keys = self._tokens.keys
-        ticket = sign_ticket(keys[0]) if keys else None
-        with closing(Client(url, ticket)) as client:
-            return client.request("GET", path, field, max_bytes=MAX_RESPONSE_BYTES)

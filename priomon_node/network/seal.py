@@ -35,8 +35,8 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from priomon_core.config import SEAL_OVERHEAD, SECOND
 from priomon_core.errors import WireError
 from priomon_core.wire import SEALED_MARKER
-from priomon_node.concurrency import now_ns
 from priomon_node.network.keys import Keyring
+from priomon_node.runtime.concurrency import now_ns
 
 SENDER_LENGTH = 8  # bytes
 MAX_DATAGRAMS_PER_SENDER = 1 << 32  # the range of the counter

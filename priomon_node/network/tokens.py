@@ -28,8 +28,8 @@ from hashlib import blake2b
 from hmac import compare_digest
 from pathlib import Path
 
-from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets
+from priomon_node.settings.default_paths import find_agent_paths
 
 TOKEN_VARIABLES = ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE")
 

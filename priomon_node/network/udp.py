@@ -25,8 +25,8 @@ from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.data_budget import ETHERNET_HEADER_BYTES
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_node.bounded_dict import BoundedDict
 from priomon_node.network import pktinfo
+from priomon_node.runtime.bounded_dict import BoundedDict
 
 MAX_DATAGRAM_BYTES = 65_535
 IPV6_EXTRA_HEADER_BYTES = 20  # compared with IPv4

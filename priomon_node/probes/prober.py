@@ -10,12 +10,12 @@ from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from priomon_node.concurrency import Worker
 from priomon_node.probes.connector import Connector, FallbackResolver, connect_tcp
 from priomon_node.probes.guard import AddressGuard
 from priomon_node.probes.ping import ping
 from priomon_node.probes.result import Cause, ProbeError, ProbeResult
 from priomon_node.probes.target import HttpOptions, Target
+from priomon_node.runtime.concurrency import Worker
 
 if TYPE_CHECKING:
     from priomon_node.probes.http import HttpRequest

@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 
 from priomon_core.errors import FieldError, SettingError
 from priomon_node.probes.conditions import Condition
-from priomon_node.redaction import HIDDEN, redact
+from priomon_node.runtime.redaction import HIDDEN, redact
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
 MAX_PORT = 65_535

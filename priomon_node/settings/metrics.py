@@ -36,7 +36,7 @@ from priomon_core.state.description import standard_metric
 from priomon_node.platform.processes import SHELL, needs_shell, split_command
 from priomon_node.probes.conditions import Condition, parse_condition
 from priomon_node.probes.target import HttpOptions, Target, complete_url, parse_target, parse_url
-from priomon_node.redaction import redact
+from priomon_node.runtime.redaction import redact
 from priomon_node.settings.headers import parse_headers
 from priomon_node.settings.series import family_names
 from priomon_node.settings.values import (

@@ -8,7 +8,7 @@ from dataclasses import fields
 from typing import NamedTuple
 
 from priomon_core.errors import PriomonError
-from priomon_node.logs import Log
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings, to_json_value
 from priomon_node.settings.values import collect_warnings
 

@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 
 from priomon_core.formatting import format_duration, format_quantity
 from priomon_core.metrics import CHECK_UNIT
-from priomon_node.client import Json
-from priomon_node.cluster import describe_address
+from priomon_node.client.http_client import Json
+from priomon_node.client.nodes import describe_address
 from priomon_node.display.checks import render_check, render_checks
 from priomon_node.display.status import (
     describe_capacity,

@@ -27,7 +27,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from priomon_node.http_headers import LOCAL_TOKEN_HEADER
+from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
 from priomon_node.settings.values import is_loopback
 

@@ -33,25 +33,26 @@ from priomon_core.reads import parse_level
 from priomon_core.shared.store import StoreFullError
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import nat_group_of
-from priomon_node import machines
 from priomon_node.alerts import views
 from priomon_node.checks.definitions import DefinitionError
 from priomon_node.checks.recording import describe_metrics, subject_kind
-from priomon_node.data_usage import DataUsage, ResourceUsage
-from priomon_node.health import find_problems, stuck_reason
+from priomon_node.client.peers import PeerClient
+from priomon_node.cluster import machines
+from priomon_node.cluster.data_usage import DataUsage, ResourceUsage
+from priomon_node.cluster.diagnosis import find_problems, stuck_reason
+from priomon_node.cluster.machines import Json
+from priomon_node.cluster.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.heartbeats.output_exchange import OutputExchange
 from priomon_node.heartbeats.service import HeartbeatService, UnknownHeartbeatError
 from priomon_node.history.blocks import TIERS
 from priomon_node.history.timeline import subject_key
-from priomon_node.machines import Json
 from priomon_node.measure import AccessDenied
 from priomon_node.network.invitations import InvitationError, Invitations
 from priomon_node.network.nat import answers_ping
-from priomon_node.network.peers import PeerClient, live_peers
+from priomon_node.network.peers import live_peers
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.settings import deprecated
 from priomon_node.settings.values import HTTP_PORT, SettingsError
-from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import check_maxima, prometheus
 from priomon_node.web.channels import ChannelsApi
 from priomon_node.web.check_maxima import Period
@@ -85,17 +86,17 @@ if TYPE_CHECKING:
     from priomon_node.alerts.shared_config import SharedConfig
     from priomon_node.checks.service import CheckService
     from priomon_node.checks.views import CheckView
+    from priomon_node.cluster.joining import Joining
+    from priomon_node.cluster.shared_state import SharedState
     from priomon_node.configuration.renaming import Renamer
     from priomon_node.history.incidents import IncidentLog
     from priomon_node.history.service import History
     from priomon_node.inventory.service import Inventory
-    from priomon_node.joining import Joining
     from priomon_node.measure.samples import Sampler
     from priomon_node.network.keys import Keyring
+    from priomon_node.runtime.supervisor import Supervisor
     from priomon_node.settings.reloading import Reloader
-    from priomon_node.shared_state import SharedState
-    from priomon_node.state import StateDirectory
-    from priomon_node.supervisor import Supervisor
+    from priomon_node.state.directory import StateDirectory
 
 DAY_SECONDS = 86_400.0
 MAX_QUERY_SECONDS = 60.0

@@ -10,7 +10,7 @@ from starlette.requests import Request
 from priomon_core.cluster.episodes import SEVERITY_RANKS
 from priomon_core.errors import FieldError
 from priomon_node.alerts import views
-from priomon_node.machines import Json
+from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Permission
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import normalize_mount_point

@@ -14,11 +14,11 @@ from starlette.responses import JSONResponse, Response
 
 from priomon_core.errors import FieldError
 from priomon_node.alerts.maintenance import count_unreadable_plans
+from priomon_node.cluster.machines import Json
 from priomon_node.configuration import ENCRYPTION_PURPOSE
 from priomon_node.configuration.plan import DocumentError
 from priomon_node.configuration.section import Components
 from priomon_node.configuration.service import Configuration
-from priomon_node.machines import Json
 from priomon_node.network.tokens import Permission
 from priomon_node.settings.values import MAX_FILE_BYTES, truncate_problems
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR
@@ -26,9 +26,9 @@ from priomon_node.web.endpoints import endpoint, read_json_body
 from priomon_node.web.heartbeats import wait_until_in_sync
 
 if TYPE_CHECKING:
+    from priomon_node.cluster.shared_state import SharedState
     from priomon_node.configuration.renaming import Renamer
     from priomon_node.network.keys import Keyring
-    from priomon_node.shared_state import SharedState
 
 MAX_DOCUMENT_BYTES = 2 * MAX_FILE_BYTES
 

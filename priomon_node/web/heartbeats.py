@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Protocol
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_node.client.peers import PeerClient
+from priomon_node.cluster.machines import Json
 from priomon_node.heartbeats.definitions import SYNC_TIMEOUT_SECONDS, Heartbeat, parse_heartbeat
 from priomon_node.heartbeats.output import MAX_OUTPUT_BYTES
 from priomon_node.heartbeats.output_exchange import ENCRYPTED_PATH, OutputError, OutputExchange
@@ -17,8 +19,7 @@ from priomon_node.heartbeats.pings import PingDetails, parse_event
 from priomon_node.heartbeats.runs import START, SUCCESS, UNFINISHED, Run
 from priomon_node.heartbeats.schedule import Cron, Interval
 from priomon_node.heartbeats.service import PING_INTERVAL_SECONDS, TooManyPingsError
-from priomon_node.machines import Json
-from priomon_node.network.peers import PeerClient, live_peers
+from priomon_node.network.peers import live_peers
 from priomon_node.network.tokens import Permission
 from priomon_node.web import ping_requests
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
@@ -28,8 +29,8 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
     from priomon_node.checks.service import CheckService
+    from priomon_node.cluster.shared_state import SharedState
     from priomon_node.heartbeats.service import HeartbeatService
-    from priomon_node.shared_state import SharedState
 
 SYNC_POLL_SECONDS = 0.2
 MAX_PING_BODY_BYTES = 8 * MAX_OUTPUT_BYTES  # JSON takes up to six bytes for a byte of output

@@ -28,7 +28,7 @@ from starlette.responses import (
 )
 from starlette.routing import BaseRoute, Mount, Route
 
-from priomon_node.machines import Json
+from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Tokens
 from priomon_node.web.access import (
     SECURITY_HEADERS,

@@ -45,7 +45,7 @@ from starlette.types import ASGIApp, Message, Scope
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_node.http_headers import ERROR_CODE_HEADER, NO_SUCH_ROUTE
+from priomon_node.client.headers import ERROR_CODE_HEADER, NO_SUCH_ROUTE
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.network.udp import DUAL_STACK_HOST, FREEBIND_OPTIONS, IPV4_MAPPED_PREFIX
 from priomon_node.platform.processes import open_file_limit

@@ -22,9 +22,9 @@ from priomon.command import main as priomon_cli
 from priomon_core.state.identity import Address
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
-from priomon_node.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.measure.samples import this_machine
 from priomon_node.settings.agent import OTHER_VARIABLES, PREFIX, READERS, load
+from priomon_node.settings.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 from priomon_node.web import prometheus
 from tests.support.sample_status import publish_status, sample_check

@@ -28,9 +28,8 @@ from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.service import Alerting
 from priomon_node.checks.service import CheckService
-from priomon_node.data_usage import DataUsage
+from priomon_node.cluster.data_usage import DataUsage
 from priomon_node.inspection.snapshot import SNAPSHOT_PATH, Snapshot, write_snapshot
-from priomon_node.logs import Log
 from priomon_node.measure import samples
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
@@ -39,6 +38,7 @@ from priomon_node.network.invitations import Invitations
 from priomon_node.network.seal import Seal
 from priomon_node.network.tokens import Tokens
 from priomon_node.probes.result import Cause, ProbeResult
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource

@@ -7,7 +7,7 @@ import pytest
 from priomon_node.alerts.delivery import dispatcher
 from priomon_node.alerts.delivery.inhibition import Inhibitor
 from priomon_node.alerts.delivery.routing import Router
-from priomon_node.state import StateDirectory
+from priomon_node.state.directory import StateDirectory
 from tests.histories.harness import Cluster
 from tests.histories.history import History, generate
 from tests.histories.player import play

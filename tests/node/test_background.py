@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from priomon_core.state.identity import Address
-from priomon_node import health
+from priomon_node.cluster import diagnosis
 from priomon_node.network import peers
 from priomon_node.network.errors import Problem
 from priomon_node.network.peers import (
@@ -80,7 +80,7 @@ def test_problems_are_logged_when_they_start_and_end(
 ) -> None:
     silence = Problem("nobody answers", "", "10.0.0.1:7946", "no agent runs there")
     monkeypatch.setattr(
-        health, "find_problems", lambda agent: [silence] if 12 < virtual_loop.now < 31 else []
+        diagnosis, "find_problems", lambda agent: [silence] if 12 < virtual_loop.now < 31 else []
     )
     reported: list[tuple[float, str, dict[str, Any]]] = []
     log: Any = SimpleNamespace(
@@ -89,7 +89,7 @@ def test_problems_are_logged_when_they_start_and_end(
     agent: Any = SimpleNamespace()
 
     async def scenario() -> None:
-        telling = asyncio.ensure_future(health.report_problems(lambda: agent, log))
+        telling = asyncio.ensure_future(diagnosis.report_problems(lambda: agent, log))
         await asyncio.sleep(60)
         telling.cancel()
 

@@ -8,7 +8,7 @@ from typing import Any
 from priomon_core.config import GossipSettings
 from priomon_core.metrics import BUILT_IN, CPU, SWAP, Metric, Priority
 from priomon_core.state.description import Release, format_description
-from priomon_node import machines
+from priomon_node.cluster import machines
 from tests.support.virtual_cluster import DETECTION, VirtualCluster
 
 QUEUE = Metric("queue", "jobs", 5.0, Priority.HIGH, alarm=90.0)

@@ -17,11 +17,11 @@ from priomon_core.metrics import Metric, Priority
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address
 from priomon_core.state.messages import Claim, State
-from priomon_node import machines
 from priomon_node.agent import Agent
-from priomon_node.health import MIN_SILENCE_NS, find_problems
+from priomon_node.cluster import machines
+from priomon_node.cluster.diagnosis import MIN_SILENCE_NS, find_problems
+from priomon_node.cluster.membership import MemberUpdater
 from priomon_node.measure.samples import this_machine
-from priomon_node.membership import MemberUpdater
 from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import BROADCAST_HOST
 from priomon_node.web import prometheus

@@ -4,7 +4,7 @@ import pytest
 
 from priomon_core.config import GossipSettings
 from priomon_core.metrics import SWAP
-from priomon_node import machines
+from priomon_node.cluster import machines
 from tests.support.fleets import CALM, Fleet, check_fleet
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 

@@ -21,7 +21,7 @@ from priomon_core.reads import parse_level
 from priomon_core.state.identity import Address, Identity
 from priomon_node.agent import Agent
 from priomon_node.cli import main as group
-from priomon_node.client import Client, ClientError
+from priomon_node.client.http_client import Client, ClientError
 from priomon_node.network.peers import Peers
 from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app

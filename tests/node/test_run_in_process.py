@@ -18,11 +18,11 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_node import health
 from priomon_node import run as running
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_node.client import Client, ClientError
+from priomon_node.client.http_client import Client, ClientError
+from priomon_node.cluster import diagnosis
 from priomon_node.network import advertised, broadcast
 from priomon_node.network.keys import Key
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
@@ -133,7 +133,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
         await asyncio.to_thread(saving.wait, WAIT_SECONDS)
         os.kill(os.getpid(), signal.SIGTERM)
 
-    monkeypatch.setattr("priomon_node.state.SAVE_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr("priomon_node.state.directory.SAVE_INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr(running.Program, "save", final_save)
     inside.run(scenario)
     assert saving.is_set()
@@ -212,7 +212,7 @@ def test_agent_survives_running_out_of_files_and_threads(
     async def go_short() -> None:
         await agent.until_said("started")
         usual = resource.getrlimit(resource.RLIMIT_NOFILE)
-        monkeypatch.setattr("priomon_node.concurrency.start_new_thread", refuse)
+        monkeypatch.setattr("priomon_node.runtime.concurrency.start_new_thread", refuse)
         resource.setrlimit(resource.RLIMIT_NOFILE, (3, usual[1]))
         try:
             assert (
@@ -237,8 +237,8 @@ def test_agent_survives_running_out_of_files_and_threads(
 
 
 def test_agent_exits_when_its_protocol_keeps_failing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(health, "MAX_FAILING_NS", 0)
-    monkeypatch.setattr(health, "CHECK_INTERVAL_SECONDS", 0.1)
+    monkeypatch.setattr(diagnosis, "MAX_FAILING_NS", 0)
+    monkeypatch.setattr(diagnosis, "CHECK_INTERVAL_SECONDS", 0.1)
     monkeypatch.setattr(Agent, "_renew_identity", lambda *_: 1 / 0)
     agent = Inside(monkeypatch, period=0.02)
 

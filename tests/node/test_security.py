@@ -34,25 +34,25 @@ from priomon_node.cli import inspect_service, main, systemd
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.history import _rows
 from priomon_node.cli.systemd import save_channels, service_arguments
-from priomon_node.concurrency import run_command
+from priomon_node.client.peers import PeerClient
 from priomon_node.history.archive import Archive
 from priomon_node.inspection.inspector import Inspector
 from priomon_node.inspection.snapshot import SNAPSHOT_PATH, write_snapshot
-from priomon_node.logs import Log
 from priomon_node.network import tokens
 from priomon_node.network.handshake import Request, encode_code, encrypt_response, verify_request
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets, write_key
-from priomon_node.network.peers import PeerClient
 from priomon_node.network.seal import Seal, SealError
 from priomon_node.network.tokens import Permission, sign_ticket
 from priomon_node.probes.guard import NetworkPolicy, parse_address
 from priomon_node.probes.prober import Prober
 from priomon_node.probes.target import HttpOptions, parse_url
+from priomon_node.runtime.concurrency import run_command
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.values import SettingsError
-from priomon_node.state import replace_file
+from priomon_node.state.directory import replace_file
 from priomon_node.web.access import COOKIE_PREFIX, cookie_value
 from priomon_node.web.api import create_app
 from tests.support import http_access as access
@@ -310,7 +310,7 @@ def test_peers_get_tickets_instead_of_tokens(monkeypatch: pytest.MonkeyPatch) ->
     """Agents never send each other tokens."""
     sent: list[Any] = []
     monkeypatch.setattr(
-        "priomon_node.client.Client.request",
+        "priomon_node.client.http_client.Client.request",
         lambda client, *_, **__: sent.append(client._headers.get("Authorization")),
     )
     known = tokens.Tokens()
@@ -589,7 +589,9 @@ def test_responses_are_escaped_for_the_terminal(
     assert escape_terminal_json(response) == {
         "channels": [{"answer": "ok ?[2J??nothing fires", "?": "?", "code": 200}]
     }
-    monkeypatch.setattr("priomon_node.machines.unready_reason", lambda agent: "\x1b]0;title\x07")
+    monkeypatch.setattr(
+        "priomon_node.cluster.machines.unready_reason", lambda agent: "\x1b]0;title\x07"
+    )
     with Service(still_agent(), None).running() as service:
         assert "no: ?]0;title?" in run("status", "--url", service.url).stdout
 

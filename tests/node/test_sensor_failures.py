@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from priomon_core.metrics import BUILT_IN
-from priomon_node import machines
+from priomon_node.cluster import machines
 from tests.support.virtual_cluster import PERIOD_SECONDS, VirtualCluster
 
 NEWS = 10 * PERIOD_SECONDS  # seconds until everybody has heard

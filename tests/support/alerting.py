@@ -9,9 +9,9 @@ from priomon_node.alerts.compat.disk_queries import DiskQueries
 from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
-from priomon_node.data_keys import DataKeys
-from priomon_node.logs import Log
+from priomon_node.cluster.data_keys import DataKeys
 from priomon_node.network.keys import Key, Keyring
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import BUILT_IN_RULES, Rule
 from tests.support.virtual_cluster import VirtualCluster, call_each_second

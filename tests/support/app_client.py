@@ -6,7 +6,7 @@ import asyncio
 import json
 from typing import Any
 
-from priomon_node.client import ClientError
+from priomon_node.client.http_client import ClientError
 from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app
 from priomon_node.web.server import App

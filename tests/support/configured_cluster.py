@@ -7,7 +7,8 @@ from types import SimpleNamespace
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_node.alerts.service import Alerting
 from priomon_node.checks.service import CheckService
-from priomon_node.client import Client
+from priomon_node.client.http_client import Client
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.configuration.renaming import Renamer
 from priomon_node.configuration.service import Configuration
 from priomon_node.heartbeats.service import HeartbeatService
@@ -15,8 +16,7 @@ from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.settings.rules import BUILT_IN_RULES
-from priomon_node.shared_state import SharedState
-from priomon_node.state import StateDirectory
+from priomon_node.state.directory import StateDirectory
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.support.alerting import FakeTransport

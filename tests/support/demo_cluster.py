@@ -40,9 +40,9 @@ from priomon_core.shared.status import StatusStore
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Claim, State, Update
-from priomon_node.logs import Log
 from priomon_node.network.keys import Key, write_key
 from priomon_node.run import Program, run
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from tests.support.demo_content import DEAD_MACHINE, DIED_SECONDS_AGO, DemoContent

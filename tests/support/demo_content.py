@@ -21,9 +21,9 @@ from priomon_core.shared.status import StatusStore
 from priomon_node.alerts.maintenance import parse_plan, put_plans
 from priomon_node.checks.recording import METRICS
 from priomon_node.checks.uptime_record import Interval, Record
+from priomon_node.cluster.machine_status import describe_busiest
 from priomon_node.heartbeats.pings import PingDetails
 from priomon_node.history.incidents import encode_episode
-from priomon_node.machine_status import describe_busiest
 from tests.support.sample_status import CONSUMERS, FACTS, PROBLEMS, sample_check
 
 MINUTE, HOUR, DAY = 60, 3600, 86_400

@@ -18,7 +18,7 @@ import pytest
 
 from priomon_node.network import invitations
 from priomon_node.network.handshake import SECRET_LENGTH, encode_code
-from priomon_node.state import replace_file
+from priomon_node.state.directory import replace_file
 from tests.support.agent_process import UNCOMMON
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS

@@ -26,19 +26,19 @@ from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.checks.service import CheckService
-from priomon_node.logs import Log
-from priomon_node.machine_status import describe_busiest
+from priomon_node.cluster.machine_status import describe_busiest
+from priomon_node.cluster.shared_state import SharedState
+from priomon_node.cluster.slow_lines import SlowLineNotices
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.errors import DatagramErrors
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
 from priomon_node.probes.guard import NetworkPolicy
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
-from priomon_node.shared_state import SharedState
-from priomon_node.slow_lines import SlowLineNotices
-from priomon_node.state import StateDirectory
+from priomon_node.state.directory import StateDirectory
 
 
 class FakeAgent:

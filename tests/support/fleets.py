@@ -18,7 +18,7 @@ from typing import Any
 
 from priomon_core.metrics import BUILT_IN, LOAD, SWAP, TEMPERATURE, Metric, Priority
 from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
-from priomon_node import machines
+from priomon_node.cluster import machines
 from priomon_node.network.address_tracker import AddressTracker
 from tests.support.virtual_cluster import NatRouter, VirtualCluster, VirtualLoop, call_each_second
 

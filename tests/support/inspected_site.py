@@ -9,13 +9,13 @@ from contextlib import contextmanager
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from priomon_node.concurrency import Worker
+from priomon_node.cluster.machines import describe_nodes
 from priomon_node.inspection.items import Activity, Item, State
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS, Snapshot, write_snapshot
 from priomon_node.inventory.publisher import HEALTH_FILE
 from priomon_node.inventory.service import Inventory
-from priomon_node.machines import describe_nodes
 from priomon_node.measure.system import MemoryUsage
+from priomon_node.runtime.concurrency import Worker
 from priomon_node.settings.agent import AgentSettings
 from tests.support.alerting_site import Site
 from tests.support.fake_host import FakeHost

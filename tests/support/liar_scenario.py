@@ -12,14 +12,14 @@ from priomon_core.cluster.outbox import Outbox
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import State
-from priomon_node import machines
 from priomon_node.agent import Agent
 from priomon_node.alerts.delivery.message import describe
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
+from priomon_node.cluster import machines
+from priomon_node.cluster.machines import build_overview
 from priomon_node.history.blocks import TIERS, build_chart, downsample
 from priomon_node.history.recorder import Recorder
-from priomon_node.machines import build_overview
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.web.prometheus import render_metrics
 from tests.support.fake_agent import MACHINE

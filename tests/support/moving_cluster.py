@@ -8,8 +8,8 @@ from typing import Any
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
-from priomon_node import machines as view
 from priomon_node.agent import Agent
+from priomon_node.cluster import machines as view
 from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.nat import (
     FORMAT,

@@ -14,11 +14,11 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.state.description import THIS_RELEASE, Release, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node import machines
 from priomon_node.agent import Agent
-from priomon_node.concurrency import align_ticks, sleep_until_tick
+from priomon_node.cluster import machines
 from priomon_node.network.peers import Peers
 from priomon_node.network.udp import BROADCAST_HOST
+from priomon_node.runtime.concurrency import align_ticks, sleep_until_tick
 from tests.support.app_client import call_app
 
 PERIOD = SECOND // 5

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from priomon_node.concurrency import Result, TimedWorker
+from priomon_node.runtime.concurrency import Result, TimedWorker
 from tests.support.waiting import WAIT_SECONDS
 
 

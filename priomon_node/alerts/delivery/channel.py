@@ -15,8 +15,8 @@ from urllib.parse import urlsplit
 
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.answer import Answer
-from priomon_node.concurrency import run_command
-from priomon_node.redaction import redact
+from priomon_node.runtime.concurrency import run_command
+from priomon_node.runtime.redaction import redact
 from priomon_node.settings.channels import CHANNELS, Channel
 
 State = Literal["firing", "resolved"]

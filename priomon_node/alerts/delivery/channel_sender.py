@@ -10,7 +10,7 @@ from priomon_core.config import SECOND
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.alerts.delivery.channel import Message, Part, Transport
-from priomon_node.logs import Log
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.channels import Channel
 
 MAX_RETRY_AFTER_NS = 24 * 3600 * SECOND  # the longest pause that a server can ask for

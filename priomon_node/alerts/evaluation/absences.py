@@ -21,8 +21,8 @@ from priomon_node.alerts import wording
 from priomon_node.alerts.evaluation.rulebook import Rulebook
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason
-from priomon_node.health import NO_ANSWER_CAUSES, find_problems
-from priomon_node.machines import Machine, Machines
+from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES, find_problems
+from priomon_node.cluster.machines import Machine, Machines
 from priomon_node.network.errors import UNREADABLE
 from priomon_node.settings.rules import AWAY, Rule
 

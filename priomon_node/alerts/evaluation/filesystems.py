@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from priomon_core.cluster.incidents import FILESYSTEM, Subject
 from priomon_core.shared.filesystems import FileSystem
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 
 
 def subject_of(machine: Machine, filesystem: FileSystem) -> Subject:

@@ -23,7 +23,7 @@ from typing import NamedTuple
 from priomon_core.cluster.incidents import Incident, Subject
 from priomon_core.metrics import ABSENT
 from priomon_node.alerts.evaluation.filesystems import subject_of
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import HOUR, Rule, rule_for
 
 WINDOW_SECONDS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)

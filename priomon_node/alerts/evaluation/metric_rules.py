@@ -18,7 +18,7 @@ from priomon_node.alerts.evaluation.forecasts import Forecasts, SeriesReader
 from priomon_node.alerts.evaluation.rulebook import Rulebook
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import AWAY, Rule, rule_for
 
 # An alert is resolved after its machine has been up for this long without a value for the metric.

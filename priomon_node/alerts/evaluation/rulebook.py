@@ -16,7 +16,7 @@ from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import DOWN, Incident
 from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import (
     ALARM,
     AWAY,

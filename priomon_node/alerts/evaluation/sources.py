@@ -18,7 +18,7 @@ from typing import NamedTuple, Protocol
 from priomon_core.cluster.episodes import Evidence
 from priomon_core.cluster.incidents import Incident, Subject
 from priomon_node.alerts.wording import Reason, Statement
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import Rule, Severity
 
 

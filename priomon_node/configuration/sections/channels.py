@@ -23,7 +23,7 @@ from priomon_node.configuration.section import (
     Section,
     parse_field,
 )
-from priomon_node.redaction import HIDDEN
+from priomon_node.runtime.redaction import HIDDEN
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.values import RawValue, parse_text

@@ -21,7 +21,7 @@ from priomon_node.configuration.section import (
 )
 from priomon_node.heartbeats.definitions import MAX_HEARTBEATS, Heartbeat, parse_heartbeat
 from priomon_node.heartbeats.schedule import Interval
-from priomon_node.redaction import HIDDEN
+from priomon_node.runtime.redaction import HIDDEN
 from priomon_node.settings.durations import write_duration
 from priomon_node.settings.values import parse_bool
 

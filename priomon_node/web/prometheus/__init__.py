@@ -20,7 +20,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING
 
-from priomon_node import machines
+from priomon_node.cluster import machines
 from priomon_node.web.prometheus.checks import check_families
 from priomon_node.web.prometheus.containers import container_families
 from priomon_node.web.prometheus.nodes import discovery_targets, line_families, node_families

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from priomon_core.metrics import ABSENT, Metric
-from priomon_node import machines
-from priomon_node.machines import Json, Machine
+from priomon_node.cluster import machines
+from priomon_node.cluster.machines import Json, Machine
+from priomon_node.cluster.slow_lines import slow_lines
 from priomon_node.settings.series import NODE_FAMILIES, UNITS, family_name, sanitize_name
-from priomon_node.slow_lines import slow_lines
 from priomon_node.web.prometheus.status import fact_families, health_families
 from priomon_node.web.prometheus.text_format import Family, Series, gauge
 

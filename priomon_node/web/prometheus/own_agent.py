@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core import __version__
-from priomon_node import machines
-from priomon_node.logs import EVENT_TYPES
+from priomon_node.cluster import machines
+from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_node.web.prometheus.text_format import Family, Series, counter, gauge
 
 if TYPE_CHECKING:

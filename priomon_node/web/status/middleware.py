@@ -17,7 +17,7 @@ from starlette.responses import PlainTextResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from priomon_core.config import SECOND
-from priomon_node.concurrency import Worker
+from priomon_node.runtime.concurrency import Worker
 from priomon_node.web.status.rendering import PAGE_PATH, Document, render_documents
 from priomon_node.web.status.report import Components, build_report
 

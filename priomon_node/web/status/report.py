@@ -18,7 +18,7 @@ from priomon_node.alerts.maintenance import Window, list_plans, silences_in_effe
 from priomon_node.alerts.silences import Silence
 from priomon_node.checks.alerts import CHECK
 from priomon_node.checks.uptime_record import Record
-from priomon_node.health import stuck_reason
+from priomon_node.cluster.diagnosis import stuck_reason
 from priomon_node.settings.cluster import read_cluster_settings
 
 if TYPE_CHECKING:

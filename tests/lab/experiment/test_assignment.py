@@ -23,7 +23,7 @@ from priomon_lab.experiment.assignment import (
     read_assignment,
 )
 from priomon_lab.experiment.json_fields import field_types, from_json, to_json
-from priomon_node.logs import EVENT_TYPES, event_type_name
+from priomon_node.runtime.logs import EVENT_TYPES, event_type_name
 from priomon_sim.faults.actions import (
     Action,
     CutLinks,

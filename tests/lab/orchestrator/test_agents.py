@@ -15,7 +15,7 @@ import pytest
 from priomon_core.state.identity import Address
 from priomon_lab.orchestrator import agents as module
 from priomon_lab.orchestrator.agents import AgentError, find_agents
-from priomon_node.client import ClientError
+from priomon_node.client.http_client import ClientError
 from priomon_sim.runner.experiment import InterruptedRunError
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS

@@ -20,7 +20,7 @@ from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.fleet import Fleet, start_agents
 from priomon_lab.orchestrator.live import LiveError, LiveRun, check_live_scenario
 from priomon_lab.orchestrator.validation import execute_live, validate
-from priomon_node.client import Client, UnreachableError
+from priomon_node.client.http_client import Client, UnreachableError
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
 from priomon_sim.runner.build import plan_cluster

@@ -5,7 +5,7 @@ import pytest
 from priomon_core.cluster.incidents import CLUSTER
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.silences import active_silences, end_silence, start_silence
-from priomon_node.logs import NO_AGENT
+from priomon_node.runtime.logs import NO_AGENT
 from tests.support.alerting import AlertingCluster, FakeChannel
 
 

@@ -39,13 +39,13 @@ from priomon_node.alerts.evaluation.metric_rules import MAX_UNMEASURED_NS, Metri
 from priomon_node.alerts.evaluation.rulebook import Rulebook
 from priomon_node.alerts.evaluation.sources import Holds, View
 from priomon_node.alerts.wording import Reason
-from priomon_node.logs import NO_AGENT
-from priomon_node.machines import Machine, Reading, build_overview
+from priomon_node.cluster.machines import Machine, Reading, build_overview
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.errors import UNREADABLE
+from priomon_node.runtime.logs import NO_AGENT
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.settings.rules import Rule, group_rules
-from priomon_node.shared_state import SharedState
-from priomon_node.state import StateDirectory
+from priomon_node.state.directory import StateDirectory
 from tests.support.alerting import quiet_log
 from tests.support.virtual_cluster import VirtualLoop
 

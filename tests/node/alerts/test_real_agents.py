@@ -9,10 +9,10 @@ import signal
 
 import pytest
 
-from priomon_node.logs import NO_AGENT, Log
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.keys import Key, write_key
-from priomon_node.shared_state import SharedState
-from priomon_node.state import StateDirectory
+from priomon_node.runtime.logs import NO_AGENT, Log
+from priomon_node.state.directory import StateDirectory
 from tests.support.agent_process import NO_HOST_ALERTS
 from tests.support.agent_server import run
 from tests.support.fake_agent import FakeAgent

@@ -21,14 +21,14 @@ from priomon_core.compat.notes import MAX_NOTE_LIFE_SECONDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.shared.filesystems import read_filesystems
 from priomon_core.shared.sync import Sync
-from priomon_node import machines
 from priomon_node.agent import Tracer
-from priomon_node.logs import Log
+from priomon_node.cluster import machines
+from priomon_node.cluster.persistence import agent_files, notes_file, restore_stores
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.measure.storage import FileSystem
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.persistence import agent_files, notes_file, restore_stores
-from priomon_node.shared_state import SharedState
-from priomon_node.state import NOTES, StateDirectory
+from priomon_node.runtime.logs import Log
+from priomon_node.state.directory import NOTES, StateDirectory
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.support.alerting import AlertingCluster, FakeChannel

@@ -11,7 +11,7 @@ from priomon_node.alerts.delivery.providers.mail import mail
 from priomon_node.alerts.delivery.providers.web import alertmanager, ntfy, webhook
 from priomon_node.alerts.delivery.webhooks import body_for
 from priomon_node.measure.custom import MetricSource
-from priomon_node.redaction import redact
+from priomon_node.runtime.redaction import redact
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue, SettingsError

@@ -8,7 +8,7 @@ from priomon_core.cluster.assignment import Candidate, Tier, shortlist
 from priomon_core.state.identity import Address
 from priomon_node.checks.candidates import Shortlists
 from priomon_node.checks.definitions import parse_definition
-from priomon_node.machines import Machine
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import matches
 
 AGENT = SimpleNamespace(

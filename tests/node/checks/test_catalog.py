@@ -7,8 +7,8 @@ from priomon_core.shared.store import StoreFullError
 from priomon_node.checks import catalog as catalog_module
 from priomon_node.checks.catalog import CheckCatalog, UnknownCheckError
 from priomon_node.checks.definitions import parse_definition
-from priomon_node.data_keys import DataKeys
-from priomon_node.encrypted_table import EncryptedTable
+from priomon_node.cluster.data_keys import DataKeys
+from priomon_node.cluster.encrypted_table import EncryptedTable
 from priomon_node.network.keys import Key, Keyring
 from tests.support.virtual_cluster import VirtualCluster
 

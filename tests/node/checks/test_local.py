@@ -11,7 +11,7 @@ from priomon_node.alerts.views import find_typo
 from priomon_node.checks.local import local_check_rows
 from priomon_node.checks.local_alerts import LocalCheckAlerts
 from priomon_node.checks.uptime import availability_of
-from priomon_node.machines import collect_machines
+from priomon_node.cluster.machines import collect_machines
 from tests.support.alerting import SharedConfigCluster
 
 BLOG = Metric("blog", CHECK_UNIT, 1.0, alarm=1.0)

@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from priomon_node import client
 from priomon_node.cli import check as check_command
+from priomon_node.client import http_client as client
 from priomon_node.probes.result import Cause, Certificate
 from tests.support.agent_server import run
 from tests.support.checking_cluster import CheckingCluster

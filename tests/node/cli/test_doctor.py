@@ -13,7 +13,7 @@ import pytest
 from priomon_core import __version__
 from priomon_core.state.identity import Address
 from priomon_node.cli import doctor
-from priomon_node.client import ClientError, UnreachableError
+from priomon_node.client.http_client import ClientError, UnreachableError
 from priomon_node.network.keys import Key, Keyring, write_key
 from priomon_node.network.nat import answers_ping
 from priomon_node.network.tokens import Tokens

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 import pytest
 
 from priomon_node.cli import common, heartbeat_run, heartbeat_setup
-from priomon_node.client import Client, UnreachableError
+from priomon_node.client.http_client import Client, UnreachableError
 from tests.support.agent_process import IN_TERMINAL
 from tests.support.agent_server import run
 from tests.support.waiting import WAIT_SECONDS

@@ -15,10 +15,10 @@ from click.testing import CliRunner, Result
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
-from priomon_node import client
 from priomon_node.checks.recording import METRICS as CHECK_METRICS
 from priomon_node.cli import main
 from priomon_node.cli.history import parse_time
+from priomon_node.client import http_client as client
 from priomon_node.history import service
 from priomon_node.history.blocks import (
     EXACT,

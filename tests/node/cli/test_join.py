@@ -19,7 +19,7 @@ from priomon_node.cli import join as join_module
 from priomon_node.cli import main
 from priomon_node.network.handshake import encode_code, encrypt_response, verify_request
 from priomon_node.network.keys import Key, Keyring, write_key
-from priomon_node.state import STORES
+from priomon_node.state.directory import STORES
 from tests.support.waiting import WAIT_SECONDS
 
 SECRET = bytes(10)

@@ -9,7 +9,7 @@ import pytest
 
 from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node import machines
+from priomon_node.cluster import machines
 from tests.support.agent_server import Service, run
 
 PAGE = Path(__file__).parents[3] / "docs/guides/notifications.md"

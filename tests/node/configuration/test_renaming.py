@@ -10,9 +10,9 @@ from priomon_core.cluster import acceptances, renames
 from priomon_core.shared.health import HealthItem, State
 from priomon_node.alerts.silences import active_silences, start_silence
 from priomon_node.checks.views import check_view
+from priomon_node.cluster.persistence import restore_members
 from priomon_node.configuration.renaming import announce_new_name
-from priomon_node.persistence import restore_members
-from priomon_node.state import SavedMembers
+from priomon_node.state.directory import SavedMembers
 
 ARRAY = HealthItem("array", "md0", State.FAILING, "is degraded", 1)
 

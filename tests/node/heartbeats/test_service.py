@@ -477,7 +477,7 @@ def inline_worker(monkeypatch):
     async def call(_, work):
         return work()
 
-    monkeypatch.setattr("priomon_node.concurrency.Worker.call", call)
+    monkeypatch.setattr("priomon_node.runtime.concurrency.Worker.call", call)
 
 
 def fail_with_output(site, node="n1"):

@@ -16,7 +16,8 @@ from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import Release, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node import client
+from priomon_node.client import http_client as client
+from priomon_node.client.peers import PeerClient
 from priomon_node.history import backfill
 from priomon_node.history.backfill import Backfill
 from priomon_node.history.blocks import (
@@ -30,7 +31,6 @@ from priomon_node.history.blocks import (
 )
 from priomon_node.history.service import History
 from priomon_node.history.transfer import decode_span, encode_span
-from priomon_node.network.peers import PeerClient
 from priomon_node.network.tokens import Tokens
 from tests.support.app_client import AppClient
 from tests.support.waiting import WAIT_SECONDS

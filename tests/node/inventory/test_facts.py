@@ -8,8 +8,8 @@ import pytest
 
 from priomon_core.shared.facts import Facts
 from priomon_node import measure
+from priomon_node.cluster.machine_status import describe_facts
 from priomon_node.inventory.facts import parse_processor, read_system_facts
-from priomon_node.machine_status import describe_facts
 
 DAY = 86_400
 LXCFS = "40 30 0:35 /proc/meminfo /proc/meminfo rw - fuse.lxcfs lxcfs rw\n"

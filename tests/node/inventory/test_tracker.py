@@ -6,11 +6,11 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.shared.health import Counts, HealthItem, State
+from priomon_node.cluster.machine_status import describe_health
 from priomon_node.inspection.items import Activity, make_item
 from priomon_node.inspection.runner import KINDS
 from priomon_node.inspection.zfs import Device, Pool, judge_pool
 from priomon_node.inventory.tracker import MAX_LISTED_ITEMS, Memory, Tracker
-from priomon_node.machine_status import describe_health
 from tests.support.inspected_site import item
 
 SSH = item("unit", "ssh.service")

@@ -8,10 +8,10 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import LOAD
-from priomon_node.logs import Log
 from priomon_node.measure import samples
 from priomon_node.measure.samples import Machine
 from priomon_node.measure.system import CgroupUsage, Container, Cpu, Memory, MemoryUsage
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings
 
 GIB = 1 << 30

@@ -14,13 +14,13 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
 from priomon_node import measure
-from priomon_node.concurrency import now_ns
 from priomon_node.measure import portable, read_or_empty, storage
 from priomon_node.measure.battery import Battery
 from priomon_node.measure.network import Network
 from priomon_node.measure.samples import Machine, detect_metrics
 from priomon_node.measure.storage import Disks, FileSystem, Storage
 from priomon_node.measure.system import Cpu, Load, Memory
+from priomon_node.runtime.concurrency import now_ns
 from tests.support.fake_sysfs import WriteFiles
 from tests.support.waiting import until
 

@@ -13,9 +13,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from priomon_node.logs import Log
 from priomon_node.measure import AccessDenied, samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, group_mount_points, parse_mounts
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import AgentSettings
 from tests.support.fake_sysfs import WriteFiles
 from tests.support.waiting import until

@@ -13,7 +13,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_core.state.identity import Address, Identity
-from priomon_node.logs import Log
 from priomon_node.network.handshake import REQUEST_LENGTH, Request, decode_code
 from priomon_node.network.invitations import (
     FILE,
@@ -24,8 +23,9 @@ from priomon_node.network.invitations import (
     Invitations,
 )
 from priomon_node.network.keys import Key, Keyring
+from priomon_node.runtime.logs import Log
 from priomon_node.settings.values import MAX_CLUSTER_NAME_BYTES
-from priomon_node.state import StateDirectory
+from priomon_node.state.directory import StateDirectory
 from tests.support.fake_agent import FakeAgent
 
 HOUR = 3600.0

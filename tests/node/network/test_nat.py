@@ -11,7 +11,7 @@ from priomon_core.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
 from priomon_core.state.description import UNKNOWN_RELEASE
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import describe_router, local_address_of
-from priomon_node import machines as view
+from priomon_node.cluster import machines as view
 from priomon_node.network.nat import (
     FORMAT,
     MAX_HINTED_NODES,

@@ -10,7 +10,7 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import THIS_RELEASE, Release, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.wire import Codec
-from priomon_node.health import find_problems
+from priomon_node.cluster.diagnosis import find_problems
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.other_releases import (
     FORMAT,

@@ -9,9 +9,9 @@ import pytest
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import nat_address
+from priomon_node.client.peers import PeerClient
 from priomon_node.network import address_tracker, nat, paths
 from priomon_node.network.paths import PathSelector
-from priomon_node.network.peers import PeerClient
 from tests.support.moving_cluster import MovingCluster
 from tests.support.virtual_cluster import LATENCY_SECONDS, VirtualCluster
 

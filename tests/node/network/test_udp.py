@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from priomon_core.state.identity import Address
-from priomon_node.bounded_dict import BoundedDict
 from priomon_node.network import udp
 from priomon_node.network.udp import SocketError, UdpTransport, bind
+from priomon_node.runtime.bounded_dict import BoundedDict
 from tests.support.ports import free_port
 from tests.support.waiting import WAIT_SECONDS
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from priomon_node.platform import files
-from priomon_node.state import GENERATION, SavedFile, StateDirectory, replace_file
+from priomon_node.state.directory import GENERATION, SavedFile, StateDirectory, replace_file
 from tests.support.alerting import quiet_log
 
 LOCKED = PermissionError(errno.EACCES, "Access is denied")

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from priomon_node import concurrency
 from priomon_node.platform import event_loop, files, processes
+from priomon_node.runtime import concurrency
 from priomon_node.settings.secrets import KeyringError, read_secrets
 from tests.support.waiting import until
 

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from threading import Event
 from typing import Any, cast
 
-from priomon_node.client import Client, ReleaseError
+from priomon_node.client.http_client import Client, ReleaseError
+from priomon_node.cluster.machine_status import describe_status
 from priomon_node.display.table import View
 from priomon_node.display.text import plain_text
-from priomon_node.machine_status import describe_status
 from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import AgentSource, Snapshot
 from tests.support.fake_agent import FakeAgent

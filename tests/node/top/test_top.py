@@ -23,7 +23,7 @@ import pytest
 from click.testing import CliRunner
 
 from priomon.command import main
-from priomon_node.client import Client, UnreachableError
+from priomon_node.client.http_client import Client, UnreachableError
 from priomon_node.top.sources import AgentOrThisMachine, AgentSource
 from priomon_node.top.this_machine import ThisMachine
 from tests.support.agent_server import Service, run

@@ -14,7 +14,7 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from priomon_node.client import Client
+from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from tests.support.agent_process import Running

@@ -17,9 +17,9 @@ from priomon_core.cluster.members import Member
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address, Identity
-from priomon_node import machines
 from priomon_node.alerts.silences import start_silence
-from priomon_node.health import NO_ANSWER_CAUSES
+from priomon_node.cluster import machines
+from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import access, prometheus, streams
 from priomon_node.web import server as http_server

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from priomon_node.client import Client, ClientError
+from priomon_node.client.http_client import Client, ClientError
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from tests.support.browser import Visitor

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from priomon_node.http_headers import LOCAL_TOKEN_HEADER
+from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import (
     Permission,

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from priomon_node.alerts.delivery.answer import Answer
 from priomon_node.alerts.delivery.providers import MAX_ANSWER_LENGTH, ProviderError
 from priomon_node.platform.processes import split_command
-from priomon_node.redaction import redact
+from priomon_node.runtime.redaction import redact
 
 if TYPE_CHECKING:
     from priomon_node.alerts.delivery.channel import Message

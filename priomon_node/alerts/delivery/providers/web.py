@@ -24,7 +24,7 @@ from priomon_node.alerts.delivery.providers import (
 )
 from priomon_node.alerts.delivery.webhooks import body_for, message_level, text_below_title
 from priomon_node.platform.trust import create_verifying_context
-from priomon_node.redaction import redact
+from priomon_node.runtime.redaction import redact
 
 if TYPE_CHECKING:
     from priomon_node.alerts.delivery.channel import Message, Part

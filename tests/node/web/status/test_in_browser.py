@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from priomon_node.client import Client
+from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.web.status.rendering import PAGE_PATH, render_documents

@@ -1,0 +1,242 @@
+"""A client for an agent's HTTP API.
+
+It uses only the standard library, so that commands start quickly. It ignores redirects and proxies,
+either of which could send the token to another server.
+"""
+
+from __future__ import annotations
+
+import json
+import ssl
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from email.utils import mktime_tz, parsedate_tz
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from pathlib import Path
+from threading import Lock
+from typing import Any
+from urllib.parse import urlsplit
+
+from priomon_core import __version__
+from priomon_core.errors import PriomonError
+from priomon_core.formatting import escape_terminal, escape_terminal_json
+from priomon_node.client.headers import ERROR_CODE_HEADER, LOCAL_TOKEN_HEADER, NO_SUCH_ROUTE
+
+Json = dict[str, Any]
+
+REQUEST_TIMEOUT_SECONDS = 5.0
+STREAM_TIMEOUT_SECONDS = 40.0  # agents send a heartbeat every 15 s
+NODE_DEFAULTS: Json = {"tags": {}, "release": None}  # older agents omit these keys
+# An idle connection is reused for this long. Agents close it after 5 s.
+KEEP_ALIVE_SECONDS = 3.0
+
+
+class ClientError(PriomonError):
+    """The request failed. `advice` says what to do, and also appears in tracebacks."""
+
+    def __init__(self, problem: str, advice: str = "") -> None:
+        super().__init__(problem)
+        self.advice = advice
+        self.response: Json = {}
+        """The agent's error response, if there was one."""
+        if advice:
+            self.add_note(advice)
+
+
+class UnreachableError(ClientError):
+    """The agent does not respond, for example because it is stopped or still starting."""
+
+
+class ReleaseError(ClientError):
+    """The agent's release lacks an endpoint or a response field, which `missing` names."""
+
+    def __init__(self, missing: str) -> None:
+        advice = f"install {__version__} there too, or run this command on that machine"
+        super().__init__(
+            f"that agent runs another release of PrioMon, which has no {missing}", advice
+        )
+
+
+class ResponseObject(dict[str, Any]):
+    """A JSON object from an agent. Reading a missing key raises `ReleaseError`."""
+
+    def __missing__(self, name: str) -> Any:
+        raise ReleaseError(repr(name))
+
+
+class Client:
+    """A thread-safe connection to the agent at `url`. Its methods raise `ClientError`.
+
+    `ca_file` holds the certificates to trust.
+
+    With `any_name`, the certificate need not match the host in `url`; a machine's certificate
+    rarely includes its loopback address. `local_token` is sent in addition to `token`. An agent on
+    this machine accepts the local token even if token files are configured (see network/tokens.py).
+    """
+
+    def __init__(
+        self,
+        url: str,
+        token: str | None = None,
+        ca_file: Path | None = None,
+        any_name: bool = False,
+        local_token: str | None = None,
+    ) -> None:
+        self.url = url.rstrip("/")
+        self.ca_file = ca_file
+        self._arguments = url, token, ca_file, any_name, local_token
+        parts = urlsplit(self.url)
+        self._path, host = parts.path, parts.hostname or ""
+        context = _tls_context(ca_file, any_name) if parts.scheme == "https" else None
+        self._connection = (
+            HTTPSConnection(host, parts.port, context=context)
+            if context
+            else HTTPConnection(host, parts.port)
+        )
+        self._headers = {"Content-Type": "application/json"} | (
+            {"Authorization": f"Bearer {token}"} if token else {}
+        )
+        if local_token:
+            self._headers[LOCAL_TOKEN_HEADER] = local_token
+        self.clock_offset: float | None = None
+        """Roughly how many seconds our clock was ahead of the server's at the last response.
+
+        It is None if that response had no Date header.
+        """
+        self._last_response_at = 0.0  # by the monotonic clock
+        self._lock = Lock()
+
+    def request(
+        self,
+        method: str,
+        path: str,
+        field: str,
+        document: Json | bytes | None = None,
+        timeout: float | None = None,
+        max_bytes: int | None = None,
+        is_verbatim: bool = False,
+    ) -> Json:
+        """Send a request with a JSON or raw body, and return the JSON object in the response.
+
+        A response that lacks the key `field` or is longer than `max_bytes` is assumed to come from
+        a server other than a PrioMon agent. Control characters in the response are replaced, so
+        that it is safe to print, unless `is_verbatim`.
+        """
+        timeout = timeout or REQUEST_TIMEOUT_SECONDS
+        with self._lock, self._open(method, path, timeout, document) as response:
+            # A truncated response is not valid JSON, so it raises a ValueError too.
+            result = json.loads(response.read(max_bytes), object_hook=ResponseObject)
+            result = result if is_verbatim else escape_terminal_json(result)
+            if not isinstance(result, dict) or field not in result:
+                raise ValueError("the response is not from a PrioMon agent")
+            if isinstance(result.get("nodes"), list):
+                result["nodes"] = [ResponseObject(NODE_DEFAULTS | node) for node in result["nodes"]]
+            return result
+
+    def events(self) -> Iterator[Json]:
+        """Yield the agent's events, each as a dict of its fields with its name under "event".
+
+        Raises `UnreachableError` when the stream ends.
+        """
+        with self._open("GET", "/v1/events", STREAM_TIMEOUT_SECONDS) as response:
+            kind = ""
+            for line in response:
+                field, _, content = line.decode().rstrip("\n").partition(": ")
+                if field == "event":
+                    kind = content
+                elif field == "data":
+                    yield {"event": kind, **json.loads(content)}
+        raise UnreachableError(
+            f"the agent at {self.url} ended the stream: it is stopping, the token was revoked, "
+            "or this reader was too slow"
+        )
+
+    def clone(self) -> Client:
+        """Return a client with its own connection, for slow requests that must not delay others."""
+        return Client(*self._arguments)
+
+    def close(self) -> None:
+        """Close the connection, unless another thread is using it. The next request reopens it."""
+        if self._lock.acquire(blocking=False):
+            self._connection.close()
+            self._lock.release()
+
+    @contextmanager
+    def _open(
+        self, method: str, path: str, timeout: float, document: Json | bytes | None = None
+    ) -> Iterator[HTTPResponse]:
+        connection = self._connection
+        if time.monotonic() - self._last_response_at > KEEP_ALIVE_SECONDS:
+            connection.close()
+        connection.timeout = timeout
+        if connection.sock is not None:
+            connection.sock.settimeout(timeout)
+        try:
+            connection.request(
+                method,
+                self._path + path,
+                json.dumps(document) if isinstance(document, dict) else document,
+                self._headers,
+            )
+            response = connection.getresponse()
+            server_time = parsedate_tz(response.headers.get("Date"))
+            self.clock_offset = (
+                None if server_time is None else time.time() - mktime_tz(server_time)
+            )
+            if response.status >= 300:
+                raise self._error_from_response(
+                    path, response.status, response.read(), response.getheader(ERROR_CODE_HEADER)
+                )
+            yield response
+            self._last_response_at = time.monotonic()
+        except BaseException as error:
+            connection.close()  # the rest of this response must not be read as the next one
+            if isinstance(error, OSError | ValueError | HTTPException):
+                raise self._error_from_exception(error) from error
+            raise
+
+    def _error_from_response(
+        self, path: str, status: int, body: bytes, code: str | None = None
+    ) -> ClientError:
+        try:
+            response = escape_terminal_json(json.loads(body))
+            reason = escape_terminal(str(response["error"]))
+        except (ValueError, KeyError, TypeError):
+            problem = f"{self.url} responded with status {status}, but not like a PrioMon agent"
+            return ClientError(problem, "check --url")
+        # Agents before 0.3.0 send no error code, so match the text of their error message.
+        is_old_wording = status == 404 and reason.startswith(("not found: ", "there is no /"))
+        if code == NO_SUCH_ROUTE or is_old_wording:
+            return ReleaseError(path)
+        if status == 401:
+            return ClientError(f"{self.url}: {reason}", "pass the token's file with --token-file")
+        error = ClientError(reason)
+        error.response = response
+        return error
+
+    def _error_from_exception(self, error: Exception) -> ClientError:
+        if isinstance(error, TimeoutError):
+            problem = f"the agent at {self.url} did not respond in time"
+            return UnreachableError(problem, "it may be suspended or overloaded")
+        if isinstance(error, ssl.SSLCertVerificationError):
+            problem = f"the certificate of {self.url} is not trusted ({error.verify_message})"
+            return ClientError(problem, "pass it, or its CA's certificate, with --ca-file")
+        if isinstance(error, OSError):
+            problem = f"no agent is responding at {self.url} ({error.strerror or error})"
+            advice = "start one with `priomon up`, or give its address with --url or PRIOMON_URL"
+            return UnreachableError(problem, advice)
+        return ClientError(f"the server at {self.url} is not a PrioMon agent", "check --url")
+
+
+def _tls_context(ca_file: Path | None, any_name: bool) -> ssl.SSLContext:
+    try:
+        context = ssl.create_default_context(cafile=ca_file)
+    except OSError as error:
+        raise ClientError(
+            f"{ca_file}: expected a file of certificates in PEM ({error.strerror})"
+        ) from None
+    # This lets the agent's own certificate serve as the trust anchor.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.check_hostname = not any_name
+    return context

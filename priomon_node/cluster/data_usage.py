@@ -1,0 +1,209 @@
+"""Tracks an agent's use of its monthly data budget, and of CPU, memory and bandwidth.
+
+The budget covers all datagrams sent and received in a calendar month, including headers, and the
+count survives restarts. An agent that has used more than the prorated budget sends less often, so
+that the month ends within the budget. HTTP is not counted.
+
+When the clock jumps to another month, either the old time or the new time may be wrong. The byte
+count of the old month is therefore kept, and resumes if the clock returns to that month. After a
+jump backwards, the new month starts with the current byte count instead of zero.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from priomon_core.config import SECOND, UDP_IPV4_HEADERS
+from priomon_core.data_budget import budget_for, throttle_factor
+from priomon_node.agent import Agent
+from priomon_node.platform.processes import process_memory
+from priomon_node.settings.values import format_megabytes
+from priomon_node.state.directory import SavedFile, Stored, unchanged
+
+SAVE_INTERVAL_SECONDS = 60
+MAX_VALUE_AGE_NS = 15 * 60 * SECOND  # a budget that lets values get older is reported as too small
+CLOCK_JUMP_SECONDS = 3600  # a longer gap between two updates may mean that the clock was set
+MAX_SAVED_MONTHS = 4
+
+
+class Month(NamedTuple):
+    """The bytes used in a month, such as "2026-06", counted from the Unix time `since`."""
+
+    month: str
+    since: float
+    spent_bytes: int
+
+
+def _parse_months(content: Any) -> list[Month]:
+    months = []
+    for entry in (content, *content.get("left", ())):
+        month = Month(str(entry["month"]), float(entry["since"]), int(entry["spent_bytes"]))
+        _month_bounds(month.month)  # raises ValueError if the name is invalid
+        months.append(month)
+    return months
+
+
+FILE = Stored("data.json", _parse_months, (unchanged,))
+
+
+class DataUsage:
+    """Counts an agent's traffic, and throttles the agent to stay within its budget.
+
+    `budget` is in bytes per month, and 0 means unlimited. `clock` returns Unix seconds.
+    """
+
+    def __init__(
+        self,
+        agent: Agent,
+        budget: int,
+        report: Callable[..., None],
+        clock: Callable[[], float] = time.time,
+    ) -> None:
+        self.budget = budget
+        self._agent = agent
+        self._report = report
+        self._clock = clock
+        self._last_update: float | None = None
+        # The current month, followed by any months that a clock jump interrupted. Add
+        # `agent.interface_bytes` to a month's `spent_bytes` to get its total.
+        self._months = [Month(_month_name(clock()), clock(), 0)]
+        self._has_warned = False
+
+    def set_budget(self, budget: int) -> None:
+        """Set the monthly data budget in bytes, and stop throttling until the next `update`."""
+        self.budget = budget
+        self._agent.node.strategy.thrift = 1
+
+    @property
+    def spent_bytes(self) -> int:
+        """The bytes used this month."""
+        return self._months[0].spent_bytes + self._agent.interface_bytes
+
+    @property
+    def required_budget(self) -> int | None:
+        """The smallest monthly data budget that would suffice, or None if the current one does."""
+        replica = self._agent.replica
+        if replica.pace(replica.key) <= MAX_VALUE_AGE_NS:
+            return None
+        return budget_for(MAX_VALUE_AGE_NS, replica.roster_size, replica.metered)
+
+    def status(self) -> dict[str, Any]:
+        """Return {spent_bytes, budget_bytes, smallest_bytes} for the current month.
+
+        `budget_bytes` is None if there is no budget. `smallest_bytes` is `required_budget`, which
+        is None if the current budget is enough.
+        """
+        return {
+            "spent_bytes": self.spent_bytes,
+            "budget_bytes": self.budget or None,
+            "smallest_bytes": self.required_budget,
+        }
+
+    def restore(self, saved: list[Month] | None) -> None:
+        """Restore the monthly byte counts that the previous run saved."""
+        self._months = saved or self._months
+        self._select_month(self._clock())
+
+    @property
+    def saved_file(self) -> SavedFile:
+        """The state file that preserves the monthly byte counts across restarts."""
+        return SavedFile(FILE, self._file_content, lambda: self._clock() // SAVE_INTERVAL_SECONDS)
+
+    def _file_content(self) -> dict[str, Any]:
+        current, *earlier = (
+            month._replace(spent_bytes=month.spent_bytes + self._agent.interface_bytes)._asdict()
+            for month in self._months
+        )
+        return current | {"left": earlier}
+
+    def _select_month(self, now: float) -> None:
+        """Make the month that contains `now` the current one."""
+        current = self._months[0]
+        last_update = self._last_update
+        self._last_update = now
+        start, end = _month_bounds(current.month)
+        if start <= now < end:
+            if now < current.since:
+                self._months[0] = current._replace(since=now)
+            return
+        name = _month_name(now)
+        if now >= end:
+            new = Month(name, now, -self._agent.interface_bytes)  # a total of zero
+        else:
+            month_start, _ = _month_bounds(name)
+            new = Month(name, month_start, current.spent_bytes)
+        has_clock_jumped = last_update is None or not 0 < now - last_update < CLOCK_JUMP_SECONDS
+        if not has_clock_jumped:
+            self._months = [new]
+            return
+        resumed = [month for month in self._months if month.month == name]
+        self._months = resumed or [new, *self._months][:MAX_SAVED_MONTHS]
+
+    def update(self) -> None:
+        """Start a new month if it is due, and adjust the throttle. Call this once a second."""
+        now = self._clock()
+        self._select_month(now)
+        if not self.budget:
+            return
+        current = self._months[0]
+        start, end = _month_bounds(current.month)
+        share = self.budget * (now - max(start, current.since)) / (end - start)
+        self._agent.node.strategy.thrift = throttle_factor(self.spent_bytes, share, self.budget)
+        required = self.required_budget
+        if required is not None and not self._has_warned:
+            self._report(
+                "data budget is too small",
+                budget=f"{format_megabytes(self.budget)}/month",
+                nodes=self._agent.replica.roster_size,
+                advice=(
+                    f"values will be more than {MAX_VALUE_AGE_NS // SECOND // 60} minutes old; "
+                    f"give it at least --data {format_megabytes(required)}/month"
+                ),
+            )
+        self._has_warned = required is not None
+
+
+def _month_name(now: float) -> str:
+    return time.strftime("%Y-%m", time.localtime(now))
+
+
+@lru_cache(maxsize=1)
+def _month_bounds(month: str) -> tuple[float, float]:
+    """Return the Unix times at which a month starts and ends, in the local time zone."""
+    year, number = map(int, month.split("-"))
+    start = time.mktime((year, number, 1, 0, 0, 0, 0, 0, -1))
+    end = time.mktime((year, number + 1, 1, 0, 0, 0, 0, 0, -1))  # month 13 is next January
+    return start, end
+
+
+class ResourceUsage:
+    """Reports an agent's resource usage on demand. CPU time counts from this object's creation."""
+
+    def __init__(self) -> None:
+        self._started = time.monotonic()
+        self._cpu_at_start = time.process_time()
+
+    def __call__(self, agent: Agent) -> dict[str, Any]:
+        """Return mean traffic and CPU usage since the start, and the current memory usage.
+
+        `cpu_percent` is a percentage of one core.
+        """
+        uptime = max((agent.now_ns() - agent.started_ns) / SECOND, 1.0)
+
+        def bytes_per_second(direction: str) -> float:
+            payload = agent.counters.get(f"bytes_{direction}", 0)
+            headers = UDP_IPV4_HEADERS * agent.counters.get(f"datagrams_{direction}", 0)
+            return round((payload + headers) / uptime, 1)
+
+        cpu_seconds = time.process_time() - self._cpu_at_start
+        elapsed = max(time.monotonic() - self._started, 1.0)
+        _, resident = process_memory()
+        return {
+            "sent_bytes_per_second": bytes_per_second("sent"),
+            "received_bytes_per_second": bytes_per_second("received"),
+            "cpu_percent": round(100 * cpu_seconds / elapsed, 2),
+            "memory_bytes": resident,
+        }

@@ -1,0 +1,132 @@
+"""Sets a machine's shared state aside when it joins another cluster.
+
+The stores belong to one cluster. If a newcomer kept its own, its entries would replace the older
+ones of the same name in the cluster, and its silences would apply to all machines.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from priomon_core.shared.entry import Entry
+from priomon_node.agent import Agent
+from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
+from priomon_node.network.keys import Keyring
+from priomon_node.runtime.logs import Log
+from priomon_node.state.directory import (
+    MEMBERS,
+    NOTES,
+    PEERS,
+    STORES,
+    StateDirectory,
+    StoredError,
+    move_files,
+)
+
+CLUSTER_FILES = (DATA_KEYS_FILE, PEERS, MEMBERS, NOTES, *STORES.values())
+
+# For each kind of configuration: the prefix and suffix of one key per item, and its names.
+_KINDS = (
+    ("alerting ", " 0", "channel or rule", "channels or rules"),
+    ("check ", " 0", "check", "checks"),
+    ("heartbeat ", " 0", "heartbeat", "heartbeats"),
+    ("silence ", "", "silence", "silences"),
+    ("setting ", "", "setting", "settings"),
+    ("maintenance ", "", "planned silence", "planned silences"),
+    ("accepted ", "", "accepted problem", "accepted problems"),
+)
+
+
+class Joining:
+    """Tracks whether a running agent is standalone, and lets it join a cluster.
+
+    `has_seeds` returns whether the agent's latest settings name any seeds.
+    """
+
+    def __init__(
+        self,
+        get_agent: Callable[[], Agent],
+        state: StateDirectory,
+        data_keys: DataKeys,
+        has_seeds: Callable[[], bool],
+        log: Log,
+    ) -> None:
+        self._get_agent = get_agent
+        self._state = state
+        self._data_keys = data_keys
+        self._has_seeds = has_seeds
+        self._log = log
+
+    def leave_cluster(self) -> str:
+        """Set the shared state aside before joining a cluster. Return what was left behind."""
+        message = leave_cluster(self._get_agent(), self._state, self._data_keys)
+        if message:
+            self._log.warning("configuration left behind", reason=message)
+        return message
+
+    def notice_manual_join(self, keyring: Keyring | None) -> None:
+        """Leave the cluster if a standalone machine has been given seeds and an unknown key."""
+        has_new_key = keyring is not None and not self._data_keys.knows_any(keyring)
+        has_config = len(self._get_agent().node.stores.config) > 0
+        if self._data_keys.is_standalone and self._has_seeds() and has_new_key and has_config:
+            self.leave_cluster()
+        self.poll()
+
+    def poll(self) -> None:
+        """Update the data keys, and their record of whether the machine is standalone."""
+        if len(self._get_agent().registry.members) > 1:
+            self._data_keys.is_standalone = False
+        elif not self._has_seeds():
+            self._data_keys.is_standalone = True
+        self._data_keys.poll()
+
+
+def leave_cluster(agent: Agent, state: StateDirectory, data_keys: DataKeys) -> str:
+    """Empty the stores of a running agent, and move their files aside with the next save.
+
+    Return a message about the configuration that is left behind, or "" if there is none.
+    """
+    stores = agent.node.stores
+    archive = state.set_aside(CLUSTER_FILES, _archive_name())
+    message = _describe_left_behind(stores.config.dump(agent.now_ns()), archive)
+    for store in stores.all:
+        if store is not stores.status.table:  # which drops the status of non-members itself
+            store.clear()
+    for name in agent.registry.members.keys() - {agent.identity.name}:
+        del agent.registry.members[name]
+    data_keys.clear()
+    return message
+
+
+def leave_cluster_while_stopped(folder: Path) -> str:
+    """Like `leave_cluster`, for the state directory of a stopped agent. Raises `OSError`."""
+    entries: list[Entry] = []
+    config = STORES["config"]
+    for name in (config.backup_name, config.name):
+        with suppress(FileNotFoundError, StoredError):
+            entries = config.read((folder / name).read_bytes()).entries
+    archive = folder / _archive_name()
+    move_files(CLUSTER_FILES, folder, archive)
+    return _describe_left_behind(entries, archive)
+
+
+def _archive_name() -> str:
+    return time.strftime("before-join-%Y%m%d-%H%M%S")
+
+
+def _describe_left_behind(entries: Iterable[Entry], archive: Path | None) -> str:
+    keys = [entry.key for entry in entries if entry.text]
+    parts = []
+    for prefix, suffix, singular, plural in _KINDS:
+        if count := sum(key.startswith(prefix) and key.endswith(suffix) for key in keys):
+            parts.append(f"{count} {singular if count == 1 else plural}")
+    if not parts:
+        return ""
+    message = (
+        f"This machine now uses the cluster's configuration, and leaves its own behind: "
+        f"{', '.join(parts)}. Add again what you still need."
+    )
+    return message if archive is None else f"{message} The old files are in {archive}."

@@ -1,0 +1,106 @@
+"""The default URL of the local agent, and the default locations of its files.
+
+    User                  Configuration       State
+    root and the service  /etc/priomon        /var/lib/priomon
+    other users           ~/.config/priomon   ~/.local/state/priomon
+
+On Windows they are the folders `config` and `state` in %LOCALAPPDATA%/priomon.
+
+Every client subcommand imports this module, so it delays imports that only some of them need.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from priomon_node.platform.files import SYSTEM_FOLDERS, user_folders
+from priomon_node.platform.processes import is_root
+from priomon_node.settings.secrets import KEY_VARIABLES
+
+DEFAULT_URL = "http://127.0.0.1:7947"
+
+
+def local_agent_url(environment: Mapping[str, str]) -> str:
+    """Return the URL of this machine's agent, from PRIOMON_URL or PRIOMON_HTTP if they are set."""
+    url = environment.get("PRIOMON_URL")
+    if url:
+        return url
+    listen_address = environment.get("PRIOMON_HTTP", "off")
+    if listen_address == "off":
+        return DEFAULT_URL
+    from priomon_core.state.identity import Address
+    from priomon_node.settings.values import HTTP_PORT, parse_address
+
+    host, port = parse_address(listen_address, HTTP_PORT)
+    if host in ("0.0.0.0", "::"):
+        host = "127.0.0.1"
+    return f"http://{Address(host, port)}"
+
+
+class AgentPaths(NamedTuple):
+    """The configuration and state directories of one user's agent."""
+
+    config: Path
+    state: Path
+
+    @property
+    def settings_file(self) -> Path:
+        """The path of the optional settings file."""
+        return self.config / "agent.yaml"
+
+    @property
+    def key_file(self) -> Path:
+        """The default path of the cluster's key file."""
+        return self.config / "cluster.key"
+
+    @property
+    def cluster_file(self) -> Path:
+        """The path of the file in which `priomon join` saves the cluster name and seeds."""
+        return self.config / "cluster.json"
+
+    def resolve_key_file(self, environment: Mapping[str, str]) -> Path | None:
+        """Return the key file to use, or None if an environment variable holds the keys."""
+        path = environment.get("PRIOMON_KEY_FILE")
+        if path:
+            return Path(path)
+        if any(name in environment for name in KEY_VARIABLES):
+            return None
+        return self.key_file
+
+    def read_joined_cluster(self) -> dict[str, str]:
+        """Return the settings `cluster` and `seeds` that `priomon join` saved, if there are any.
+
+        Issues a `SettingWarning` if the file cannot be read.
+        """
+        from priomon_node.settings.values import SettingWarning
+        from priomon_node.state.directory import CLUSTER, StoredError
+
+        try:
+            return CLUSTER.read(self.cluster_file.read_bytes())
+        except FileNotFoundError:
+            return {}
+        except (OSError, StoredError) as error:
+            problem = getattr(error, "strerror", None) or error
+            advice = "to recreate it, run `priomon join --replace` with a new invitation"
+            message = f"{self.cluster_file} cannot be read: {problem}; {advice}"
+            warnings.warn(message, SettingWarning, stacklevel=2)
+            return {}
+
+
+def find_agent_paths(environment: Mapping[str, str]) -> AgentPaths:
+    """Return the directories of the current user, or those that systemd gave to the service."""
+    config = environment.get("CONFIGURATION_DIRECTORY")
+    state = environment.get("STATE_DIRECTORY")
+    if config and state:
+        return AgentPaths(Path(config), Path(state))
+    if is_root():
+        return AgentPaths(*SYSTEM_FOLDERS)
+    return paths_for_user(Path.home(), environment)
+
+
+def paths_for_user(home: Path, environment: Mapping[str, str]) -> AgentPaths:
+    """Return the directories of a non-root user with this home directory."""
+    return AgentPaths(*user_folders(home, environment))

@@ -1,0 +1,1 @@
+"""The files that an agent keeps across restarts. directory.py lists them."""

@@ -1,0 +1,159 @@
+"""`import priomon` against a real server, and the choice of the least loaded machine."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Callable
+from math import isnan
+from typing import Any
+
+import pytest
+
+import priomon
+from priomon_core.config import SECOND
+from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.description import format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_node.client.nodes import UnknownMetricError, choose_node
+from priomon_node.cluster.machines import build_overview
+from tests.support.agent_server import Service, run
+from tests.support.ports import free_port
+
+DATABASE = {"role": "db", "rack": "3"}
+GPU = Metric("gpu_free", "B", 1e9)
+LEVEL = 10  # levels per error bound
+
+
+@pytest.fixture
+def agent(still_agent: Callable[..., Any]) -> Any:
+    """Return an agent that knows busy-1, idle-1 and idle-2, with 50%, 10% and 13% CPU."""
+    agent = still_agent([*BUILT_IN, GPU])
+    for number, (name, cpu) in enumerate(
+        {"busy-1": 100, "idle-1": 20, "idle-2": 26}.items(), start=2
+    ):
+        agent.add_node(
+            Identity(name, 2, Address("fd00::9", 7946)), 1, ((0, cpu), (4, number * 10 * LEVEL))
+        )
+    agent.now = 2 * SECOND
+    return agent
+
+
+def picked(agent: Any, *conditions: str, by: str = "cpu", name: str = "*") -> set[str]:
+    """Return all machines that `choose_node` picks in 100 tries."""
+    return {
+        choose_node(build_overview(agent, ()), conditions, by, name)["name"] for _ in range(100)
+    }
+
+
+def test_nodes_pick_and_events_methods_query_the_agent(
+    agent: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with Service(agent, None).running() as service:
+        busy, *_, me = priomon.nodes(url=service.url)
+        monkeypatch.setenv("PRIOMON_URL", service.url)
+        assert priomon.pick("cpu > 20") == busy
+        event = next(priomon.events())
+    assert (busy.name, busy.host, busy.state, busy.cpu, busy["gpu_free"], round(busy.age)) == (
+        "busy-1",
+        "fd00::9",
+        "alive",
+        50,
+        20e9,
+        2,
+    )
+    assert isnan(busy.memory) and isnan(me.cpu) and isnan(me.age)
+    assert (event.kind, event.node, event.details) == ("node joined", "a", {})
+    with pytest.raises(
+        UnknownMetricError,
+        match=r"^there is no metric 'gpu'; "
+        r"this cluster has cpu, memory, network, storage, gpu_free$",
+    ):
+        busy["gpu"]
+
+
+def test_pick_filters_by_tags(agent: Any) -> None:
+    for name, tags in {"db-1": DATABASE, "db-2": DATABASE | {"rack": "4"}}.items():
+        agent.add_node(
+            Identity(name, 1, Address("fd00::7", 7946), format_description(BUILT_IN, tags)),
+            1,
+            ((0, 100),),
+        )
+    assert picked(agent, "role=db") == {"db-1", "db-2"}
+    assert picked(agent, "role=db", "rack = 3", "cpu < 80") == {"db-1"}
+    with Service(agent, None).running() as service:
+        assert priomon.pick("rack=3", url=service.url).tags == DATABASE
+
+
+def test_unreachable_agent_raises_error_with_advice() -> None:
+    with pytest.raises(priomon.PriomonError, match="no agent is responding at") as caught:
+        priomon.nodes(url=f"http://127.0.0.1:{free_port()}")
+    assert "start one with `priomon up`" in caught.value.__notes__[0]
+
+
+def test_pick_chooses_randomly_within_the_error_bound(agent: Any) -> None:
+    assert picked(agent) == {"idle-1", "idle-2"}
+    assert picked(agent, by="gpu_free") == {"busy-1"}
+    assert picked(agent, name="busy-*") == {"busy-1"}
+    assert picked(agent, "gpu_free > 25 GB", "gpu_free <= 30 GB") == {"idle-1"}
+
+
+@pytest.mark.parametrize(
+    ("question", "expected"),
+    [
+        ({"name": "web-*"}, "no live machine has a name like web-*"),
+        (
+            {"conditions": ["cpu < 60", "gpu_free > 1 TB"]},
+            "no live machine has cpu < 60 and gpu_free > 1 TB",
+        ),
+        ({"by": "memory"}, "no matching machine measures memory"),
+        (
+            {"by": "load"},
+            "there is no metric 'load'; this cluster has cpu, memory, network, storage, gpu_free",
+        ),
+        (
+            {"conditions": ["cpu = 60"]},
+            "condition 'cpu = 60': expected something like 'memory < 80' or 'role=db'",
+        ),
+        ({"conditions": ["cpu < 2 GB"]}, "condition 'cpu < 2 GB': cpu is measured in %, not in GB"),
+    ],
+)
+def test_pick_errors_explain_the_cause(agent: Any, question: dict[str, Any], expected: str) -> None:
+    with pytest.raises(priomon.PriomonError) as caught:
+        choose_node(
+            build_overview(agent, ()),
+            **({"conditions": [], "by": "cpu", "pattern": question.pop("name", "*")} | question),
+        )
+    assert str(caught.value) == expected
+
+
+def test_pick_subcommand_prints_name_or_address(agent: Any) -> None:
+    with Service(agent, None).running() as service:
+        assert run("pick", "--name", "busy*", "--url", service.url).stdout == "busy-1\n"
+        assert run("pick", "cpu > 40%", "--address", "--url", service.url).stdout == "fd00::9\n"
+        refused = run("pick", "cpu > 80", "--url", service.url)
+    assert (refused.exit_code, refused.stdout, refused.stderr) == (
+        1,
+        "",
+        "Error: no live machine has cpu > 80\n",
+    )
+
+
+def test_import_priomon_loads_no_heavy_modules() -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", "import sys, priomon; print(*sys.modules)"],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert {
+        "asyncio",
+        "click",
+        "http",
+        "psutil",
+        "random",
+        "rich",
+        "ssl",
+        "starlette",
+        "yaml",
+    }.isdisjoint(done.stdout.split())
