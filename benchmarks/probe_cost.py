@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 import psutil
 
 from priomon_node.client.http_client import Client
-from priomon_node.cluster.machines import Json
+from priomon_node.runtime.types import Json
 from tests.support.agent_process import UNCOMMON, Running
 from tests.support.secret_files import write_secret
 from tests.support.sites import Site, write_certificate

@@ -19,7 +19,8 @@ from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.history import History
 from priomon_lab.orchestrator.traces import TraceMerger
-from priomon_node.client.http_client import ClientError, Json
+from priomon_node.client.http_client import ClientError
+from priomon_node.runtime.types import Json
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.summary import Summary, summarise
 from priomon_results.measure.warmup import Traffic

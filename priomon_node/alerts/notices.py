@@ -9,7 +9,7 @@ from priomon_core.config import SECOND
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.lifecycle import Alert
 from priomon_node.cluster.diagnosis import NO_ANSWER, find_problems
-from priomon_node.cluster.machines import Json
+from priomon_node.runtime.types import Json
 
 NOTICE_SEVERITIES = {"critical": "bad", "warning": "warn"}  # by the severity of the rule
 

@@ -29,8 +29,9 @@ from priomon_node.alerts.delivery.dispatcher import Dispatcher
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.rulebook import runs_older_release
 from priomon_node.cluster.encrypted_table import EncryptedEntries
-from priomon_node.cluster.machines import Json, cluster_metrics, collect_machines
+from priomon_node.cluster.machines import cluster_metrics, collect_machines
 from priomon_node.network.keys import Keyring
+from priomon_node.runtime.types import Json
 from priomon_node.settings.channels import Channel, short_hash
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import KEY_READERS, Rule, is_pattern, read_rule

@@ -19,7 +19,8 @@ from priomon_node.alerts.maintenance import list_plans, silences_in_effect
 from priomon_node.alerts.notices import subject_json
 from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.alerts.silences import Silence
-from priomon_node.cluster.machines import Json, Machine, cluster_metrics, collect_machines
+from priomon_node.cluster.machines import Machine, cluster_metrics, collect_machines
+from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import alarm_name, is_pattern, matches, severity_rank
 from priomon_node.settings.values import suggest_name
 

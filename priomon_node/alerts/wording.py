@@ -16,7 +16,8 @@ from priomon_core.shared.busiest import Busiest
 from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.description import abbreviate_metric
 from priomon_core.state.messages import State
-from priomon_node.cluster.machines import FULL_PERCENT, Machine, finite_value
+from priomon_node.cluster.machines import Machine
+from priomon_node.cluster.readings import FULL_PERCENT, finite_value
 from priomon_node.runtime.logs import NO_AGENT
 from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule
 

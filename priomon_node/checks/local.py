@@ -13,7 +13,8 @@ from priomon_core.metrics import ABSENT, CHECK_UNIT
 from priomon_core.shared.checks import DETAILS_TOPIC, LocalCheck, read_local_checks
 from priomon_node.agent import Agent
 from priomon_node.checks.views import CheckView, ResultState, check_view
-from priomon_node.cluster.machines import Machine, Reading, cluster_metrics
+from priomon_node.cluster.machines import Machine, cluster_metrics
+from priomon_node.cluster.readings import Reading
 
 FAILING_VALUE = 1.0
 _UNDESCRIBED = LocalCheck(kind="", target="")

@@ -15,7 +15,8 @@ from priomon_node.cli.common import (
 )
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 
 @click.command(

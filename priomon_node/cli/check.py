@@ -32,7 +32,8 @@ from priomon_node.settings.headers import split_header
 from priomon_node.settings.values import is_loopback
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 # The agent responds once every machine has probed, or has had time to.
 ADD_TIMEOUT_SECONDS = MAX_TIMEOUT_SECONDS + 40.0

@@ -14,10 +14,11 @@ import click
 from priomon_core.formatting import format_names
 from priomon_node.cli import examples
 from priomon_node.cli.common import agent_options, complete_machine_name, print_result
-from priomon_node.client.http_client import Client, ClientError, Json
+from priomon_node.client.http_client import Client, ClientError
 from priomon_node.configuration import ENCRYPTION_PURPOSE
 from priomon_node.network.keys import Keyring, MissingKeyError
 from priomon_node.network.tokens import load_local_keys
+from priomon_node.runtime.types import Json
 from priomon_node.settings.values import SettingsError
 from priomon_node.state.file import replace_file
 

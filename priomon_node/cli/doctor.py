@@ -26,12 +26,13 @@ from priomon_node.cli.doctor_history import history_findings
 from priomon_node.cli.local_checks import check_findings
 from priomon_node.cli.routing import routing_findings
 from priomon_node.cli.services import local_service
-from priomon_node.client.http_client import Client, Json, UnreachableError
+from priomon_node.client.http_client import Client, UnreachableError
 from priomon_node.client.nodes import host_of
 from priomon_node.cluster import slow_lines
 from priomon_node.network.tokens import load_local_keys, sign_ticket
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
+from priomon_node.runtime.types import Json
 from priomon_node.settings.values import format_megabytes, is_loopback
 
 PEERS_TO_ASK = 3

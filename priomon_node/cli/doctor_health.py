@@ -6,10 +6,10 @@ import shlex
 from collections.abc import Iterator
 
 from priomon_node.cli import inspect_service, systemd
-from priomon_node.client.http_client import Json
 from priomon_node.inspection import containers, smart, zfs
 from priomon_node.inspection import systemd as units
 from priomon_node.inspection.host import Host
+from priomon_node.runtime.types import Json
 
 # The sources that the root service can read although the agent cannot.
 _PRIVILEGED_KINDS = (containers.KIND, units.KIND, zfs.KIND, smart.KIND)

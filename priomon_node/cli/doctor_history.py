@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from priomon_core.formatting import format_duration, format_names
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Json
+    from priomon_node.runtime.types import Json
 
 FORECAST_SECONDS = 8 * 86_400  # the history that the disk forecast needs to see a weekly pattern
 FULL_SHARE = 0.9  # the history counts as full at this fraction of its size limit

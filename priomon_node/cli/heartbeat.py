@@ -15,7 +15,8 @@ from priomon_node.cli.alerts import DefaultListGroup
 from priomon_node.cli.common import agent_options, format_columns, local_timezone, print_result
 from priomon_node.cli.heartbeat_run import run
 from priomon_node.cli.heartbeat_setup import describe_setup
-from priomon_node.client.http_client import Client, ClientError, Json
+from priomon_node.client.http_client import Client, ClientError
+from priomon_node.runtime.types import Json
 from priomon_node.settings.cron import strip_command
 from priomon_node.settings.values import is_loopback
 

@@ -27,8 +27,9 @@ from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
 from priomon_node.cli.common import connection_options, open_client
 from priomon_node.cli.output_capture import OutputCapture
-from priomon_node.client.http_client import Client, ClientError, Json
+from priomon_node.client.http_client import Client, ClientError
 from priomon_node.platform import IS_WINDOWS
+from priomon_node.runtime.types import Json
 from priomon_node.settings.default_paths import local_agent_url
 
 START_TIMEOUT_SECONDS = 2.0  # short, because the job waits

@@ -28,7 +28,8 @@ from priomon_node.cli.common import Duration, agent_options, complete_machine_na
 from priomon_node.display.text import render_chart
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 MAX_POINTS = 2000  # per request
 CURVE_WIDTH = 30  # characters

@@ -41,8 +41,8 @@ from priomon_node.settings.values import GOSSIP_PORT, parse_address
 from priomon_node.state.directory import CLUSTER, PEERS, replace_file
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Json
     from priomon_node.network.handshake import Request
+    from priomon_node.runtime.types import Json
 
 FIRST_PEER_TIMEOUT_SECONDS = 10.0
 POLL_SECONDS = 0.2

@@ -6,8 +6,8 @@ import time
 from collections.abc import Iterator
 
 from priomon_core.formatting import format_duration
-from priomon_node.client.http_client import Json
 from priomon_node.probes.result import Cause
+from priomon_node.runtime.types import Json
 
 _ADVICE: dict[str, str] = {
     Cause.CERTIFICATE: (

@@ -35,7 +35,8 @@ from priomon_node.display.table import format_reading, with_listed_metrics
 from priomon_node.display.text import BOLD, Line, line_formatter
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 QUERY_MARGIN_SECONDS = 5.0  # added to a query's deadline to get the HTTP timeout
 DETAILS_TIMEOUT_SECONDS = 15.0  # the agent may have to ask another machine

@@ -12,7 +12,8 @@ from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name, print_result
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 NO_INVITATION = "this machine has no open invitation; try the machine that created it"
 

@@ -12,7 +12,8 @@ from priomon_core.formatting import format_names
 from priomon_node.cli.common import format_columns, print_result
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 RELEASES_WITHOUT_FILTERS = ("0.1.", "0.2.", "0.3.")
 

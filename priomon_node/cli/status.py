@@ -15,7 +15,8 @@ from priomon_node.cluster.slow_lines import describe_slow_line
 from priomon_node.settings.values import format_megabytes
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 Row = tuple[str, str]  # label and value
 

@@ -15,7 +15,8 @@ from priomon_node.display.table import render_page
 from priomon_node.display.text import line_formatter
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
     from priomon_node.top.sources import Source
 
 

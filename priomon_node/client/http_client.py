@@ -22,8 +22,7 @@ from priomon_core import __version__
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_terminal, escape_terminal_json
 from priomon_node.client.headers import ERROR_CODE_HEADER, LOCAL_TOKEN_HEADER, NO_SUCH_ROUTE
-
-Json = dict[str, Any]
+from priomon_node.runtime.types import Json
 
 REQUEST_TIMEOUT_SECONDS = 5.0
 STREAM_TIMEOUT_SECONDS = 40.0  # agents send a heartbeat every 15 s

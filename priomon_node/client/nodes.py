@@ -26,7 +26,8 @@ from priomon_core.state.identity import is_plain_name
 from priomon_node.settings import default_paths
 
 if TYPE_CHECKING:
-    from priomon_node.client.http_client import Client, Json
+    from priomon_node.client.http_client import Client
+    from priomon_node.runtime.types import Json
 
 TAG_PATTERN = re.compile(r"\s*([\w.-]+)\s*=\s*(.+?)\s*")
 CONDITION_PATTERN = re.compile(r"\s*(\w+)\s*(<=|>=|<|>)\s*(-?\d+(?:\.\d+)?)\s*(.*?)\s*")

@@ -11,7 +11,7 @@ from priomon_node.client.nodes import connect
 if TYPE_CHECKING:
     from _typeshed import DataclassInstance
 
-    from priomon_node.client.http_client import Json
+    from priomon_node.runtime.types import Json
 
 Record = TypeVar("Record", bound="DataclassInstance")
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from typing import Any
 
 from priomon_core.cluster.acceptances import is_accepted
 from priomon_core.formatting import format_duration, format_quantity
@@ -16,8 +15,7 @@ from priomon_core.shared.busiest import FIELD_BY_METRIC, Busiest, read_busiest
 from priomon_core.shared.facts import Facts, read_facts
 from priomon_core.shared.health import Counts, Health, HealthItem, State, read_health
 from priomon_core.shared.stores import Stores
-
-Json = dict[str, Any]
+from priomon_node.runtime.types import Json
 
 # The word for one item of each kind, in the order in which kinds are listed.
 NOUNS = {

@@ -7,13 +7,12 @@ the whole cluster.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_node.agent import Agent
+from priomon_node.runtime.types import Json
 
-Json = dict[str, Any]
 RULE = "slow_line"  # identifies the notices of this module
 
 

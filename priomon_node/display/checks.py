@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
 from math import floor
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.formatting import format_duration, format_exact_duration
 from priomon_node.display.text import (
@@ -22,8 +22,7 @@ from priomon_node.display.text import (
     truncate,
     truncate_middle,
 )
-
-Json = dict[str, Any]
+from priomon_node.runtime.types import Json
 
 # The symbol and style of each state, in the order in which checks are listed.
 MARKS = {

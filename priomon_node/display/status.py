@@ -5,12 +5,9 @@ Each function takes the JSON of /v1/nodes or /v1/busiest, which is None if the m
 
 from __future__ import annotations
 
-from typing import Any
-
 from priomon_core.formatting import format_quantity
 from priomon_node.display.text import BAD, BOLD, DIM, PLAIN, WARN, Line, align_left, display_width
-
-Json = dict[str, Any]
+from priomon_node.runtime.types import Json
 
 MARKS = {"failing": ("✗", BAD), "warning": ("!", WARN), "unknown": ("?", DIM)}
 LABEL_COLUMNS = len("By memory  ")

@@ -33,8 +33,8 @@ from priomon_node.display.text import (
     truncate,
     truncate_middle,
 )
+from priomon_node.runtime.types import Json
 
-Json = dict[str, Any]
 MachineId = tuple[str, str]  # name and address, because two machines may have the same name
 AlertStyles = Mapping[tuple[str, str], str]  # by machine name and metric name
 

@@ -30,7 +30,7 @@ from priomon_core.config import SECOND
 from priomon_core.encoding import put_varint
 from priomon_core.errors import PriomonError
 from priomon_core.metrics import MAX_LEVEL, MAX_METRICS, Metric
-from priomon_node.cluster.machines import finite_value
+from priomon_node.cluster.readings import finite_value
 
 TICK_NS = SECOND // 10  # the age of a gossiped value is no more precise than this
 TICKS_PER_SECOND = SECOND // TICK_NS

@@ -20,10 +20,10 @@ from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import Incident
 from priomon_core.cluster.ledger import EPISODE, Ledger
 from priomon_core.cluster.renames import NamePeriod
-from priomon_node.cluster.machines import Json
 from priomon_node.history.blocks import HistoryEvent
 from priomon_node.history.timeline import shorten
 from priomon_node.runtime.concurrency import sleep_until_tick
+from priomon_node.runtime.types import Json
 
 if TYPE_CHECKING:
     from priomon_node.history.service import History

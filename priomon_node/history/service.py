@@ -21,7 +21,6 @@ from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
 from priomon_core.metrics import Metric
 from priomon_node.agent import Agent
-from priomon_node.cluster.machines import Json
 from priomon_node.history.archive import ADVICE_BY_CODE, Archive, RepairedError
 from priomon_node.history.blocks import (
     EXACT,
@@ -48,6 +47,7 @@ from priomon_node.history.transfer import encode_span
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.runtime.logs import EVENTS, UP, Log, format_event, style_for
+from priomon_node.runtime.types import Json
 
 WRITE_SECONDS = 30.0  # between checks for finished blocks
 WRITE_RETRY_SECONDS = 5.0  # replaces WRITE_SECONDS while the disk is failing

@@ -24,13 +24,14 @@ from priomon_core.shared.status import decode_text
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.wording import RESOURCE_BY_METRIC
-from priomon_node.cluster.machine_status import ALERT_NOTE, Json, describe_busiest
+from priomon_node.cluster.machine_status import ALERT_NOTE, describe_busiest
 from priomon_node.inspection import containers
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.usage import PROCESS, Usage, UsageMeter
 from priomon_node.inventory.publisher import HealthPublisher
 from priomon_node.inventory.queries import MachineQueries, Query
 from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.types import Json
 
 MAX_LISTED = 10
 SAMPLE_SECONDS = 1.0  # between the two readings from which CPU usage is computed

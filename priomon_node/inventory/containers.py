@@ -12,7 +12,6 @@ from urllib.parse import urlencode
 
 from priomon_core.errors import PriomonError
 from priomon_core.shared.status import decode_amount, decode_text
-from priomon_node.cluster.machine_status import Json
 from priomon_node.inspection.containers import KIND
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.items import Activity, State
@@ -24,6 +23,7 @@ from priomon_node.inventory.container_history import (
     Point,
 )
 from priomon_node.inventory.queries import MachineQueries, Query
+from priomon_node.runtime.types import Json
 
 
 class ContainerStatus(NamedTuple):

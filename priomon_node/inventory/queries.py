@@ -13,9 +13,9 @@ from priomon_core.shared.status import DECODE_ERRORS
 from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.client.peers import PeerClient
-from priomon_node.cluster.machine_status import Json
 from priomon_node.runtime.bounded_dict import BoundedDict
 from priomon_node.runtime.concurrency import Worker
+from priomon_node.runtime.types import Json
 
 TIMEOUT_SECONDS = 4.0  # shorter than the timeout of the command line's client
 CACHE_NS = 5 * SECOND  # all equal requests within this time share one answer

@@ -7,12 +7,12 @@ from dataclasses import replace
 from priomon_node.display.table import (
     BY_NAME,
     BY_SEVERITY,
-    Json,
     View,
     machine_id,
     selected_index,
     visible_nodes,
 )
+from priomon_node.runtime.types import Json
 
 CHECKS_PER_PAGE = 3  # this many fit on a screen of 24 lines
 

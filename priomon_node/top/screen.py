@@ -17,7 +17,6 @@ from typing import Any, NamedTuple
 
 from priomon_core.formatting import format_duration, format_quantity
 from priomon_core.metrics import CHECK_UNIT
-from priomon_node.client.http_client import Json
 from priomon_node.client.nodes import describe_address
 from priomon_node.display.checks import render_check, render_checks
 from priomon_node.display.status import (
@@ -54,6 +53,7 @@ from priomon_node.display.text import (
     line_formatter,
     render_chart,
 )
+from priomon_node.runtime.types import Json
 from priomon_node.top.keys import handle_key
 from priomon_node.top.sources import Details, Poller, RecentHistory, Snapshot, Source
 from priomon_node.top.tty import full_screen

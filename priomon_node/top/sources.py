@@ -13,7 +13,8 @@ from threading import Event, Thread
 from typing import Protocol
 from urllib.parse import quote
 
-from priomon_node.client.http_client import Client, ClientError, Json, UnreachableError
+from priomon_node.client.http_client import Client, ClientError, UnreachableError
+from priomon_node.runtime.types import Json
 
 POLL_SECONDS = 1.0
 HISTORY_SECONDS = 3600
@@ -39,7 +40,7 @@ class Details:
 
     name: str = ""
     readings: Mapping[str, Json] = field(default_factory=dict)
-    """Each metric's reading, as returned by `priomon_node.cluster.machines.describe_reading`."""
+    """Each metric's reading, as returned by `priomon_node.cluster.readings.describe_reading`."""
     explanation: Sequence[str] = ()
     """Sentences on why the machine is considered alive or dead."""
     history: RecentHistory = field(default_factory=RecentHistory)
@@ -68,7 +69,7 @@ class Source(Protocol):
     """A provider of data for the screen. Its methods raise `ClientError`."""
 
     def overview(self) -> Json:
-        """Return all machines, in the format of `priomon_node.cluster.machines.build_overview`."""
+        """Return all machines, in the format of `priomon_node.cluster.overview.build_overview`."""
 
     def details(self, name: str, points: int) -> Details:
         """Return one machine's details, with up to `points` values of history per metric."""

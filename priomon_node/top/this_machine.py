@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_node.client.http_client import Json
-from priomon_node.cluster.machines import describe_capacity
+from priomon_node.cluster.views import describe_capacity
 from priomon_node.measure import SLOW_INTERVAL_NS
 from priomon_node.measure.samples import detect_metrics, this_machine
 from priomon_node.runtime.concurrency import now_ns
+from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import BUILT_IN_RULES
 from priomon_node.top.sources import Details, RecentHistory
 

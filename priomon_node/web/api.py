@@ -40,8 +40,16 @@ from priomon_node.client.peers import PeerClient
 from priomon_node.cluster import machines
 from priomon_node.cluster.data_usage import DataUsage, ResourceUsage
 from priomon_node.cluster.diagnosis import find_problems, stuck_reason
-from priomon_node.cluster.machines import Json
 from priomon_node.cluster.slow_lines import SlowLineNotices, slow_lines
+from priomon_node.cluster.views import (
+    describe_agent,
+    describe_capacity,
+    describe_nodes,
+    describe_query,
+    explain_state,
+    iterate_nodes,
+    unready_reason,
+)
 from priomon_node.heartbeats.output_exchange import OutputExchange
 from priomon_node.heartbeats.service import HeartbeatService, UnknownHeartbeatError
 from priomon_node.history.blocks import TIERS
@@ -51,6 +59,7 @@ from priomon_node.network.invitations import InvitationError, Invitations
 from priomon_node.network.nat import answers_ping
 from priomon_node.network.peers import live_peers
 from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.runtime.types import Json
 from priomon_node.settings import deprecated
 from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.web import check_maxima, prometheus
@@ -223,7 +232,7 @@ class Api:
     @endpoint("GET /readyz")
     def check_readiness(self, request: Request) -> Response:
         """Return 200 once the agent has values to share, and otherwise 503 with the reason."""
-        reason = "it is leaving" if self._is_leaving else machines.unready_reason(self._agent)
+        reason = "it is leaving" if self._is_leaving else unready_reason(self._agent)
         if reason is not None:
             return JSONResponse({"ready": False, "error": f"not ready: {reason}"}, 503)
         # Network problems do not cause a 503, or a partition would restart every agent. Peers'
@@ -266,13 +275,13 @@ class Api:
     @endpoint("GET /v1/nodes")
     def list_nodes(self, request: Request) -> Response:
         """Return all machines, with the value, age and error bound of each metric."""
-        nodes = machines.iterate_nodes(self._agent)
+        nodes = iterate_nodes(self._agent)
         return ChunkedResponse(_encode_nodes(nodes), "application/json")
 
     @endpoint("GET /v1/nodes/{name:machine}")
     def get_node(self, request: Request) -> Json:
         """Return one machine, in the same format as `list_nodes`."""
-        return {"nodes": machines.describe_nodes(self._agent, self._require_known_name(request))}
+        return {"nodes": describe_nodes(self._agent, self._require_known_name(request))}
 
     @endpoint("DELETE /v1/nodes/{name:machine}")
     def remove_node(self, request: Request) -> Json:
@@ -292,7 +301,7 @@ class Api:
     def explain_node(self, request: Request) -> Json:
         """Explain why a node is considered alive, suspect or dead."""
         name = request.path_params["name"]
-        explanation = machines.explain_state(self._agent, name)
+        explanation = explain_state(self._agent, name)
         if explanation is None:
             raise HTTPException(409, "failure detection is off (detector: none)")
         if explanation["state"] == "unknown":
@@ -306,7 +315,7 @@ class Api:
         deadline = number_parameter(request, "deadline", 2, MAX_QUERY_SECONDS)
         level = parse_level(request.query_params.get("level", "majority"))
         outcome = await self._agent.query(name, level, round(deadline * SECOND))
-        return {"query": machines.describe_query(self._agent, name, outcome)}
+        return {"query": describe_query(self._agent, name, outcome)}
 
     @endpoint("GET /v1/reach/{name:machine}")
     async def probe_node(self, request: Request) -> Json:
@@ -459,8 +468,8 @@ class Api:
             for what, why in program.samples.missing.items()
         ]
         paths = self._agent.routes.paths.alternatives()
-        return machines.describe_agent(self._agent) | {
-            "machine": machines.describe_capacity(program.samples.machine),
+        return describe_agent(self._agent) | {
+            "machine": describe_capacity(program.samples.machine),
             "unmeasured": unmeasured,
             "checks": [check.describe() for check in program.samples.checks.values()],
             "history": None if program.history is None else program.history.status(),

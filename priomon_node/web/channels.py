@@ -10,8 +10,8 @@ from starlette.requests import Request
 from priomon_core.cluster.episodes import SEVERITY_RANKS
 from priomon_core.errors import FieldError
 from priomon_node.alerts import views
-from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.web.endpoints import endpoint, read_json_body

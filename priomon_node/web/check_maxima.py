@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote, urlencode
 
 from priomon_core.shared.status import decode_amount
-from priomon_node.cluster.machines import Json
 from priomon_node.history.timeline import subject_key
 from priomon_node.inventory.queries import MachineQueries, Query
+from priomon_node.runtime.types import Json
 
 if TYPE_CHECKING:
     from priomon_node.history.service import History

@@ -21,8 +21,8 @@ from priomon_node.checks.definitions import (
 )
 from priomon_node.checks.views import CheckView
 from priomon_node.cluster.encrypted_table import MAX_RECORD_BYTES
-from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.settings.values import SettingsError, suggest_name, truncate_problems
 from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
 

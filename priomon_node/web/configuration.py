@@ -14,12 +14,12 @@ from starlette.responses import JSONResponse, Response
 
 from priomon_core.errors import FieldError
 from priomon_node.alerts.maintenance import count_unreadable_plans
-from priomon_node.cluster.machines import Json
 from priomon_node.configuration import ENCRYPTION_PURPOSE
 from priomon_node.configuration.plan import DocumentError
 from priomon_node.configuration.section import Components
 from priomon_node.configuration.service import Configuration
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.settings.values import MAX_FILE_BYTES, truncate_problems
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR
 from priomon_node.web.endpoints import endpoint, read_json_body

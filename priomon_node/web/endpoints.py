@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
-from priomon_node.cluster.machines import Json
+from priomon_node.runtime.types import Json
 from priomon_node.web.server import read_body
 
 MAX_BODY_BYTES = 4 << 10

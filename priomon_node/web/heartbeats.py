@@ -11,7 +11,6 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from priomon_node.client.peers import PeerClient
-from priomon_node.cluster.machines import Json
 from priomon_node.heartbeats.definitions import SYNC_TIMEOUT_SECONDS, Heartbeat, parse_heartbeat
 from priomon_node.heartbeats.output import MAX_OUTPUT_BYTES
 from priomon_node.heartbeats.output_exchange import ENCRYPTED_PATH, OutputError, OutputExchange
@@ -21,6 +20,7 @@ from priomon_node.heartbeats.schedule import Cron, Interval
 from priomon_node.heartbeats.service import PING_INTERVAL_SECONDS, TooManyPingsError
 from priomon_node.network.peers import live_peers
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.web import ping_requests
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR, PING_PREFIX
 from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body

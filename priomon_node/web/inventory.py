@@ -15,11 +15,12 @@ from priomon_core.cluster.requirements import (
     remove_requirements,
 )
 from priomon_core.errors import SettingError
-from priomon_node.cluster.machines import Json, describe_nodes
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.inventory import accepting
 from priomon_node.inventory.container_history import DAY_SECONDS, RETENTION_SECONDS
 from priomon_node.inventory.required import parse_requirement
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, number_parameter, read_json_body
 
 if TYPE_CHECKING:

@@ -1,6 +1,6 @@
 """The overview that the page and `priomon top` show: the machines, and the checks.
 
-This adds the following to the overview of `priomon_node.cluster.machines.build_overview`:
+This adds the following to the overview of `priomon_node.cluster.overview.build_overview`:
 
 - `checks`: the rows of /v1/checks, problems first. A partial overview usually has `changed_checks`
   instead, or neither if no check has changed.
@@ -19,7 +19,8 @@ from functools import lru_cache
 from math import floor
 from typing import TYPE_CHECKING, NamedTuple
 
-from priomon_node.cluster.machines import Json, OverviewTracker
+from priomon_node.cluster.overview import OverviewTracker
+from priomon_node.runtime.types import Json
 from priomon_node.web.summaries import SummaryTracker
 
 if TYPE_CHECKING:

@@ -28,8 +28,8 @@ from starlette.responses import (
 )
 from starlette.routing import BaseRoute, Mount, Route
 
-from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Tokens
+from priomon_node.runtime.types import Json
 from priomon_node.web.access import (
     SECURITY_HEADERS,
     clear_cookies,

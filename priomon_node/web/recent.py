@@ -10,7 +10,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from priomon_node.checks.uptime_record import DAY_SECONDS
-from priomon_node.cluster.machines import Json
+from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, period_parameters
 from priomon_node.web.heartbeats import describe_run
 

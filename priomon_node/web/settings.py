@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Protocol
 
 from starlette.requests import Request
 
-from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.settings.cluster import change_cluster_settings, read_cluster_settings
 from priomon_node.web.endpoints import endpoint, read_json_body
 

@@ -22,8 +22,8 @@ from priomon_node.alerts.silences import (
     start_silence,
     validate_silence,
 )
-from priomon_node.cluster.machines import Json
 from priomon_node.network.tokens import Permission
+from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
 

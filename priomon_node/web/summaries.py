@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from priomon_core.shared import facts, filesystems, health
 from priomon_core.shared.status import StatusStore
-from priomon_node.cluster.machines import Json
+from priomon_node.runtime.types import Json
 
 TOPICS = (facts.TOPIC, health.COUNTS_TOPIC, filesystems.TOPIC)
 

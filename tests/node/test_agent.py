@@ -22,7 +22,7 @@ from priomon_core.strategy import Strategy
 from priomon_core.wire import Codec, cluster_tag
 from priomon_node.agent import Agent
 from priomon_node.cluster.diagnosis import stuck_reason
-from priomon_node.cluster.machines import describe_nodes
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal

@@ -9,6 +9,7 @@ from priomon_core.config import GossipSettings
 from priomon_core.metrics import BUILT_IN, CPU, SWAP, Metric, Priority
 from priomon_core.state.description import Release, format_description
 from priomon_node.cluster import machines
+from priomon_node.cluster.views import describe_nodes
 from tests.support.virtual_cluster import DETECTION, VirtualCluster
 
 QUEUE = Metric("queue", "jobs", 5.0, Priority.HIGH, alarm=90.0)
@@ -31,7 +32,7 @@ def held(cluster: VirtualCluster, observer: str, name: str) -> Any:
     """Return the metric values that the agent `observer` reports for the node `name`."""
     return [
         {of: each["value"] for of, each in node["metrics"].items()}
-        for node in machines.describe_nodes(cluster.agents[observer], name)
+        for node in describe_nodes(cluster.agents[observer], name)
     ]
 
 
@@ -40,7 +41,7 @@ def test_metric_added_on_one_of_fifty_nodes_reaches_all(virtual_loop: Any) -> No
     names = [f"n{number}" for number in range(50)]
     cluster.start(*names)
     cluster.until(
-        lambda: all(len(machines.describe_nodes(agent)) == 50 for agent in cluster.agents.values()),
+        lambda: all(len(describe_nodes(agent)) == 50 for agent in cluster.agents.values()),
         60,
     )
     measure(cluster, "n7", (*BUILT_IN, QUEUE), (*FOUR, 90.0), role="db")
@@ -53,7 +54,7 @@ def test_metric_added_on_one_of_fifty_nodes_reaches_all(virtual_loop: Any) -> No
 
     assert cluster.until(all_see_it, 10) > 0
     # It is the same machine as before.
-    assert all(len(machines.describe_nodes(agent)) == 50 for agent in cluster.agents.values())
+    assert all(len(describe_nodes(agent)) == 50 for agent in cluster.agents.values())
     assert not cluster.find_reports("node died") and not cluster.find_reports("node suspected")
 
 
@@ -96,8 +97,7 @@ def test_constantly_changing_description_does_not_harm_peers(virtual_loop: Any) 
         cluster.wait(1)
     cluster.until(
         lambda: all(
-            node["tags"] == {"second": "119"}
-            for node in machines.describe_nodes(cluster.agents["n0"], "n1")
+            node["tags"] == {"second": "119"} for node in describe_nodes(cluster.agents["n0"], "n1")
         ),
         5,
     )

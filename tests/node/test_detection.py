@@ -18,9 +18,9 @@ from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address
 from priomon_core.state.messages import Claim, State
 from priomon_node.agent import Agent
-from priomon_node.cluster import machines
 from priomon_node.cluster.diagnosis import MIN_SILENCE_NS, find_problems
 from priomon_node.cluster.membership import MemberUpdater
+from priomon_node.cluster.views import describe_agent, describe_nodes, explain_state
 from priomon_node.measure.samples import this_machine
 from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import BROADCAST_HOST
@@ -64,7 +64,7 @@ def test_resumed_machine_reports_its_stall_and_suspects_no_peer(cluster: Virtual
     agent = cluster.agents["n2"]
     before = agent.now_ns
     agent.now_ns = lambda: before() + 3600 * SECOND  # timers do not see it
-    assert min(node["age_seconds"] for node in machines.describe_nodes(agent)) >= 3600
+    assert min(node["age_seconds"] for node in describe_nodes(agent)) >= 3600
     cluster.wait(1)
     assert [
         round(fields["late_seconds"]) for _, fields in cluster.find_reports("node stalled")
@@ -99,7 +99,7 @@ def test_crash_is_detected_and_shown_by_all_agents(cluster: VirtualCluster) -> N
     assert len(cluster.find_reports("node died")) == 5
     agent = cluster.agents["n1"]
     assert agent.counters["noticed_died"] == 1
-    node = next(node for node in machines.describe_nodes(agent) if node["name"] == "n3")
+    node = next(node for node in describe_nodes(agent) if node["name"] == "n3")
     assert 0 <= node["state_seconds"] < 2 * SUSPICION
     page = prometheus.render_metrics(agent, agent.counters, this_machine())
     assert 'priomon_node_up{node="n3"} 0\n' in page
@@ -165,7 +165,7 @@ def test_restarted_agent_is_accepted_at_once_from_a_new_port(
     def shown(agent: Agent) -> list[tuple[int, str, str]]:
         return [
             (node["generation"], node["address"], node["state"])
-            for node in machines.describe_nodes(agent)
+            for node in describe_nodes(agent)
             if node["name"] == "n3"
         ]
 
@@ -260,10 +260,7 @@ def test_briefly_isolated_node_refutes_suspicion(cluster: VirtualCluster) -> Non
     assert cluster.find_reports("node died", "n3") == []
     itself = [fields for by, fields in cluster.find_reports("node refuted", "n3") if by == "n3"]
     assert itself
-    assert (
-        itself[-1]["incarnation"]
-        == machines.explain_state(cluster.agents["n3"], "n3")["incarnation"]
-    )  # type: ignore[index]
+    assert itself[-1]["incarnation"] == explain_state(cluster.agents["n3"], "n3")["incarnation"]  # type: ignore[index]
 
 
 def test_partition_heals_without_a_restart(cluster: VirtualCluster) -> None:
@@ -346,8 +343,7 @@ def test_duplicate_names_are_both_shown_and_reported(cluster: VirtualCluster) ->
 
     def shown(agent: Agent) -> bool:
         return both <= {
-            (node["name"], node["address"], node["state"])
-            for node in machines.describe_nodes(agent)
+            (node["name"], node["address"], node["state"]) for node in describe_nodes(agent)
         }
 
     cluster.until(lambda: all(map(shown, (elder, *others))), 20 * PERIOD_SECONDS)
@@ -356,8 +352,8 @@ def test_duplicate_names_are_both_shown_and_reported(cluster: VirtualCluster) ->
         *[0] * 6,
     ]
     assert (
-        machines.describe_agent(elder)["namesake"] == "10.0.0.4:7947"
-        and machines.describe_agent(others[0])["namesake"] is None
+        describe_agent(elder)["namesake"] == "10.0.0.4:7947"
+        and describe_agent(others[0])["namesake"] is None
     )
     ((by, fields),) = cluster.find_reports("another node has this node's name")
     assert (by, fields["address"], fields["called"]) == ("n3", "10.0.0.4:7947", "n3@10.0.0.4:7946")
@@ -405,7 +401,7 @@ def test_duplicate_names_are_both_shown_without_a_detector(virtual_loop: Any) ->
     shown = {"n0", "n1", "n2", "n2@10.0.0.3:7946"}
     cluster.until(
         lambda: all(
-            {node["name"] for node in machines.describe_nodes(agent)} == shown
+            {node["name"] for node in describe_nodes(agent)} == shown
             for agent in cluster.agents.values()
         ),
         30 * PERIOD_SECONDS,
@@ -430,16 +426,14 @@ def test_temporary_name_from_a_conflict_is_not_reported_missing(
     cluster.until(lambda: elder.identity.name == "n3", 90)
     cluster.wait(10)
     for agent in (elder, *cluster.agents.values()):
-        assert sorted(node["name"] for node in machines.describe_nodes(agent)) == [
-            f"n{i}" for i in range(6)
-        ]
+        assert sorted(node["name"] for node in describe_nodes(agent)) == [f"n{i}" for i in range(6)]
 
 
 def test_explanation_still_names_the_suspecting_nodes_after_they_restart(
     cluster: VirtualCluster,
 ) -> None:
     def named() -> list[str]:
-        found: Any = machines.explain_state(cluster.agents["n0"], "n3")
+        found: Any = explain_state(cluster.agents["n0"], "n3")
         return [each["name"] for each in found["accusers"]] + [
             each["path"] for each in found["contacts"]
         ]

@@ -4,7 +4,7 @@ import pytest
 
 from priomon_core.config import GossipSettings
 from priomon_core.metrics import SWAP
-from priomon_node.cluster import machines
+from priomon_node.cluster.views import describe_nodes
 from tests.support.fleets import CALM, Fleet, check_fleet
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
@@ -38,9 +38,9 @@ def test_alarms_reach_metered_agents_soon_after_all_agents_start_together(
         cluster.values[name] = (95.0,)
 
         def swap(agent: str, name: str = name) -> float:
-            value: float = machines.describe_nodes(cluster.agents[agent], name)[0]["metrics"][
-                "swap"
-            ]["value"]
+            value: float = describe_nodes(cluster.agents[agent], name)[0]["metrics"]["swap"][
+                "value"
+            ]
             return value
 
         cluster.until(lambda: min(map(swap, names)) > 90, 3.0)

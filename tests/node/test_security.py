@@ -590,7 +590,7 @@ def test_responses_are_escaped_for_the_terminal(
         "channels": [{"answer": "ok ?[2J??nothing fires", "?": "?", "code": 200}]
     }
     monkeypatch.setattr(
-        "priomon_node.cluster.machines.unready_reason", lambda agent: "\x1b]0;title\x07"
+        "priomon_node.cluster.views.unready_reason", lambda agent: "\x1b]0;title\x07"
     )
     with Service(still_agent(), None).running() as service:
         assert "no: ?]0;title?" in run("status", "--url", service.url).stdout

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from priomon_core.metrics import BUILT_IN
-from priomon_node.cluster import machines
+from priomon_node.cluster.views import describe_nodes
 from tests.support.virtual_cluster import PERIOD_SECONDS, VirtualCluster
 
 NEWS = 10 * PERIOD_SECONDS  # seconds until everybody has heard
@@ -26,10 +26,7 @@ def cluster(virtual_loop: Any) -> VirtualCluster:
 
 def readings(cluster: VirtualCluster, name: str, metric: str) -> list[Any]:
     """Return each agent's view of one metric of one node."""
-    return [
-        machines.describe_nodes(agent, name)[0]["metrics"][metric]
-        for agent in cluster.agents.values()
-    ]
+    return [describe_nodes(agent, name)[0]["metrics"][metric] for agent in cluster.agents.values()]
 
 
 def test_all_nodes_know_how_long_a_metric_has_been_missing(cluster: VirtualCluster) -> None:
@@ -56,7 +53,7 @@ def test_metric_failing_since_startup_is_shown_as_missing_only_if_it_is_expected
     cluster.until(cluster.all_alive, 20 * PERIOD_SECONDS)
     cluster.wait(5 + NEWS)
     for agent in cluster.agents.values():
-        (node,) = machines.describe_nodes(agent, "n4")
+        (node,) = describe_nodes(agent, "n4")
         assert node["metrics"].keys() == {"cpu", "memory", "storage"}
         assert node["metrics"]["cpu"]["missing_seconds"] >= 5
 

@@ -18,7 +18,7 @@ from typing import Any
 
 from priomon_core.metrics import BUILT_IN, LOAD, SWAP, TEMPERATURE, Metric, Priority
 from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
-from priomon_node.cluster import machines
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.address_tracker import AddressTracker
 from tests.support.virtual_cluster import NatRouter, VirtualCluster, VirtualLoop, call_each_second
 
@@ -126,7 +126,7 @@ class Fleet(VirtualCluster):
         """Describe the first mismatch between a machine's view and the truth, or return ""."""
         for observer, agent in self.agents.items():
             for name, other in self.agents.items():
-                nodes = [node for node in machines.describe_nodes(agent) if node["name"] == name]
+                nodes = [node for node in describe_nodes(agent) if node["name"] == name]
                 if [node["state"] for node in nodes] != ["alive"] or nodes[0]["tags"] != self.tags[
                     name
                 ]:
@@ -135,7 +135,7 @@ class Fleet(VirtualCluster):
                         f"{[(node['state'], node['tags']) for node in nodes]}, "
                         f"which has {self.tags[name]}"
                     )
-                seen = machines.describe_nodes(agent, name)[0]["metrics"]
+                seen = describe_nodes(agent, name)[0]["metrics"]
                 for metric, value in zip(other.metrics, self.values[name], strict=True):
                     found = seen.get(metric.name)
                     allowed = metric.bound if metric.scale == "linear" else value * metric.bound

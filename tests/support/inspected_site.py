@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from priomon_node.cluster.machines import describe_nodes
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.inspection.items import Activity, Item, State
 from priomon_node.inspection.snapshot import INTERVAL_SECONDS, Snapshot, write_snapshot
 from priomon_node.inventory.publisher import HEALTH_FILE

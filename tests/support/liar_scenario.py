@@ -16,8 +16,8 @@ from priomon_node.agent import Agent
 from priomon_node.alerts.delivery.message import describe
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
-from priomon_node.cluster import machines
-from priomon_node.cluster.machines import build_overview
+from priomon_node.cluster.overview import build_overview
+from priomon_node.cluster.views import describe_nodes, explain_state
 from priomon_node.history.blocks import TIERS, build_chart, downsample
 from priomon_node.history.recorder import Recorder
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
@@ -59,8 +59,8 @@ class AgentReader:
         agent.flush()
         build_overview(agent, self._alerts.notices())
         render_metrics(agent, agent.counters, MACHINE)
-        for node in machines.describe_nodes(agent):
-            machines.explain_state(agent, node["name"])
+        for node in describe_nodes(agent):
+            explain_state(agent, node["name"])
             if blocks := self._recorder.open_blocks(node["name"]):
                 build_chart(blocks, 0, 300, 10)
                 downsample(blocks, TIERS[1])

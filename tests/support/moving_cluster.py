@@ -9,7 +9,7 @@ from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address
 from priomon_node.agent import Agent
-from priomon_node.cluster import machines as view
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.nat import (
     FORMAT,
@@ -61,7 +61,7 @@ class MovingCluster(VirtualCluster):
         seen = [
             node
             for other in self.agents.values()
-            for node in view.describe_nodes(other)
+            for node in describe_nodes(other)
             if node["name"] == name
         ]
         return all(

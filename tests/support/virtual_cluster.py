@@ -15,7 +15,7 @@ from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.state.description import THIS_RELEASE, Release, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_node.agent import Agent
-from priomon_node.cluster import machines
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.peers import Peers
 from priomon_node.network.udp import BROADCAST_HOST
 from priomon_node.runtime.concurrency import align_ticks, sleep_until_tick
@@ -283,9 +283,7 @@ class VirtualCluster:
 
     def state(self, observer: str, name: str) -> Any:
         found = [
-            node["state"]
-            for node in machines.describe_nodes(self.agents[observer])
-            if node["name"] == name
+            node["state"] for node in describe_nodes(self.agents[observer]) if node["name"] == name
         ]
         return found[0] if found else None
 

@@ -13,9 +13,10 @@ from priomon_node.agent import Agent
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.alerts.evaluation.lifecycle import Alert
 from priomon_node.client.peers import PeerClient
-from priomon_node.cluster.machines import Json, describe_capacity
+from priomon_node.cluster.views import describe_capacity
 from priomon_node.measure.samples import Machine as LocalMachine
 from priomon_node.runtime.concurrency import Worker, sleep_until_tick
+from priomon_node.runtime.types import Json
 
 DISK_QUERY_INTERVAL_SECONDS = 30.0
 MAX_DISK_QUERIES = 5  # at a time

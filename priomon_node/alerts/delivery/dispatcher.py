@@ -30,9 +30,9 @@ from priomon_node.alerts.delivery.message import compose_message, describe, make
 from priomon_node.alerts.delivery.policy import SendPolicy
 from priomon_node.alerts.delivery.routing import Router
 from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_node.cluster.machines import Json
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.logs import Log
+from priomon_node.runtime.types import Json
 from priomon_node.settings.channels import Channel, short_hash
 from priomon_node.settings.rules import REMINDER
 

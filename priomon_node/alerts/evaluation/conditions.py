@@ -31,7 +31,8 @@ from priomon_node.alerts import wording
 from priomon_node.alerts.evaluation.forecasts import Trend
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown
 from priomon_node.alerts.wording import Reason
-from priomon_node.cluster.machines import Machine, finite_value
+from priomon_node.cluster.machines import Machine
+from priomon_node.cluster.readings import finite_value
 from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule
 
 # Swap can be turned off and GPUs can sleep, so these metrics may be missing without an alert.

@@ -32,8 +32,9 @@ from priomon_node.alerts.evaluation.texts import AlertTexts
 from priomon_node.alerts.maintenance import count_unreadable_plans, silences_in_effect
 from priomon_node.alerts.notices import agent_notices, alert_notice, notice_order
 from priomon_node.alerts.silences import Silence
-from priomon_node.cluster.machines import Json, Machine, Machines, cluster_metrics, collect_machines
+from priomon_node.cluster.machines import Machine, Machines, cluster_metrics, collect_machines
 from priomon_node.runtime.concurrency import sleep_until_tick
+from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import ALARM, Rule, alarm_name
 
 FORECAST_INTERVAL_SECONDS = 10.0

@@ -7,8 +7,11 @@ from typing import TYPE_CHECKING
 
 from priomon_core.metrics import ABSENT, Metric
 from priomon_node.cluster import machines
-from priomon_node.cluster.machines import Json, Machine
+from priomon_node.cluster.machines import Machine
+from priomon_node.cluster.readings import finite_value, missing_seconds
 from priomon_node.cluster.slow_lines import slow_lines
+from priomon_node.cluster.views import describe_machine
+from priomon_node.runtime.types import Json
 from priomon_node.settings.series import NODE_FAMILIES, UNITS, family_name, sanitize_name
 from priomon_node.web.prometheus.status import fact_families, health_families
 from priomon_node.web.prometheus.text_format import Family, Series, gauge
@@ -43,7 +46,7 @@ def discovery_targets(agent: Agent, port: int) -> list[Json]:
     addresses could belong to other machines.
     """
     now = agent.now_ns()
-    nodes = [machines.describe_machine(agent, each, now) for each in machines.list_machines(agent)]
+    nodes = [describe_machine(agent, each, now) for each in machines.list_machines(agent)]
     reachable_routers = {None, *(node["behind"] for node in nodes if node.get("self"))}
     targets = []
     for node in nodes:
@@ -63,7 +66,7 @@ def node_families(agent: Agent, metrics: Sequence[Metric]) -> Iterator[Family]:
     now = agent.now_ns()
     # A series must be unique, so of two nodes with the same name only the newer one is exported.
     by_name = {machine.name: machine for machine in machines.list_machines(agent)}
-    nodes = {name: machines.describe_machine(agent, each, now) for name, each in by_name.items()}
+    nodes = {name: describe_machine(agent, each, now) for name, each in by_name.items()}
     live = [machine for machine in by_name.values() if machine.is_live]
     states = {name: node["state"] for name, node in nodes.items() if node["state"]}
 
@@ -109,7 +112,7 @@ def _info_labels(node: Json) -> dict[str, str]:
 def _missing_series(live: Iterable[Machine], now: int) -> Iterator[Series]:
     for machine in live:
         for name, reading in machine.readings.items():
-            seconds = machines.missing_seconds(reading, now)
+            seconds = missing_seconds(reading, now)
             if seconds is not None:
                 yield {"node": machine.name, "metric": name}, seconds
 
@@ -120,7 +123,7 @@ def _metric_family(name: str, metric: Metric, live: Iterable[Machine]) -> Family
     for machine in live:
         reading = machine.readings.get(metric.name)
         if reading is not None and reading.metric.unit == metric.unit and reading.level < ABSENT:
-            value = machines.finite_value(reading.metric, reading.level)
+            value = finite_value(reading.metric, reading.level)
             series.append(({"node": machine.name}, value / divisor))
     accuracy = _describe_accuracy(metric, divisor)
     return gauge(name, f"The metric {metric.name} of a node, {accuracy}.", series)

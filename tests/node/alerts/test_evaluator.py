@@ -39,7 +39,9 @@ from priomon_node.alerts.evaluation.metric_rules import MAX_UNMEASURED_NS, Metri
 from priomon_node.alerts.evaluation.rulebook import Rulebook
 from priomon_node.alerts.evaluation.sources import Holds, View
 from priomon_node.alerts.wording import Reason
-from priomon_node.cluster.machines import Machine, Reading, build_overview
+from priomon_node.cluster.machines import Machine
+from priomon_node.cluster.overview import build_overview
+from priomon_node.cluster.readings import Reading
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.errors import UNREADABLE
 from priomon_node.runtime.logs import NO_AGENT

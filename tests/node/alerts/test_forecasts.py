@@ -13,7 +13,8 @@ from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.identity import Address
 from priomon_node.alerts.evaluation.filesystems import subject_of
 from priomon_node.alerts.evaluation.forecasts import Forecasts, Series, find_trend, forecast
-from priomon_node.cluster.machines import Machine, Reading
+from priomon_node.cluster.machines import Machine
+from priomon_node.cluster.readings import Reading
 from priomon_node.settings.rules import Rule
 
 NOW = 1_800_000_000.0

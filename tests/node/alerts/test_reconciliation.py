@@ -22,7 +22,7 @@ from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_core.state.description import THIS_RELEASE
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.silences import start_silence
-from priomon_node.cluster.machines import build_overview
+from priomon_node.cluster.overview import build_overview
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.settings.rules import read_rules
 from priomon_node.state.directory import StateDirectory

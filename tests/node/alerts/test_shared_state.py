@@ -22,9 +22,9 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.shared.filesystems import read_filesystems
 from priomon_core.shared.sync import Sync
 from priomon_node.agent import Tracer
-from priomon_node.cluster import machines
 from priomon_node.cluster.persistence import agent_files, notes_file, restore_stores
 from priomon_node.cluster.shared_state import SharedState
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.measure.storage import FileSystem
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.runtime.logs import Log
@@ -163,7 +163,7 @@ def test_file_system_status_replicates_through_nat_and_is_kept_until_the_machine
     publish(cluster.agents["n1"], 20.0)
     observer = cluster.agents["n0"]
     cluster.until(lambda: read_filesystems(cluster.agents["n2"].node.stores.status, "n1") != [], 10)
-    cluster.until(lambda: machines.describe_nodes(observer, "n2")[0]["filesystems"] != [], 10)
+    cluster.until(lambda: describe_nodes(observer, "n2")[0]["filesystems"] != [], 10)
     cluster.crash("n2")
     cluster.until(lambda: cluster.all_see("n2", "dead"), 30)
     observer.registry.update(observer.now_ns(), NOON)
@@ -175,7 +175,7 @@ def test_file_system_status_replicates_through_nat_and_is_kept_until_the_machine
         "inodes_percent": 3.0,
         "metric": None,
     }
-    assert machines.describe_nodes(observer, "n2")[0]["filesystems"] == [expected]
+    assert describe_nodes(observer, "n2")[0]["filesystems"] == [expected]
     observer.registry.remove("n2", observer.now_ns())
     observer.registry.update(observer.now_ns(), NOON)
     cluster.wait(30)  # n1 still has the entries, and offers them

@@ -19,7 +19,8 @@ from priomon_core.metrics import ABSENT, BUILT_IN, GPU, LOAD, Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node.cluster.machines import OverviewTracker, build_overview, explain_state
+from priomon_node.cluster.overview import OverviewTracker, build_overview
+from priomon_node.cluster.views import explain_state
 
 New = Callable[..., Any]
 

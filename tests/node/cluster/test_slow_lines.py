@@ -10,7 +10,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.congestion.line_reports import LineStatus
 from priomon_core.state.identity import Address, Identity
-from priomon_node.cluster import machines as view
+from priomon_node.cluster.overview import build_overview
 from priomon_node.cluster.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from tests.node.conftest import MACHINE, FakeAgent
@@ -61,7 +61,7 @@ def test_slow_link_notice_is_shown_only_while_the_link_is_a_bottleneck(agent):
         "pi has a slow line (8 kbit/s): low-priority values are 12 s behind.",
         30,
     )
-    assert view.build_overview(agent, [notice])["nodes"][0]["severity"] == "warn"
+    assert build_overview(agent, [notice])["nodes"][0]["severity"] == "warn"
     agent.node.lines = {PI.key: LineStatus(1000)}
     lines.update()
     assert lines.notices() == []

@@ -13,7 +13,8 @@ from priomon_core import __version__
 from priomon_core.config import SECOND
 from priomon_core.metrics import ABSENT, BUILT_IN, CPU, NETWORK, Metric
 from priomon_core.state.identity import Address, Identity
-from priomon_node.cluster import machines
+from priomon_node.cluster.readings import error_interval, finite_value
+from priomon_node.cluster.views import describe_agent, describe_nodes, unready_reason
 
 HOME = Address("10.0.0.1", 7946)
 New = Callable[..., Any]
@@ -25,7 +26,7 @@ def test_nodes_are_listed_by_name_with_their_ages(still_agent: New) -> None:
     agent.now = SECOND
     agent.add_node(Identity("a", 2, HOME), 9, ((0, 10),))
     agent.now = 3 * SECOND
-    a, me, z = machines.describe_nodes(agent)
+    a, me, z = describe_nodes(agent)
     assert a.pop("metrics").keys() == {"cpu"}
     assert a == {
         "filesystems": [],
@@ -52,14 +53,14 @@ def test_nodes_are_listed_by_name_with_their_ages(still_agent: New) -> None:
 def test_node_without_updates_is_not_listed(still_agent: New) -> None:
     agent = still_agent()
     assert agent.replica.slot(agent.identity.key ^ 1) is not None
-    assert [node["name"] for node in machines.describe_nodes(agent)] == ["me"]
+    assert [node["name"] for node in describe_nodes(agent)] == ["me"]
 
 
 def test_node_has_only_its_published_metrics(still_agent: New) -> None:
     agent = still_agent()
     agent.add_node(Identity("a", 1, HOME), 1, ((0, 100), (2, 0)))
     agent.now = 5 * SECOND
-    (a,) = machines.describe_nodes(agent, "a")
+    (a,) = describe_nodes(agent, "a")
     assert set(a["metrics"]) == {"cpu", "network"}
     cpu = a["metrics"]["cpu"]
     assert cpu == {
@@ -78,8 +79,8 @@ def test_node_has_only_its_published_metrics(still_agent: New) -> None:
         0.0,
         pytest.approx(20_000.0),
     )
-    assert machines.describe_nodes(agent, "nobody") == []
-    assert [node["name"] for node in machines.describe_nodes(agent)] == ["a", "me"]
+    assert describe_nodes(agent, "nobody") == []
+    assert [node["name"] for node in describe_nodes(agent)] == ["a", "me"]
 
 
 def test_missing_metric_has_no_value(still_agent: New) -> None:
@@ -87,7 +88,7 @@ def test_missing_metric_has_no_value(still_agent: New) -> None:
     agent.replica.publish(((0, 100), (1, 100)), 0)
     agent.replica.publish(((0, ABSENT + 5),), 6 * SECOND)
     agent.now = 10 * SECOND
-    (me,) = machines.describe_nodes(agent, "me")
+    (me,) = describe_nodes(agent, "me")
     cpu, memory = me["metrics"]["cpu"], me["metrics"]["memory"]
     assert [cpu[field] for field in ("value", "low", "high", "age_seconds", "missing_seconds")] == [
         None,
@@ -102,9 +103,7 @@ def test_missing_metric_has_no_value(still_agent: New) -> None:
 def test_two_nodes_with_the_same_name_are_both_listed(still_agent: New) -> None:
     agent = still_agent()
     agent.add_node(Identity("me", 9, Address("10.9.9.9", 1)), 1, ((0, 1),))
-    assert [
-        (n["generation"], n["address"], n["self"]) for n in machines.describe_nodes(agent, "me")
-    ] == [
+    assert [(n["generation"], n["address"], n["self"]) for n in describe_nodes(agent, "me")] == [
         (5, "10.0.0.1:7946", True),
         (9, "10.9.9.9:1", False),
     ]
@@ -132,30 +131,30 @@ def test_error_interval_contains_the_true_value(metric: Metric, held: float, err
     )
     if not metric.signed:
         true = max(true, 0.0)
-    if metric.unit == "%" and machines.finite_value(metric, level) <= 100:
+    if metric.unit == "%" and finite_value(metric, level) <= 100:
         true = min(true, 100.0)
-    ends = machines.error_interval(metric, level)
+    ends = error_interval(metric, level)
     assert ends is not None
     assert ends[0] <= true <= ends[1]
-    assert ends[0] <= machines.finite_value(metric, level) <= ends[1]
+    assert ends[0] <= finite_value(metric, level) <= ends[1]
     assert metric.signed or ends[0] >= 0
 
 
 def test_log_scale_error_interval_starts_at_zero_for_values_below_the_floor() -> None:
-    assert machines.error_interval(NETWORK, 9) == (0.0, pytest.approx(NETWORK.value(19)))
-    assert machines.error_interval(NETWORK, 10) == (
+    assert error_interval(NETWORK, 9) == (0.0, pytest.approx(NETWORK.value(19)))
+    assert error_interval(NETWORK, 10) == (
         pytest.approx(10_000.0),
         pytest.approx(40_000.0),
     )
 
 
 def test_error_interval_of_a_percentage_ends_at_100_unless_the_value_is_higher() -> None:
-    assert machines.error_interval(CPU, CPU.level(97)) == (92, 100)
-    assert machines.error_interval(CPU, CPU.level(101)) == (96, 106)
+    assert error_interval(CPU, CPU.level(97)) == (92, 100)
+    assert error_interval(CPU, CPU.level(101)) == (96, 106)
 
 
 def test_metric_with_the_schedule_filter_has_no_error_interval() -> None:
-    assert machines.error_interval(Metric("m", "", 1.0, filter="schedule"), 3) is None
+    assert error_interval(Metric("m", "", 1.0, filter="schedule"), 3) is None
 
 
 @pytest.mark.parametrize(
@@ -164,7 +163,7 @@ def test_metric_with_the_schedule_filter_has_no_error_interval() -> None:
 def test_largest_quantized_value_is_finite_in_json(still_agent: New, metric: Metric) -> None:
     agent = still_agent((metric,))
     agent.add_node(Identity("a", 1, HOME), 1, ((0, metric.largest_level),))
-    (a,) = machines.describe_nodes(agent, "a")
+    (a,) = describe_nodes(agent, "a")
     shown = a["metrics"][metric.name]
     assert all(math.isfinite(shown[end]) for end in ("low", "value", "high"))
     assert shown["low"] <= shown["value"] <= shown["high"]
@@ -177,7 +176,7 @@ def test_describe_agent_reports_status_and_agent_is_ready_after_its_first_sample
     agent = still_agent()
     agent.now = 12 * SECOND
     agent.key_usage = {"1c6823d3": 9 * SECOND, "4caff550": None}
-    assert machines.describe_agent(agent) == {
+    assert describe_agent(agent) == {
         "name": "me",
         "generation": 5,
         "address": "10.0.0.1:7946",
@@ -198,4 +197,4 @@ def test_describe_agent_reports_status_and_agent_is_ready_after_its_first_sample
         "counters": {"datagrams_sent": 3, "dropped_forged": 1, "dropped_unknown_key": 2},
     }
     agent.replica.publish(((0, 1),), 0)
-    assert machines.unready_reason(agent) is None
+    assert unready_reason(agent) is None

@@ -11,7 +11,7 @@ from priomon_core.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
 from priomon_core.state.description import UNKNOWN_RELEASE
 from priomon_core.state.identity import Address
 from priomon_core.state.nat_addresses import describe_router, local_address_of
-from priomon_node.cluster import machines as view
+from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.nat import (
     FORMAT,
     MAX_HINTED_NODES,
@@ -127,9 +127,7 @@ def test_flapping_address_causes_little_traffic_and_loses_no_updates(
     machines.values["n2"] = (99.0, 40.0, 2e5, 70.0)
 
     def arrived() -> bool:
-        seen = [
-            node for other in machines.agents.values() for node in view.describe_nodes(other, "n2")
-        ]
+        seen = [node for other in machines.agents.values() for node in describe_nodes(other, "n2")]
         return all(
             node["metrics"] and node["metrics"]["cpu"]["value"] == pytest.approx(99, abs=5)
             for node in seen
@@ -203,9 +201,7 @@ def test_machines_behind_nat_and_public_machines_see_each_other(virtual_loop: An
 
         def arrived() -> bool:
             seen = [
-                node
-                for other in machines.agents.values()
-                for node in view.describe_nodes(other, "n2")
+                node for other in machines.agents.values() for node in describe_nodes(other, "n2")
             ]
             return all(
                 node["metrics"]["cpu"]["value"] == pytest.approx(value, abs=5)  # noqa: B023

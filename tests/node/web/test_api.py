@@ -20,6 +20,7 @@ from priomon_core.state.identity import Address, Identity
 from priomon_node.alerts.silences import start_silence
 from priomon_node.cluster import machines
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES
+from priomon_node.cluster.views import describe_agent, describe_capacity, describe_nodes
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import access, prometheus, streams
 from priomon_node.web import server as http_server
@@ -91,11 +92,11 @@ def test_leave_removes_this_machine_from_the_cluster(agent: Any) -> None:
 
 
 def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
-    assert ask(app, "/v1/nodes")[2] == {"nodes": as_json(machines.describe_nodes(agent))}
-    assert ask(app, "/v1/nodes/a/b")[2] == {"nodes": as_json(machines.describe_nodes(agent, "a/b"))}
+    assert ask(app, "/v1/nodes")[2] == {"nodes": as_json(describe_nodes(agent))}
+    assert ask(app, "/v1/nodes/a/b")[2] == {"nodes": as_json(describe_nodes(agent, "a/b"))}
     data = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
     around = {
-        "machine": machines.describe_capacity(MACHINE),
+        "machine": describe_capacity(MACHINE),
         "history": None,
         "state_dir_trouble": None,
         "channels": [],
@@ -106,7 +107,7 @@ def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
         "unmeasured": [],
         "checks": [],
     }
-    assert ask(app, "/v1/status")[2] == as_json(machines.describe_agent(agent) | around)
+    assert ask(app, "/v1/status")[2] == as_json(describe_agent(agent) | around)
 
 
 @pytest.mark.parametrize(
@@ -608,7 +609,7 @@ def test_large_response_is_sent_in_parts(still_agent: New, monkeypatch, path) ->
     if path == "/metrics":
         assert text.count("priomon_node_info{") == 7
     else:
-        assert json.loads(text) == {"nodes": as_json(machines.describe_nodes(agent))}
+        assert json.loads(text) == {"nodes": as_json(describe_nodes(agent))}
 
 
 def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) -> None:
@@ -627,7 +628,7 @@ def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) 
         return turns, request.result()
 
     turns, (status, body) = asyncio.run(count_turns())
-    assert (status, body) == (200, {"nodes": machines.describe_nodes(agent)})
+    assert (status, body) == (200, {"nodes": describe_nodes(agent)})
     assert turns > 4
 
 
