@@ -10,13 +10,7 @@ from collections.abc import Mapping, Set
 from functools import partial
 
 from priomon_core.cluster.verdict import Verdict, collect_ballots, decide
-from priomon_core.cluster.votes import (
-    Outcome,
-    Vote,
-    published_votes,
-    read_vote,
-    vote_stamp,
-)
+from priomon_core.cluster.votes import Outcome, Vote, published_votes, read_vote, vote_stamp
 from priomon_core.config import SECOND
 from priomon_core.shared.status import StatusStore
 from priomon_core.state.identity import origin_key

@@ -13,11 +13,7 @@ from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.cluster.diagnosis import find_problems
 from priomon_node.cluster.machine_status import describe_status
-from priomon_node.cluster.machines import (
-    Machine,
-    collect_machines,
-    list_machines,
-)
+from priomon_node.cluster.machines import Machine, collect_machines, list_machines
 from priomon_node.cluster.readings import Reading, describe_reading
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.runtime.types import Json

@@ -13,15 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import (
-    Callable,
-    Collection,
-    Container,
-    Coroutine,
-    Iterator,
-    Mapping,
-    Sequence,
-)
+from collections.abc import Callable, Collection, Container, Coroutine, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, lru_cache, partial

@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from starlette.convertors import PathConvertor, register_url_convertor
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
+from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.web.server import read_body
 
@@ -22,6 +24,19 @@ MAX_PERIOD_SECONDS = 100 * 365 * 86_400.0
 
 Handler = TypeVar("Handler", bound=Callable[..., Any])
 ROUTES: list[tuple[str, str, str]] = []  # HTTP method, path, and the handler as "Class.method"
+
+
+class MachineNameConvertor(PathConvertor):
+    """Parses a machine's name in a URL path.
+
+    Browsers resolve the segments "." and "..", so the page appends a slash to those names.
+    """
+
+    def convert(self, value: str) -> str:
+        return value.removesuffix("/") if value in ("./", "../") else value
+
+
+register_url_convertor("machine", MachineNameConvertor())
 
 
 class RejectedField(HTTPException):
@@ -44,6 +59,15 @@ def endpoint(route: str) -> Callable[[Handler], Handler]:
         return handler
 
     return register
+
+
+def list_endpoints(features: Iterable[object]) -> Iterator[tuple[str, str, Callable[..., Any]]]:
+    """Yield the HTTP method, path and bound handler of each endpoint of these objects, in order."""
+    for feature in features:
+        for method, path, name in ROUTES:
+            class_name, _, method_name = name.partition(".")
+            if class_name == type(feature).__name__:
+                yield method, path, getattr(feature, method_name)
 
 
 async def read_json_body(request: Request, max_bytes: int = MAX_BODY_BYTES) -> Json:
@@ -74,3 +98,8 @@ def number_parameter(request: Request, name: str, default: float, maximum: float
             return float(text)
     expected = f"more than 0 and up to {maximum:.10g}"
     raise HTTPException(400, f"{name}: expected {expected}, found {text!r}")
+
+
+def is_admin(request: Request) -> bool:
+    """Return whether the caller may change things."""
+    return request.auth is Permission.COMMAND

@@ -11,11 +11,7 @@ from priomon_core.state.identity import Address
 from priomon_node.agent import Agent
 from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.address_tracker import AddressTracker
-from priomon_node.network.nat import (
-    FORMAT,
-    QUESTION_LENGTH,
-    TRIAL_TO_SOURCE,
-)
+from priomon_node.network.nat import FORMAT, QUESTION_LENGTH, TRIAL_TO_SOURCE
 from tests.support.virtual_cluster import VirtualCluster, call_each_second
 
 

@@ -9,13 +9,7 @@ from hashlib import blake2b
 
 import pytest
 
-from priomon_core.cluster.incidents import (
-    CLUSTER,
-    FILESYSTEM,
-    MACHINES,
-    Incident,
-    Subject,
-)
+from priomon_core.cluster.incidents import CLUSTER, FILESYSTEM, MACHINES, Incident, Subject
 from priomon_core.cluster.receipts import UNCONFIRMED, Receipt
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems

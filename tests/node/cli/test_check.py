@@ -6,7 +6,7 @@ import time
 import pytest
 
 from priomon_node.cli import check as check_command
-from priomon_node.client import http_client as client
+from priomon_node.client import http_client
 from priomon_node.probes.result import Cause, Certificate
 from tests.support.agent_server import run
 from tests.support.checking_cluster import CheckingCluster
@@ -21,7 +21,7 @@ def cluster(virtual_loop, monkeypatch):
     cluster.start("n0", "n1")
     cluster.internet.add_site("shop.example")
     cluster.wait(3)
-    monkeypatch.setattr(client, "Client", lambda *_, **__: ChecksClient(cluster))
+    monkeypatch.setattr(http_client, "Client", lambda *_, **__: ChecksClient(cluster))
     return cluster
 
 

@@ -34,7 +34,8 @@ from priomon_node.cluster.overview import build_overview
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.web.api import Api
+from priomon_node.web.agent import AgentApi
+from priomon_node.web.machines import MachinesApi
 from priomon_node.web.server import Certificate
 from tests.support.agent_server import Service, run
 from tests.support.certificates import Authority
@@ -204,8 +205,9 @@ def test_missing_field_or_route_is_reported_as_release_mismatch(
             }
         )
 
-    for name in ("list_nodes", "explain_node", "get_status"):
-        monkeypatch.setattr(Api, name, answer)
+    monkeypatch.setattr(MachinesApi, "list_nodes", answer)
+    monkeypatch.setattr(MachinesApi, "explain_node", answer)
+    monkeypatch.setattr(AgentApi, "get_status", answer)
 
     class Elsewhere(Route):
         def __init__(self, path: str, *more: Any, **named: Any) -> None:

@@ -18,7 +18,7 @@ from priomon_core.metrics import BUILT_IN
 from priomon_node.checks.recording import METRICS as CHECK_METRICS
 from priomon_node.cli import main
 from priomon_node.cli.history import parse_time
-from priomon_node.client import http_client as client
+from priomon_node.client import http_client
 from priomon_node.history import service
 from priomon_node.history.blocks import (
     EXACT,
@@ -109,7 +109,7 @@ def run_history(
         slow_line_notices=SimpleNamespace(notices=list),
         alerts=SimpleNamespace(notices=list, exempt=frozenset()),
     )
-    monkeypatch.setattr(client, "Client", lambda url, *_, **__: AppClient(program, url))
+    monkeypatch.setattr(http_client, "Client", lambda url, *_, **__: AppClient(program, url))
     request = AppClient.request
 
     def request_a_day_later(*arguments: Any, **options: Any) -> Any:

@@ -9,7 +9,6 @@ import pytest
 
 from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node.cluster import machines
 from tests.support.agent_server import Service, run
 
 PAGE = Path(__file__).parents[3] / "docs/guides/notifications.md"
@@ -90,7 +89,7 @@ def test_doctor_names_the_alerts_that_go_nowhere(priomon, monkeypatch):
 
 
 def test_filter_is_not_sent_to_an_older_agent(priomon, monkeypatch):
-    monkeypatch.setattr(machines, "__version__", "0.3.0")
+    monkeypatch.setattr("priomon_node.cluster.views.__version__", "0.3.0")
     assert "upgrade it to PrioMon 0.4" in priomon("alerts notify ntfy:a --rules down").stderr
     assert "no notification channel is set" in priomon("alerts notify").stdout
 

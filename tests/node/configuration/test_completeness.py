@@ -76,7 +76,7 @@ def test_every_module_that_writes_configuration_is_known():
     found = {f"{p.parent.name}/{p.stem}" for p in sources if writes.search(p.read_text("utf-8"))}
     exported = {
         *("settings/cluster", "alerts/shared_config", "alerts/maintenance", "checks/catalog"),
-        *("heartbeats/service", "cluster/requirements", "priomon_node/cluster/encrypted_table"),
+        *("heartbeats/service", "cluster/requirements", "cluster/encrypted_table"),
     }
     temporary = {"alerts/silences", "cluster/acceptances", "cluster/renames"}
     assert found == exported | temporary, "add a section for the new kind of configuration"

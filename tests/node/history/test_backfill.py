@@ -16,7 +16,7 @@ from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import Release, format_description
 from priomon_core.state.identity import Address, Identity
-from priomon_node.client import http_client as client
+from priomon_node.client import http_client
 from priomon_node.client.peers import PeerClient
 from priomon_node.history import backfill
 from priomon_node.history.backfill import Backfill
@@ -153,11 +153,11 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
         nonlocal behind
         urls.append(url)
         if len(urls) < 3:
-            raise client.UnreachableError("the peer is restarting too")
+            raise http_client.UnreachableError("the peer is restarting too")
         behind = 0  # the clock is corrected while the first successful request is under way
         return AppClient(theirs, url)
 
-    monkeypatch.setattr(client, "Client", peer)
+    monkeypatch.setattr(http_client, "Client", peer)
     monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
     monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
     monkeypatch.setattr(backfill, "RETRY_SECONDS", (0, 0, 0))
@@ -210,7 +210,7 @@ def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
 
     def ask(url: str, path: str, field: str) -> Any:
         if peers[url].release.version == "0.1.0":
-            raise client.ClientError("a valid token is needed")
+            raise http_client.ClientError("a valid token is needed")
         has_span = url == "old" and path.endswith(
             f"exact&before={EXACT.span_start(NOW) + EXACT.span}"
         )

@@ -18,7 +18,6 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.state.identity import Address, Identity
 from priomon_node.alerts.silences import start_silence
-from priomon_node.cluster import machines
 from priomon_node.cluster.diagnosis import NO_ANSWER_CAUSES
 from priomon_node.cluster.views import describe_agent, describe_capacity, describe_nodes
 from priomon_node.network.tokens import Permission, Tokens
@@ -123,8 +122,10 @@ def test_service_discovery_omits_machines_behind_other_routers(
         node | {"name": name, "behind": router, "self": name == asked}
         for name, router in behind.items()
     ]
-    monkeypatch.setattr(machines, "list_machines", lambda _: nodes)
-    monkeypatch.setattr(machines, "describe_machine", lambda _agent, node, _now: node)
+    monkeypatch.setattr("priomon_node.cluster.views.list_machines", lambda _: nodes)
+    monkeypatch.setattr(
+        "priomon_node.cluster.views.describe_machine", lambda _agent, node, _now: node
+    )
     assert [
         each["labels"]["instance"] for each in prometheus.discovery_targets(agent, 9100)
     ] == found
@@ -589,7 +590,7 @@ def test_metrics_endpoint_yields_to_the_event_loop_between_metric_families(app):
 
 @pytest.mark.parametrize("path", ["/v1/nodes", "/metrics"])
 def test_large_response_is_sent_in_parts(still_agent: New, monkeypatch, path) -> None:
-    monkeypatch.setattr("priomon_node.web.api.NODES_PER_BATCH", 2)
+    monkeypatch.setattr("priomon_node.web.machines.NODES_PER_BATCH", 2)
     monkeypatch.setattr("priomon_node.web.prometheus.text_format.SERIES_PER_CHUNK", 2)
     monkeypatch.setattr("priomon_node.web.chunked.BUFFER_BYTES", 500)
     agent = still_agent()
@@ -613,7 +614,7 @@ def test_large_response_is_sent_in_parts(still_agent: New, monkeypatch, path) ->
 
 
 def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) -> None:
-    monkeypatch.setattr("priomon_node.web.api.NODES_PER_BATCH", 2)
+    monkeypatch.setattr("priomon_node.web.machines.NODES_PER_BATCH", 2)
     agent = still_agent()
     for number in range(6):
         agent.add_node(Identity(f"n{number}", 1, Address("10.0.0.9", number + 1)), 1, ((0, 1),))

@@ -1,0 +1,133 @@
+"""The endpoints for the cluster's machines."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import TYPE_CHECKING, Protocol
+
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import JSONResponse, Response
+
+from priomon_core.config import SECOND
+from priomon_core.failure.explain import format_explanation
+from priomon_core.reads import parse_level
+from priomon_core.state.nat_addresses import nat_group_of
+from priomon_node.cluster import machines
+from priomon_node.cluster.views import describe_nodes, describe_query, explain_state, iterate_nodes
+from priomon_node.network.nat import answers_ping
+from priomon_node.runtime.types import Json
+from priomon_node.web.chunked import ChunkedResponse
+from priomon_node.web.endpoints import endpoint, number_parameter
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+
+
+MAX_QUERY_SECONDS = 60.0
+NODES_PER_BATCH = 10
+
+
+class MachinesComponents(Protocol):
+    """The parts of a running agent that these endpoints use."""
+
+    agent: Agent
+
+
+class MachinesApi:
+    """The request handlers."""
+
+    def __init__(self, program: MachinesComponents) -> None:
+        self._program = program
+
+    @property
+    def _agent(self) -> Agent:
+        return self._program.agent
+
+    @endpoint("GET /v1/nodes")
+    def list_nodes(self, request: Request) -> Response:
+        """Return all machines, with the value, age and error bound of each metric."""
+        nodes = iterate_nodes(self._agent)
+        return ChunkedResponse(_encode_nodes(nodes), "application/json")
+
+    @endpoint("GET /v1/nodes/{name:machine}")
+    def get_node(self, request: Request) -> Json:
+        """Return one machine, in the same format as `list_nodes`."""
+        return {"nodes": describe_nodes(self._agent, self._require_known_name(request))}
+
+    @endpoint("DELETE /v1/nodes/{name:machine}")
+    def remove_node(self, request: Request) -> Json:
+        """Remove a dead or stopped machine from the cluster."""
+        agent = self._agent
+        name = request.path_params["name"]
+        if name == agent.identity.name:
+            advice = f"run `priomon down` on {name} to remove it"
+            raise HTTPException(409, f"{name} is serving this request, so it is not gone; {advice}")
+        if name not in agent.registry.members:
+            raise self._unknown_node(name)
+        agent.registry.remove(name, agent.now_ns())
+        agent.flush()
+        return {"forgotten": name}
+
+    @endpoint("GET /v1/why/{name:machine}")
+    def explain_node(self, request: Request) -> Json:
+        """Explain why a node is considered alive, suspect or dead."""
+        name = request.path_params["name"]
+        explanation = explain_state(self._agent, name)
+        if explanation is None:
+            raise HTTPException(409, "failure detection is off (detector: none)")
+        if explanation["state"] == "unknown":
+            raise self._unknown_node(name)
+        return {"why": explanation, "told": format_explanation(explanation)}
+
+    @endpoint("GET /v1/query/{name:machine}")
+    async def query_node(self, request: Request) -> Json:
+        """Read a node's values from a quorum of other nodes: ?level=majority&deadline=2."""
+        name = self._require_known_name(request)
+        deadline = number_parameter(request, "deadline", 2, MAX_QUERY_SECONDS)
+        level = parse_level(request.query_params.get("level", "majority"))
+        outcome = await self._agent.query(name, level, round(deadline * SECOND))
+        return {"query": describe_query(self._agent, name, outcome)}
+
+    @endpoint("GET /v1/reach/{name:machine}")
+    async def probe_node(self, request: Request) -> Json:
+        """Check whether a node accepts unsolicited traffic by pinging it from a new port."""
+        name = request.path_params["name"]
+        target = self._agent.replica.latest.current(name)
+        if target is None:
+            raise self._unknown_node(name)
+        address = self._agent.routes.reached_at(target.address)
+        is_behind_nat = nat_group_of(target.address.host) is not None
+        is_reached = not is_behind_nat and await answers_ping(self._agent, address)
+        return {"reached": is_reached, "address": str(address)}
+
+    def _require_known_name(self, request: Request) -> str:
+        """Return the machine's name in the request's path. Raises a 404 if it is unknown."""
+        return self.require_machine(request.path_params["name"])
+
+    def require_machine(self, name: str) -> str:
+        """Return `name`. Raises a 404 if no machine has it."""
+        if name not in self._machine_names():
+            raise self._unknown_node(name)
+        return name
+
+    def _unknown_node(self, name: str) -> HTTPException:
+        from difflib import get_close_matches  # rarely needed, and costs memory
+
+        similar = get_close_matches(name, self._machine_names(), 1)
+        hint = f"did you mean {similar[0]!r}?" if similar else "`priomon nodes` lists all"
+        return HTTPException(404, f"unknown node {name!r}; {hint}")
+
+    def _machine_names(self) -> list[str]:
+        return [machine.name for machine in machines.collect_machines(self._agent).values()]
+
+
+def _encode_nodes(nodes: Iterator[Json]) -> Iterator[bytes]:
+    """Yield the body of /v1/nodes, a few nodes at a time."""
+    yield b'{"nodes":['
+    separator = b""
+    while batch := [*islice(nodes, NODES_PER_BATCH)]:
+        yield separator + JSONResponse(batch).body[1:-1]  # without the list's brackets
+        separator = b","
+    yield b"]}"
