@@ -1,4 +1,4 @@
-"""An agent's JSON API, which runs in the agent's event loop.
+"""Assembles the JSON API, which runs in the agent's event loop, from each feature's endpoints.
 
 docs/reference/http-api.md lists the endpoints.
 
@@ -182,11 +182,11 @@ def create_app(
     extra_routes: Sequence[BaseRoute] = (),
 ) -> App:
     """Create an agent's ASGI application. `leave` starts its shutdown and returns immediately."""
-    agent_api, machines_api = AgentApi(program, leave), MachinesApi(program)
+    agent_api, machines_api = AgentApi(program, leave), MachinesApi(program, events)
     # The error for an unknown path lists the routes in this order, so the common ones come first.
     features = [
         LivenessApi(program, lambda: agent_api.is_leaving),
-        LiveApi(program, tokens, events),
+        LiveApi(program, tokens),
         machines_api,
         HistoryApi(program, machines_api.require_machine),
         MetricsApi(program, events),

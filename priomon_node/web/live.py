@@ -1,4 +1,4 @@
-"""The endpoints for the overview of the cluster, and for the streams of changes and events."""
+"""The endpoints for the overview of the cluster, and for the stream of its changes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from priomon_node.network.tokens import Tokens
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, is_admin
 from priomon_node.web.overview import Overview
-from priomon_node.web.streams import EventSource, Stream, event_stream, live_updates
+from priomon_node.web.streams import Stream, live_updates
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -45,10 +45,9 @@ class LiveComponents(Protocol):
 class LiveApi:
     """The request handlers."""
 
-    def __init__(self, program: LiveComponents, tokens: Tokens, events: EventSource) -> None:
+    def __init__(self, program: LiveComponents, tokens: Tokens) -> None:
         self._program = program
         self._tokens = tokens
-        self._events = events
         self._tracker = Overview()
         self._resource_usage = ResourceUsage()
 
@@ -89,11 +88,6 @@ class LiveApi:
             "ticket": self._tokens.issue_ticket(login_time, key),
             "port": program.http and program.http.port,
         }
-
-    @endpoint("GET /v1/events")
-    def stream_events(self, request: Request) -> Response:
-        """Stream the agent's events as they happen."""
-        return event_stream(self._events)
 
 
 def build_page_overview(program: LiveComponents) -> Json:

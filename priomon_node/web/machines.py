@@ -1,4 +1,4 @@
-"""The endpoints for the cluster's machines."""
+"""The endpoints for the cluster's machines and their events."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from priomon_node.network.nat import answers_ping
 from priomon_node.runtime.types import Json
 from priomon_node.web.chunked import ChunkedResponse
 from priomon_node.web.endpoints import endpoint, number_parameter
+from priomon_node.web.streams import EventSource, event_stream
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -38,8 +39,9 @@ class MachinesComponents(Protocol):
 class MachinesApi:
     """The request handlers."""
 
-    def __init__(self, program: MachinesComponents) -> None:
+    def __init__(self, program: MachinesComponents, events: EventSource) -> None:
         self._program = program
+        self._events = events
 
     @property
     def _agent(self) -> Agent:
@@ -101,6 +103,11 @@ class MachinesApi:
         is_behind_nat = nat_group_of(target.address.host) is not None
         is_reached = not is_behind_nat and await answers_ping(self._agent, address)
         return {"reached": is_reached, "address": str(address)}
+
+    @endpoint("GET /v1/events")
+    def stream_events(self, request: Request) -> Response:
+        """Stream the agent's events as they happen."""
+        return event_stream(self._events)
 
     def _require_known_name(self, request: Request) -> str:
         """Return the machine's name in the request's path. Raises a 404 if it is unknown."""

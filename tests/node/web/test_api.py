@@ -122,10 +122,8 @@ def test_service_discovery_omits_machines_behind_other_routers(
         node | {"name": name, "behind": router, "self": name == asked}
         for name, router in behind.items()
     ]
-    monkeypatch.setattr("priomon_node.cluster.views.list_machines", lambda _: nodes)
-    monkeypatch.setattr(
-        "priomon_node.cluster.views.describe_machine", lambda _agent, node, _now: node
-    )
+    monkeypatch.setattr("priomon_node.cluster.machines.list_machines", lambda _: nodes)
+    monkeypatch.setattr(prometheus.nodes, "describe_machine", lambda _agent, node, _now: node)
     assert [
         each["labels"]["instance"] for each in prometheus.discovery_targets(agent, 9100)
     ] == found
