@@ -6,7 +6,7 @@ invariants. Each group of modules below imports only from itself and the groups 
     cluster/, conflicts         members, outages and notifications; identity conflicts
     node, wire/                 one node's inputs and outputs; messages as bytes
     tree/, failure/             dissemination of metric updates; failure detection
-    reads, echoes               quorum reads; round-trip measurements
+    reads, echoes/              quorum reads; round-trip measurements
     repair, relays, shared/     anti-entropy, NAT relays, replicated key-value stores
     strategy                    the base class of dissemination strategies
     congestion/                 limits on the sending rate

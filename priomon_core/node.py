@@ -108,9 +108,9 @@ class GossipNode(Receiver):
         self.congestion.is_enabled = self.strategy.adapts_rate
         self.congestion.sharing.key_at = directory.key_at
         self.monitor = LineMonitor(
-            replica, self.congestion, self.outbox, directory, self._random_peers
+            replica, self.congestion, self.outbox, directory, self._random_peers, self._locate_live
         )
-        self.congestion.measure_path = self.monitor.measure_path
+        self.congestion.note_late_peer = self.monitor.note_late_peer
         self._is_counting = False  # `Congestion.needs_counting` at the start of the round
 
         self.reads: Reads | None = None
@@ -234,7 +234,7 @@ class GossipNode(Receiver):
         if detection is not None:
             detection.after_receive(message, source, now)
             if message.claims and self.congestion.is_active:
-                self.monitor.defend_slow_suspects(message, source)
+                self.monitor.reporter.defend_slow_suspects(message, source)
         if self._is_counting:
             self.congestion.count_received(message.size, now)
             self.monitor.enforce_rate(start, now, message.probe)

@@ -3,9 +3,11 @@
 Each line below imports only from the lines under it:
 
     timeouts        how long a healthy node may take to answer, for failure detection and the tree
-    controller      `Congestion`: detects a queue, and sets the node's rate limit
+    controller      `Congestion`: detects a queue on the node's own link, and sets its rate limit
     sharing         divides rate limits among tree links and bulk messages
-    paths           the round trips to individual peers
+    path_limits     limits the traffic across queues that are further away
+    paths           the round trips to individual peers, split into distance and queueing delay
+    capacity        measures the capacity of the node's own link
     meter           counts the bytes on a network link
     line_reports    the reports in which nodes publish their rate limits
 """

@@ -1,10 +1,11 @@
-"""The congestion controller, which detects a queue and sets the node's rate limit.
+"""The congestion controller, which detects a queue on the node's own link and sets its rate limit.
 
-The signal is queueing delay, as in LEDBAT (RFC 6817). Packet loss alone is not a signal: a radio
-link loses datagrams at any sending rate, and sending less would only make the values more stale. A
-full queue, however, delays every datagram that it does not drop. The node measures the round trip
-to random peers (see echoes.py). One late answer may be the peer's fault, but if several peers in a
-row answer late, the queue is at the node's own network link (`line` in identifiers).
+The signal is queueing delay, which paths.py tells from distance. Packet loss alone is not a signal:
+a radio link loses datagrams at any sending rate, and sending less would only make the values more
+stale. A full queue, however, delays every datagram that it does not drop. The node measures the
+round trip to its nearest peer and to random ones (see echoes/). If all of them answer late, the
+queue is at the node's own network link (`line` in identifiers). Otherwise it is further away, and
+path_limits.py deals with it.
 
     State     Event                                           Next state
     OPEN      a datagram is lost or an answer is late         CHECKING
@@ -12,17 +13,14 @@ row answer late, the queue is at the node's own network link (`line` in identifi
     CHECKING  three late echoes that do not look like jitter  LIMITED
     LIMITED   three late echoes in a row                      LIMITED, at a lower rate
     LIMITED   an echo returns in time, and the rate is used   LIMITED, at a higher rate
-    LIMITED   lower rates do not shorten the delay            OPEN: the peers are just far away
+    LIMITED   the delay is distance, and the link is fast     OPEN
     LIMITED   no queue and no delayed updates for minutes     OPEN
 
 An OPEN node has no rate limit and does not count its traffic, so on fast networks the protocol runs
 as if this module did not exist.
 
-Probing for the limit by delay alone would keep a queue in front of critical updates. So the node
-also estimates its link's capacity with the packet-pair method: two datagrams that arrive back to
-back are separated by the transmission time of the second one. The limit does not rise above that
-capacity. Traffic shapers that allow bursts make the estimate too high, and then only delay limits
-the rate.
+Probing for the limit by delay alone would keep a queue in front of critical updates. So the limit
+does not rise above the link's capacity, as far as capacity.py can measure it.
 
 One rate applies to both directions, because a round trip does not show which one has the queue.
 """
@@ -36,6 +34,7 @@ from typing import Any
 
 from priomon_core.activity import Activity
 from priomon_core.config import NEVER, SECOND
+from priomon_core.congestion.capacity import Capacity
 from priomon_core.congestion.line_reports import (
     HEARSAY,
     MAX_RATE,
@@ -44,17 +43,15 @@ from priomon_core.congestion.line_reports import (
     LineStatus,
 )
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
-from priomon_core.congestion.paths import Paths
+from priomon_core.congestion.paths import BURST_DELAY_NS, TARGET_DELAY_NS, Paths
 from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
 from priomon_core.state.replica import Replica
 
 TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of congestion
 
 # Detecting a queue
-TARGET_DELAY_NS = SECOND // 4  # more queueing delay than this means congestion
-INITIAL_BASE_DELAY_NS = SECOND * 2 // 5  # assumed base round trip, until a shorter one is seen
-MAX_BASE_DELAY_NS = SECOND  # the longest plausible base round trip (geostationary: 0.6 s)
-MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency can explain
+MAX_JITTER_NS = SECOND * 6 // 5  # the longest delay that varying latency can explain
+LONG_DELAY_NS = 2 * SECOND  # a node drains a longer queue by sending almost nothing
 LATE_ECHOES = 3  # this many late echoes in a row prove a queue at the node's own network link
 STEADY_ECHOES = 4  # this many late echoes with similar round trips prove a short queue
 BLOCKED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends only essentials
@@ -98,7 +95,7 @@ class State(Enum):
 
 
 def _measure_nothing(key: int, now: int) -> None:
-    """Do nothing. This is `Congestion.measure_path` until the node replaces it."""
+    """Do nothing. This is `Congestion.note_late_peer` until the node replaces it."""
 
 
 class Congestion(Activity):
@@ -107,9 +104,11 @@ class Congestion(Activity):
     Attributes:
         reports: The latest reports from rate-limited nodes.
         paths: The round trips to individual peers.
-        measure_path: Sends an echo to the node with a key, to update `paths`. `GossipNode` sets it.
+        capacity: The estimated capacity of the node's network link.
+        note_late_peer: Measures the path to a node that has not answered. `GossipNode` sets it.
         sharing: Divides the rate limits among the node's messages.
-        is_active: False while there is no limit, check or report, so callers can skip the object.
+        is_active: False while there is no limit, check, report or slow path, so callers can skip
+            the object.
     """
 
     def __init__(self, replica: Replica) -> None:
@@ -118,8 +117,9 @@ class Congestion(Activity):
         self.is_enabled = False
         self.reports = LineReports()
         self.paths = Paths()
-        self.measure_path: Callable[[int, int], None] = _measure_nothing
-        self.sharing = RateSharing(replica, self.reports)
+        self.note_late_peer: Callable[[int, int], None] = _measure_nothing
+        self.capacity = Capacity()
+        self.sharing = RateSharing(replica, self.reports, self.paths)
         self._replica = replica
 
         # Checks
@@ -127,25 +127,21 @@ class Congestion(Activity):
         self._check_pause = MIN_CHECK_PAUSE_NS
 
         # Delay
-        self._shortest_round_trip = INITIAL_BASE_DELAY_NS
-        self._distance = 0  # a long round trip that is due to distance, not queueing
         self._round_trips: list[int] = []  # the last three
         self._measured_at = 0
-        self._late: list[int] = []  # the round trips of the late echoes since the last decision
+        self._last_delay = 0  # of the last echo, unless the two before it were shorter
+        self._late: list[int] = []  # the delays of the late echoes since the last decision
         # The send times of the echoes since the last decision that have not returned in time.
         self._unconfirmed: list[int] = []
         self._decided_at = 0  # echoes sent before this time are ignored
         self._stalled_at = 0
-        self._received_at = 0
         self._join_began_at = NEVER
         self._slow_join_at = -NEVER
         self._clear_at = -NEVER  # when an echo last returned in time
 
         # Rate
-        # The round trips that caused the decreases since the last timely echo.
-        self._decreases: list[int] = []
+        self._decreased_for = 0  # the delay that caused the last decrease; 0 after a timely echo
         self._echoes_in_time = 0
-        self._capacity = 0  # the highest rate at which two datagrams have arrived back to back
         # The network link is known to sustain this rate, so the limit rises quickly up to it.
         self._fast_below = 0.0
         self._needed_at = 0  # when the limit last had an effect, or a queue was seen
@@ -206,7 +202,7 @@ class Congestion(Activity):
 
         Most congestion checks end with their first echo, and need no throughput measurement.
         """
-        if self.rate or self.reports.limited:
+        if self.rate or self.reports.limited or self.has_congested_paths():
             return True
         return self.state is State.CHECKING and len(self._unconfirmed) > 1
 
@@ -220,15 +216,48 @@ class Congestion(Activity):
         if self.state is State.CHECKING and len(self._unconfirmed) == 2:  # see `needs_counting`
             self._reset_meters(now)
 
-    def note_round_trip(self, sent_at: int, now: int) -> int:
-        """Record an echo reply, and return how many more echoes to send to confirm a delay."""
-        round_trip = now - sent_at
+    def note_path(self, key: int, sent_at: int, now: int) -> int | None:
+        """Record the answer to any echo, and return its queueing delay.
+
+        Returns None if the answer says nothing, because this node was paused in the meantime.
+        """
         if sent_at < self._stalled_at:
-            return 0
-        self._round_trips = [*self._round_trips[-2:], round_trip]
+            return None
+        old_base = self.paths.base
+        delay = self.paths.record(key, now - sent_at, now, self.sharing.explains_delay(key))
+        is_distance = self.paths.base > old_base + TARGET_DELAY_NS
+        if self.rate and is_distance and self.capacity.is_ample(self._throughput(now)):
+            self._open(now)
+        if self.paths.slow:
+            self.is_active = True
+        if key in self.sharing.neighbours and not self.paths.is_undecided(key):
+            self.sharing.path_limits.adjust(key, self.backlog_of(key) > 0)
+        return delay
+
+    def note_reply(self, key: int, round_trip: int, now: int) -> None:
+        """Record the round trip of a message other than an echo.
+
+        Such a reply cannot be matched to its request for certain, so it never sets a path's base.
+        """
+        self.paths.note_estimate(key, round_trip)
+        if round_trip > BURST_DELAY_NS:
+            self.note_overdue(key, now - round_trip, now)
+
+    def note_overdue(self, key: int, since: int, now: int) -> None:
+        """Record that the node `key` is running, but has owed an answer since `since`."""
+        if self.is_enabled:
+            self.paths.note_overdue(key, since, now, self.sharing.explains_delay(key))
+            self.is_active = True
+
+    def note_round_trip(self, key: int, delay: int, sent_at: int, now: int) -> int:
+        """Judge the node's own network link by an echo from the node `key`; see `note_path`.
+
+        Returns how many more echoes to send to confirm a delay.
+        """
+        self._round_trips = [*self._round_trips[-2:], now - sent_at]
         self._measured_at = now
-        self._shortest_round_trip = min(self._shortest_round_trip, round_trip)
-        is_late = self._is_late(round_trip)
+        self._last_delay = min(delay, median_low(self._round_trips) - self.paths.base)
+        is_late = self._is_late(delay)
         if self.state is State.OPEN and is_late:
             self.note_trouble(now, True)
         if self.state is State.OPEN or sent_at < self._decided_at:
@@ -241,11 +270,19 @@ class Congestion(Activity):
             else:
                 self._increase(now)
             return 0
-        self._late.append(round_trip)
+        if self.paths.is_undecided(key):
+            return 0
+        self._late.append(delay)
         self._react_to_late_echoes(now)
         if not self._late:
             return 0
         return max(LATE_ECHOES - len(self._unconfirmed), 0)
+
+    def note_train_answer(self, number: int, now: int) -> None:
+        """Update the uplink's capacity if an echo completes a train, and stay within it."""
+        self.capacity.note_answer(number, now)
+        if self.rate > self.capacity.uplink:
+            self.sharing.rate = max(int(CAPACITY_SHARE * self.capacity.uplink), MIN_RATE)
 
     def note_stall(self, now: int) -> None:
         """Ignore the echoes in flight, because this node's own process was paused."""
@@ -262,10 +299,7 @@ class Congestion(Activity):
         if self.state is State.OPEN:
             return
         size += DATAGRAM_OVERHEAD
-        gap = now - self._received_at
-        if gap > 0:
-            self._capacity = max(self._capacity, size * SECOND // gap)
-        self._received_at = now
+        self.capacity.note_arrival(size, now)
         self.sharing.received.count(size, self.rate, now)
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
@@ -285,12 +319,14 @@ class Congestion(Activity):
         if self.state is State.LIMITED and now - self._needed_at > self._hold_time:
             self._hold_time = min(4 * self._hold_time, MAX_HOLD_NS)
             self._open(now)
+        self._update_long_delay(now)
         self.reports.expire(now)
+        self.paths.expire(now)
         self.sharing.expire(now)
         for key, (_, noted_at) in list(self._backlogs.items()):
             if now - noted_at >= STATUS_MEMORY_NS:
                 del self._backlogs[key]
-        self.is_active = self.state is not State.OPEN or bool(self.reports)
+        self._update_activity()
 
     def add_report(self, report: LineReport, now: int) -> bool:
         """Store a known node's report about its network link, and return whether it is new."""
@@ -301,18 +337,26 @@ class Congestion(Activity):
 
     # Transitions
 
-    def _queueing_delay(self, round_trip: int) -> int:
-        return round_trip - max(self._shortest_round_trip, self._distance)
+    def _update_long_delay(self, now: int) -> None:
+        """Make the node drain a long queue, through which echoes would adjust the rate too late."""
+        delay = self._last_delay if self.rate else 0
+        if self.is_blocked(now):
+            delay = max(delay, now - self._unconfirmed[0] - self.paths.base)
+        self.sharing.long_delay = delay if delay > LONG_DELAY_NS else 0
 
-    def _is_late(self, round_trip: int) -> bool:
+    def _update_activity(self) -> None:
+        has_slow_paths = self.paths.slow or self.sharing.path_limits.rates
+        self.is_active = self.state is not State.OPEN or bool(self.reports or has_slow_paths)
+
+    def _is_late(self, delay: int) -> bool:
         target = TARGET_DELAY_NS
         if self.rate:
             target += min(2 * TYPICAL_DATAGRAM * SECOND // self.rate, 2 * TARGET_DELAY_NS)
-        return self._queueing_delay(round_trip) > target
+        return delay > target
 
     def _count_overdue(self, now: int) -> int:
         """Return how many echoes (round-trip probes) in a row are late or lost."""
-        return sum(self._is_late(now - sent_at) for sent_at in self._unconfirmed)
+        return sum(self._is_late(now - sent_at - self.paths.base) for sent_at in self._unconfirmed)
 
     def _react_to_late_echoes(self, now: int) -> None:
         """Lower the rate limit if enough echoes (round-trip probes) came back late.
@@ -340,8 +384,8 @@ class Congestion(Activity):
 
     def _open(self, now: int) -> None:
         self.state = State.OPEN
-        self.sharing.rate = 0
-        self.is_active = bool(self.reports)
+        self.sharing.rate = self.sharing.long_delay = 0
+        self._update_activity()
         self.sharing.sent = self.sharing.received = IDLE
         self._checked_at = now
         self._check_pause = min(CHECK_PAUSE_GROWTH * self._check_pause, MAX_CHECK_PAUSE_NS)
@@ -355,66 +399,62 @@ class Congestion(Activity):
         self.state = State.LIMITED
         self.sharing.note_limited(now)
         self._check_pause = MIN_CHECK_PAUSE_NS
-        self._decreases.clear()
         arrived = self.sharing.received.throughput(now)
         rate = START_FACTOR * arrived
-        if max(self._late) <= MAX_JITTER_NS and self._capacity < MAX_CAPACITY_RATIO * arrived:
+        capacity = self.capacity.rate
+        if max(self._late) <= MAX_JITTER_NS and capacity < MAX_CAPACITY_RATIO * arrived:
             # A short delay may come from the peers' queues while this link is mostly idle. A limit
             # based on its low throughput would then delay the whole subtree for half a minute.
-            rate = max(rate, self._capacity / 2)
+            rate = max(rate, capacity / 2)
         self._set_lower_rate(rate, now)
         self._fast_below = max(arrived, self.sharing.sent.throughput(now) / 2)
         self._echoes_in_time = 0
 
     def _decrease(self, now: int) -> None:
-        """Lower the rate after late echoes, or end the limit if distance explains the delay."""
-        round_trip = min(self._late)
-        if self._is_distance(round_trip):
-            self._distance = round_trip
-            self._open(now)
-            return
+        """Lower the rate after late echoes."""
+        delay = min(self._late)
         if self.rate == MIN_RATE:
             self._overloaded_at = now
-        factor = MAX_DECREASE_FACTOR - self._queueing_delay(round_trip) / (8 * SECOND)
-        factor = max(factor, MIN_DECREASE_FACTOR)
-        if self._decreases and round_trip < self._decreases[-1] * 3 // 4:
+        factor = max(MAX_DECREASE_FACTOR - delay / (8 * SECOND), MIN_DECREASE_FACTOR)
+        if delay < self._decreased_for * 3 // 4:
             factor = 1.0  # the queue is already draining
         rate = factor * self.rate
         # The delay may come from the peers' queues, so lower the rate only a little.
         if now - self.sharing.limited_at < DRAIN_NS:
             rate = max(rate, min(self._fast_below * 3 / 4, self.rate))
-        elif not self._decreases:
+        elif not self._decreased_for:
             self._fast_below = MAX_DECREASE_FACTOR * self.rate
         self._set_lower_rate(rate, now)
         self._echoes_in_time = 0
 
-    def _is_distance(self, round_trip: int) -> bool:
-        """Return whether the delay is due to distance: several rate cuts have not reduced it."""
-        round_trips = [*self._decreases[-3:], round_trip]
-        is_steady = max(round_trips) - min(round_trips) < TARGET_DELAY_NS // 2
-        return len(round_trips) > 3 and is_steady and round_trip <= MAX_BASE_DELAY_NS
-
     def _set_lower_rate(self, rate: float, now: int) -> None:
         self.sharing.rate = max(int(rate), MIN_RATE)
-        self._decreases = [*self._decreases[-2:], min(self._late)]
+        self._decreased_for = min(self._late)
         self._forget_echoes(now)
         self._decided_at = self._needed_at = now
+
+    def _throughput(self, now: int) -> float:
+        """Return the recent throughput in the busier direction."""
+        return max(self.sharing.sent.throughput(now), self.sharing.received.throughput(now))
 
     def _increase(self, now: int) -> None:
         """Raise the rate limit if the node is using enough of it.
 
         An unused rate is untested, and must not grow (RFC 7661).
         """
-        self._decreases.clear()
-        throughput = max(self.sharing.sent.throughput(now), self.sharing.received.throughput(now))
+        self._decreased_for = 0
+        throughput = self._throughput(now)
+        if not self.capacity.is_ample(throughput):
+            self._needed_at = now  # without the limit, any burst would fill the queue again
         was_held_back = now - self._held_back_at < WINDOW_NS
         if throughput <= self.rate / (4 if was_held_back else 2):
             return
         self._echoes_in_time += 1
         step = MAX_INCREASE
-        if self.rate >= self._fast_below:
+        is_uplink_known = self.capacity.uplink < MAX_CAPACITY_RATIO * self.rate
+        if self.rate >= self._fast_below and not is_uplink_known:
             step = min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
-        ceiling = max(self.rate, int(CAPACITY_SHARE * self._capacity))
+        ceiling = max(self.rate, int(CAPACITY_SHARE * self.capacity.rate))
         self.sharing.rate = min(int(self.rate * (1 + step)), ceiling, MAX_RATE)
 
     # The state of the node's network link
@@ -430,6 +470,14 @@ class Congestion(Activity):
             now
         )
 
+    def has_congested_paths(self) -> bool:
+        """Return whether the node holds back traffic to some peers, for a queue beyond its link."""
+        return self.paths.shared_delay > 0 or bool(self.sharing.path_limits.rates)
+
+    def admit_contact(self, key: int) -> bool:
+        """Return whether an optional exchange with a peer may start, and if so, count it."""
+        return not self.is_active or self.rate > 0 or self.sharing.path_limits.admit_contact(key)
+
     def is_blocked(self, now: int) -> bool:
         """Return whether the node receives messages while its echoes go unanswered.
 
@@ -438,7 +486,7 @@ class Congestion(Activity):
         """
         if self.state is State.OPEN or not self._unconfirmed:
             return False
-        if self._received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
+        if self.capacity.received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
         needed = 2 * BLOCKED_ECHOES if self._was_clear(now) else BLOCKED_ECHOES
         return self._count_overdue(now) >= needed
@@ -477,7 +525,11 @@ class Congestion(Activity):
         return LineStatus(self.rate, is_bottleneck, is_overloaded, behind)
 
     def slow_lines(self, now: int) -> dict[int, LineStatus]:
-        """Return the link status of every rate-limited node, including this one, by node key."""
+        """Return the link status of every rate-limited node, including this one, by node key.
+
+        A limit on the path to a neighbour is included while it delays updates. Only the node that
+        has such a limit knows of it.
+        """
         lines = {}
         for key, report in self.reports.limited.items():
             is_confirmed = report.number != HEARSAY and key != self._replica.key
@@ -485,4 +537,8 @@ class Congestion(Activity):
                 lines[key] = report.status
         if self.rate:
             lines[self._replica.key] = self.status(now)
+        elif rates := self.sharing.path_limits.rates:
+            key = max(rates, key=self.backlog_of)
+            if behind := self.backlog_of(key):
+                lines[self._replica.key] = LineStatus(rates[key], True, False, behind)
         return lines

@@ -2,7 +2,7 @@
 
 In identifiers, `line` means a machine's network link, as opposed to a link of the broadcast tree. A
 node that has to limit its rate (see controller.py) publishes a `LineReport`, which spreads by
-gossip on `Echo` messages (see echoes.py). Other nodes then send less to that node, and wait longer
+gossip on `Echo` messages (see echoes/). Other nodes then send less to that node, and wait longer
 for its answers. A cluster without slow links has no reports and spends no bandwidth on them.
 
 *Hearsay* is a report that one node makes about another: a guess that a suspect is only slow,
@@ -50,9 +50,10 @@ class LineStatus(NamedTuple):
 class LineReport(NamedTuple):
     """A report about the network link of the node `key`.
 
-    A report with a higher `number` replaces a lower one, and a `rate` of 0 ends the limit. `links`
-    is the number of neighbours that share the rate. `round_trip` and `behind` are encoded with
-    `messages.encode_age`.
+    A report with a higher `number` replaces a lower one, and a `rate` of 0 ends the limit. If
+    `is_bottleneck` is set too, the report does not rule out a guess that the node is still slow.
+    `links` is the number of neighbours that share the rate. `round_trip` and `behind` are encoded
+    with `messages.encode_age`.
     """
 
     key: int
@@ -131,6 +132,11 @@ class LineReports:
         """Whether any report still has to be forwarded."""
         return bool(self._forwards_left)
 
+    def confirmed(self, key: int) -> LineReport | None:
+        """Return a node's own report of its rate limit, or None if there is at most hearsay."""
+        report = self.limited.get(key)
+        return None if report is None or report.number == HEARSAY else report
+
     def has_hearsay(self) -> bool:
         """Return whether any node is thought to be slow but has not confirmed it yet."""
         return any(report.number == HEARSAY for report in self.limited.values())
@@ -142,8 +148,9 @@ class LineReports:
         """
         known = self._entries.get(report.key)
         is_guess = report.number == HEARSAY and report.key not in self.limited
-        if is_guess and known is not None and now - known.received_at > REFRESH_NS:
-            known = None  # the link may have become slow again since its last report
+        if is_guess and known is not None:  # noqa: SIM102
+            if known.newest.is_bottleneck or now - known.received_at > REFRESH_NS:
+                known = None  # the link may have become slow again since its last report
         if known is not None and known.newest.number >= report.number:
             return False
         if (

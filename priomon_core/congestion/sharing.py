@@ -9,17 +9,23 @@ order of precedence:
 3. Anti-entropy exchanges and other bulk messages get what is left; see `admit_bulk`.
 
 A node publishes its rate limit (see line_reports.py), and its neighbours each stay within their
-share of it.
+share of it. A queue further away limits only the paths that cross it; see path_limits.py.
+
+A queue of several seconds overrides this order, whether it is on the node's own link or on a shared
+line. Answers would come too late to be of use and cause more requests, so the node drops most of
+the messages that can be repeated until the queue has drained; see `admit_to_queue`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import Any
 
 from priomon_core.config import NO_LIMIT, SECOND
 from priomon_core.congestion.line_reports import LineReports
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, Meter
+from priomon_core.congestion.path_limits import PathLimits, rate_at
+from priomon_core.congestion.paths import Paths
 from priomon_core.state.replica import Replica
 
 LINK_SHARE = 0.8  # the share of the rate for non-critical updates on all tree links together
@@ -50,22 +56,29 @@ class RateSharing:
     Attributes that the controller sets:
         rate: The node's own limit in bytes per second, or 0 for none.
         limited_at: When the node last went from no limit to a limit.
+        long_delay: The delay on the node's own network link if it is very long, and otherwise 0.
         sent, received: The traffic on the node's network link.
 
     Other attributes:
         reports: The latest reports from rate-limited nodes.
+        path_limits: The limits for queues beyond the node's own network link.
         neighbours: The keys of the nodes that share the rate. The strategy sets them.
+        linked_peers: The addresses of those nodes, which are current even while nothing is limited.
         key_at: Maps a peer's address to its node key. `GossipNode` sets it.
     """
 
-    def __init__(self, replica: Replica, reports: LineReports) -> None:
+    def __init__(self, replica: Replica, reports: LineReports, paths: Paths) -> None:
         self.rate = 0
         self.limited_at = 0
+        self.long_delay = 0
         self.sent = self.received = IDLE
         self.reports = reports
+        self.path_limits = PathLimits(paths)
         self.neighbours: list[int] = []
+        self.linked_peers: Container[Any] = ()
         self.key_at: Callable[[Any], int | None] = _no_key
         self._replica = replica
+        self._paths = paths
         self._reserved_until = 0
         self._bulk_sent = Meter(0)
         self._bulk_to: dict[int, Meter] = {}
@@ -77,7 +90,9 @@ class RateSharing:
         self._peers_limited.clear()  # the peers may be about to set limits too
 
     def expire(self, now: int) -> None:
-        """Forget the bulk messages that have had time to arrive."""
+        """Forget former neighbours, and the bulk messages that have had time to arrive."""
+        unexplained = [key for key in self.neighbours if not self.explains_delay(key)]
+        self.path_limits.start_round(unexplained, now)
         self._bulk_to = {key: meter for key, meter in self._bulk_to.items() if meter.backlog(now)}
 
     # Sending
@@ -123,6 +138,16 @@ class RateSharing:
             self._bulk_to.setdefault(key, Meter(now)).count(size, peer_rate * BULK_SHARE, now)
         return True
 
+    def admit_to_queue(self, peer: Any, size: int, now: int) -> bool:
+        """Return whether any long queue on the way has room for a message, and if so, count it."""
+        key = self.key_at(peer)
+        if key is None:
+            return True  # the peer is trying to join
+        delay = self.long_delay
+        if not delay and not self.rate and self._paths.shared_delay:
+            delay = self._paths.delay_to(key)
+        return not delay or self.path_limits.admit(size + DATAGRAM_OVERHEAD, delay, now)
+
     def bulk_backlog(self, peer: Any, now: int) -> int:
         """Return the longest backlog that a bulk exchange with a peer would meet."""
         key = None if peer is None else self.key_at(peer)
@@ -134,28 +159,42 @@ class RateSharing:
         report = None if key is None else self.reports.limited.get(key)
         return 0 if report is None else report.rate
 
+    def explains_delay(self, key: int) -> bool:
+        """Return whether this node or the node `key` has found its own network link to be slow."""
+        return self.rate > 0 or self.reports.confirmed(key) is not None
+
     def is_slow(self, peer: Any) -> bool:
-        """Return whether this node or the peer has a rate limit."""
-        return bool(self.rate or self.rate_of(self.key_at(peer)))
+        """Return whether this node, the peer or the path between them has a rate limit."""
+        return self.line_rate(self.key_at(peer)) > 0
+
+    def _path_rate(self, key: int | None) -> int:
+        """Return the limit on the path to a peer, which applies unless this node has its own."""
+        return 0 if key is None or self.rate else self.path_limits.rate_to(key)
 
     def link_rate(self, key: int) -> int:
         """Return the bytes per second allowed to a broadcast tree neighbour, or 0 for no limit.
 
-        Each end divides its rate limit among its tree links, and the smaller share applies.
+        Each end divides its rate limit among its tree links, and the smaller share applies,
+        unless the path between them has a lower limit.
         """
         shares = []
         if self.rate:
             shares.append(self.rate / _share_count(len(self.neighbours)))
-        if (report := self.reports.limited.get(key)) is not None:
+        if (report := self.reports.confirmed(key)) is not None:
             shares.append(report.rate / _share_count(report.links))
-        return max(int(LINK_SHARE * min(shares)), 1) if shares else 0
+        rates = [max(int(LINK_SHARE * share), 1) for share in shares]
+        if self.long_delay:
+            rates.append(rate_at(self.long_delay * max(len(self.neighbours), 1)))
+        if key in self.path_limits.rates:
+            rates.append(self.path_limits.rates[key])
+        return min(rates, default=0)
 
     def line_rate(self, key: int | None) -> int:
-        """Return the lower of this node's and another node's rate limits, or 0 without limits."""
+        """Return the lower of two nodes' rate limits, or else that of the path, or 0 for none."""
         peer_rate = self.rate_of(key)
         if self.rate and peer_rate:
             return min(self.rate, peer_rate)
-        return self.rate or peer_rate
+        return self.rate or peer_rate or self._path_rate(key)
 
     def critical_rate_to(self, key: int) -> int:
         """Return the rate at which a neighbour can receive critical updates, or 0 for no limit.
@@ -163,9 +202,9 @@ class RateSharing:
         This is more than an equal share, because a node's neighbours rarely all have critical
         updates at once.
         """
-        report = self.reports.limited.get(key)
+        report = self.reports.confirmed(key)
         if report is None:
-            return 0
+            return 0 if self.rate else self.path_limits.rates.get(key, 0)
         return max(int(LINK_SHARE * report.rate / max(report.links / 2, 1)), 1)
 
     # Comparing this node with its peers

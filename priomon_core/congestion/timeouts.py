@@ -19,6 +19,7 @@ MAX_BLOCKED_SUSPICION_FACTOR = 15.0  # if the refutation may be in a queue of un
 def estimate_answer_time(congestion: Congestion, key: int, now: int) -> int:
     """Return how long the healthy node `key` may take to answer, or 0 if that is unknown."""
     expected = MAX_ANSWER_TIME_NS if congestion.is_blocked(now) else congestion.round_trip(now)
+    expected = max(expected, congestion.paths.expected_round_trip(key))
     transmission = 3 * TYPICAL_DATAGRAM * SECOND  # divided by a rate, this gives a time
     if congestion.rate:
         expected += transmission // congestion.rate
@@ -28,9 +29,23 @@ def estimate_answer_time(congestion: Congestion, key: int, now: int) -> int:
     return min(expected, MAX_ANSWER_TIME_NS)
 
 
+def may_be_stuck(congestion: Congestion, key: int, now: int) -> bool:
+    """Return whether a healthy node's answer may take longer than any probe waits."""
+    round_trip = max(congestion.round_trip(now), congestion.paths.expected_round_trip(key))
+    if (report := congestion.reports.confirmed(key)) is not None:
+        round_trip = max(round_trip, decode_age(report.round_trip))
+    return round_trip > MAX_ANSWER_TIME_NS or congestion.is_blocked(now)
+
+
+def is_congested(congestion: Congestion, key: int, now: int) -> bool:
+    """Return whether slow answers from the node `key` are due to a queue rather than distance."""
+    has_queue = congestion.sharing.line_rate(key) or congestion.paths.delay_to(key)
+    return has_queue > 0 or congestion.is_blocked(now)
+
+
 def suspicion_factor(congestion: Congestion, key: int, period: int, now: int) -> float:
     """Return how many times longer than usual a node gets to refute a suspicion."""
-    if congestion.is_blocked(now) or congestion.round_trip(now) > MAX_ANSWER_TIME_NS:
+    if may_be_stuck(congestion, key, now):
         return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
     if congestion.has_joined_slowly(now):
         return MAX_BLOCKED_SUSPICION_FACTOR
@@ -39,7 +54,11 @@ def suspicion_factor(congestion: Congestion, key: int, period: int, now: int) ->
         # The suspect has no rate limit yet. The accusation and the refutation may each have
         # to cross a full queue.
         return MAX_BLOCKED_SUSPICION_FACTOR
-    factor = min(2 * estimate_answer_time(congestion, key, now) / period, MAX_SUSPICION_FACTOR)
+    # The accusation or the refutation may cross any queue, not only one on the direct path.
+    if congestion.paths.longest_round_trip > MAX_ANSWER_TIME_NS:
+        return MAX_BLOCKED_SUSPICION_FACTOR
+    answer_time = max(estimate_answer_time(congestion, key, now), congestion.paths.longest_delay)
+    factor = min(2 * answer_time / period, MAX_SUSPICION_FACTOR)
     if congestion.reports.has_hearsay():
         # Slow nodes are still being discovered, and this suspect's report may be in transit.
         return max(factor, HEARSAY_SUSPICION_FACTOR)

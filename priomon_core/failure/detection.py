@@ -57,6 +57,9 @@ MAX_RECONNECTS = 8  # pings to departed nodes per round
 RECONNECTS_AFTER_ISOLATION = 32  # pings per round to departed and suspect nodes after being cut off
 CATCH_UP_PERIODS = 10  # interval between requests for the final updates of departed nodes
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
+# With this many suspects, the cause may be a queue that more requests would lengthen. A probe then
+# uses one helper at a time.
+MANY_SUSPECTS = 3
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 SLOW_CLAIMS_BYTES = 44  # space for forwarded claims in each message on a slow link
@@ -202,6 +205,10 @@ class FailureDetection(Receiver):
     def choose_partners(self, peers: Sequence[Peer], count: int) -> list[Peer]:
         """Return the next gossip partners in the rotation."""
         self._peers = peers
+        if self._congestion.is_active and self._congestion.paths.shared_delay:
+            partners = self._rotation.next(peers, count, self._should_skip_for_now)
+            if partners:
+                return partners
         if (
             self.membership.departed
             or self.relays.any_behind_nat
@@ -220,6 +227,16 @@ class FailureDetection(Receiver):
         if key in self.membership.departed or self.replica.is_spared(key):
             return True
         return self.relays.any_behind_nat and self.relays.needs_relay(key)
+
+    def _should_skip_for_now(self, peer: Peer) -> bool:
+        """Return whether to skip a peer while a line that several paths share has a queue."""
+        key = self._directory.key_at(peer)
+        return self._should_skip(peer) or not (key is None or self._congestion.admit_contact(key))
+
+    def _has_room_for_ping(self, key: int, now: int) -> bool:
+        """Return whether an optional ping may be sent, given any queues, and if so, count it."""
+        congestion = self._congestion
+        return bool(congestion.has_room(None, now) and congestion.admit_contact(key))
 
     def _is_unusually_slow(self, key: int) -> bool:
         sharing = self._congestion.sharing
@@ -278,7 +295,7 @@ class FailureDetection(Receiver):
         if 2 * estimate_answer_time(self._congestion, key, now) <= self.membership.period:
             return True
         is_chosen = self._random.random() * self.membership.live_count < 1
-        return is_chosen and self._congestion.has_room(None, now)
+        return is_chosen and self._has_room_for_ping(key, now)
 
     def _ping_departed(self, now: int) -> tuple[Claim, ...]:
         """Ping some departed nodes, and return at most one claim that questions a node's death.
@@ -301,7 +318,7 @@ class FailureDetection(Receiver):
         sampled = self._random.sample(candidates, min(count, len(candidates)))
         for key in dict.fromkeys(contested + sampled):
             is_affordable = self._budget_allows(key, self._reconnect_interval)
-            if is_affordable and self._congestion.has_room(None, now):
+            if is_affordable and self._has_room_for_ping(key, now):
                 self.ping(key)
         for key in contested:
             if membership.state(key) == State.DEAD:
@@ -357,8 +374,7 @@ class FailureDetection(Receiver):
 
         if self.membership.is_unsettled():
             congestion.note_trouble(now, True)  # an echo may show that a suspect is only slow
-        if congestion.is_active or 2 * congestion.round_trip(now) > period:
-            self.membership.extend_suspicions(factor_of)
+        self.membership.extend_suspicions(factor_of)
 
     def on_stall(self, now: int, late: int) -> None:
         """Postpone failure timeouts after this node was suspended or CPU-starved for `late` ns."""
@@ -503,6 +519,7 @@ class FailureDetection(Receiver):
         if self.membership.doubts_itself:
             return  # this node withholds its accusations, so the suspect may not know of this one
         if 2 * (now - peer.since) > self.membership.period:
+            self._congestion.note_overdue(sender, peer.since, now)
             note_slow_suspect(self._congestion, sender, now)
 
     def _confirm_new_suspects(self, now: int) -> None:
@@ -512,7 +529,7 @@ class FailureDetection(Receiver):
         while membership.new_suspects:
             key = membership.new_suspects.pop()
             is_chosen = self._random.random() * membership.live_count < CONFIRMING_NODES
-            if is_chosen and self._congestion.has_room(None, now):
+            if is_chosen and self._has_room_for_ping(key, now):
                 self.probe(key, now)
 
     def on_port_unreachable(self, peer: Peer, now: int) -> None:
@@ -637,6 +654,8 @@ class FailureDetection(Receiver):
             for key in self._sample_live_keys(count)
             if key != target and not (self.replica.is_spared(key) or self._is_unusually_slow(key))
         ]
+        if self.membership.suspect_count >= MANY_SUSPECTS:
+            count = min(count, 1)
         return suitable[:count]
 
     def accuse(self, key: int, now: int, rule: str) -> None:

@@ -154,6 +154,11 @@ class Membership:
         return self.live_count + len(self.departed)
 
     @property
+    def suspect_count(self) -> int:
+        """The number of suspected nodes."""
+        return len(self._suspects)
+
+    @property
     def has_unhealthy(self) -> bool:
         """Whether any node is suspect, dead or has left."""
         return bool(self._suspects or self.departed)

@@ -18,9 +18,9 @@ period.
 Each helper acks the request at once. If most do not, the problem is probably local, and the node
 lengthens its timeouts (`Awareness`).
 
-On a slow link a reply may take seconds, and more pings would only lengthen the queue. The timeouts
-then grow with the response time that congestion/timeouts.py expects, and only one helper is asked
-at a time.
+Over a long or slow path, a reply may take seconds. The timeouts then grow with the response time
+that congestion/timeouts.py expects. If the cause is a queue, more pings would only lengthen it, so
+only one helper is asked at a time.
 
 Any class with the methods of `Detector` can replace `Swim`. A detector only decides which nodes to
 suspect. liveness.py decides what follows from a suspicion, and detection.py sends the messages.
@@ -32,7 +32,7 @@ from typing import Protocol
 
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.congestion import Congestion
-from priomon_core.congestion.timeouts import estimate_answer_time
+from priomon_core.congestion.timeouts import estimate_answer_time, is_congested, may_be_stuck
 from priomon_core.state.replica import Replica
 
 MAX_AWARENESS_SCORE = 8  # as in Lifeguard: timeouts grow at most ninefold
@@ -141,7 +141,6 @@ class Probe:
 
     def slow_down(self, answer_time: int) -> None:
         """Postpone the remaining steps to allow for replies that take `answer_time`."""
-        self.is_slow = True
         self.ask_at = max(self.ask_at, self.began_at + 2 * answer_time)
         self.ping_at = max(self.ping_at, self.ask_at)
         self.expires_at = max(self.expires_at, self.began_at + SLOW_PROBE_FACTOR * answer_time)
@@ -194,6 +193,7 @@ class Swim:
                 answer_time = estimate_answer_time(self.congestion, key, now)
                 if 2 * answer_time > self._ack_timeout:
                     probe.slow_down(answer_time)
+                    probe.is_slow = is_congested(self.congestion, key, now)
             if now >= probe.expires_at:
                 del self._open[key]
                 self._fail(key, probe, now)
@@ -214,6 +214,8 @@ class Swim:
         if now < probe.ask_at:
             probe.ping_at = probe.ask_at
             return
+        if not probe.rounds and self.congestion is not None:
+            self.congestion.note_late_peer(key, now)
         probe.rounds += 1
         if probe.rounds < INDIRECT_ROUNDS:
             # Space the rounds evenly, and leave two intervals for the replies to the last one.
@@ -232,8 +234,8 @@ class Swim:
         """Suspect the target of an expired probe, unless a local problem explains the failure."""
         if not probe.rounds:
             return  # this node woke too late to ask helpers
-        if self.congestion is not None and self.congestion.is_blocked(now):
-            return  # the replies may be stuck in this node's own queue
+        if self.congestion is not None and may_be_stuck(self.congestion, key, now):
+            return
         asked = len(probe.helpers)
         reached = sum(probe.helpers.values())
         if 2 * reached <= asked:

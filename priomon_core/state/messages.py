@@ -13,7 +13,7 @@ strategy knows what fits in a datagram.
     Detour                          a message via a relay (relays.py)
     Notes                           the shared state of releases before 0.3.0 (compat/notes.py)
 
-`Echo` is in echoes.py, and `Sync` in shared/sync.py. Any message can carry `Claim`s about the
+`Echo` is in echoes/, and `Sync` in shared/sync.py. Any message can carry `Claim`s about the
 states of nodes. Frequent messages set the fields of `Message` themselves, because calling
 `super().__init__` is slow in compiled code.
 """

@@ -160,6 +160,8 @@ class Shape:
             return
         link = self._neighbours.links.get(peer)
         round_trip = 0 if message.asks else self._sites.time_answer(peer, now)
+        if round_trip:
+            self._congestion.note_reply(message.sender, round_trip, now)
         if round_trip and link is not None:
             link.round_trip = round_trip
         is_better = self._is_better(offered, message.sender, now)

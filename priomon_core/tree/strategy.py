@@ -189,6 +189,7 @@ class Tree(Strategy):
             self._senders.throttled.has_links
             or self._neighbours.is_blocked
             or congestion.rate > 0
+            or congestion.has_congested_paths()
             or not congestion.sharing.are_slow_lines_rare()
         )
         repair_factor = 1

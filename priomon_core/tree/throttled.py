@@ -31,6 +31,7 @@ class ThrottledSender(Sender):
         super().__init__(strategy, neighbours)
         self.has_links = False
         self._congestion = strategy.congestion_control
+        self._congestion.sharing.linked_peers = neighbours.links
 
     def share_rate(self, now: int) -> None:
         """Divide the rate limits among the links. Called once per round near a slow line."""

@@ -15,6 +15,7 @@ from priomon_node.cluster.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from tests.node.conftest import MACHINE, FakeAgent
 from tests.support.namespaces import on_one_switch
+from tests.support.two_sites import two_sites
 from tests.support.waiting import until
 
 PI = Identity("pi", 1, Address("10.0.0.2", 7946))
@@ -99,3 +100,13 @@ def test_real_agent_on_a_slow_link_is_reported_to_its_peers(tmp_path):
             log = (tmp_path / f"agent{i}.log").read_text()
             assert "node joined" in log
             assert "node died" not in log
+
+
+@pytest.mark.verify
+@pytest.mark.skipif(not shutil.which("tc"), reason="needs tc")
+def test_real_agents_in_two_sites_on_a_slow_line_report_only_a_real_crash(tmp_path):
+    with two_sites(tmp_path, size=3) as sites:
+        assert all(direction["bytes"] > 1000 for direction in sites.line_statistics())
+        assert sites.log_lines("node died") == []
+        sites.crash_last_machine()
+        assert all("west-3" in line for line in sites.log_lines("node died"))

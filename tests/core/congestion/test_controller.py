@@ -20,22 +20,26 @@ from priomon_core.congestion.line_reports import (
     LineStatus,
 )
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.congestion.paths import ROUTE_CHANGE_NS
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.replica import AgentReplica
 
 FAST, SLOW = SECOND // 25, 2 * SECOND
+PEER = 1
 
 
 class Line:
     """A node's congestion control, with 1,000 bytes arriving per second."""
 
-    def __init__(self):
+    def __init__(self, base=FAST):
         self.congestion = Congestion(
             AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
         )
         self.congestion.is_enabled = True
         self.now = SECOND
+        if base:
+            self.congestion.note_path(PEER, self.now - base, self.now)
         self.congestion.note_trouble(self.now)
 
     def wait(self, duration):
@@ -50,7 +54,12 @@ class Line:
             self.congestion.note_echo(sent_at)
             self.wait(round_trip)
             if not lost:
-                self.congestion.note_round_trip(sent_at, self.now)
+                self.answer(sent_at, self.now)
+
+    def answer(self, sent_at, now):
+        delay = self.congestion.note_path(PEER, sent_at, now)
+        if delay is not None:
+            self.congestion.note_round_trip(PEER, delay, sent_at, now)
 
 
 def limited():
@@ -107,7 +116,7 @@ def test_round_trips_that_span_a_process_stall_are_ignored():
         line.congestion.note_echo(line.now)
     line.congestion.note_stall(line.now + SLOW)
     for _ in range(3):
-        line.congestion.note_round_trip(line.now, line.now + SLOW)
+        line.answer(line.now, line.now + SLOW)
     assert line.congestion.rate == 0
 
 
@@ -134,15 +143,35 @@ def test_rate_limit_stays_below_the_measured_capacity():
     assert line.congestion.rate == 950
 
 
-def test_rate_limit_is_lifted_if_sending_less_does_not_reduce_the_delay():
-    line = Line()
-    line.echo(FAST)
-    line.wait(5 * SECOND)
-    line.congestion.note_trouble(line.now)
-    line.echo(SECOND, 4)
-    assert line.congestion.state is State.LIMITED
-    line.echo(SECOND, 9)
+def test_steady_round_trips_without_a_shorter_one_are_distance():
+    line = Line(base=0)
+    for _ in range(3):
+        assert line.congestion.state is State.CHECKING
+        line.echo(SLOW)
     assert line.congestion.state is State.OPEN
+
+
+def test_rate_limit_is_lifted_if_sending_less_does_not_reduce_the_delay():
+    line = limited()
+    line.congestion.count_received(1000, line.now + SECOND // 100)  # the line can do 100 kB/s
+    line.echo(SLOW, ROUTE_CHANGE_NS // SLOW - 3)
+    assert line.congestion.state is State.LIMITED
+    line.echo(SLOW, 4)
+    assert line.congestion.state is State.OPEN
+
+
+def test_node_sends_little_else_until_a_long_queue_has_drained():
+    line = limited()
+    line.congestion.sharing.key_at = lambda peer: PEER
+
+    def admitted():
+        line.wait(SECOND)
+        return sum(line.congestion.sharing.admit_to_queue("peer", 10, line.now) for _ in range(50))
+
+    line.echo(10 * SECOND, 2)
+    assert 0 < admitted() <= 5
+    line.echo(FAST)
+    assert admitted() == 50
 
 
 def test_rate_limit_expires_when_it_is_no_longer_needed():
@@ -156,7 +185,7 @@ def test_rate_limit_expires_when_it_is_no_longer_needed():
 
 
 def report(number, rate):
-    return LineReport(7, number, rate, 1, 0, 0, True, False)
+    return LineReport(7, number, rate, 1, 0, 0, rate > 0, False)
 
 
 def test_newer_congestion_report_replaces_older_and_second_hand_reports():
@@ -175,6 +204,13 @@ def test_estimate_that_a_node_is_slow_overrides_its_own_report_only_if_that_is_o
     assert not reports.add(report(HEARSAY, 300), REFRESH_NS)
     assert reports.add(report(HEARSAY, 300), REFRESH_NS + 1)
     assert reports.has_hearsay()
+
+
+def test_report_that_merely_ends_a_limit_does_not_rule_out_that_the_node_is_slow():
+    reports = LineReports()
+    reports.add(report(1, 0)._replace(is_bottleneck=True), 0)
+    assert not reports.limited
+    assert reports.add(report(HEARSAY, 300), SECOND)
 
 
 def test_congestion_report_is_forwarded_a_few_times_and_not_revived_after_expiry():

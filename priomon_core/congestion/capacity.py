@@ -1,0 +1,87 @@
+"""Estimates the capacity of a node's network link with the packet-pair method (Keshav, 1991).
+
+Two datagrams that cross a link back to back leave it separated by the transmission time of the
+second one. Arriving datagrams show the capacity of the downlink for free. For the uplink, the node
+sends a *train* of three echoes: to one peer, to another, and to the first again. The gap between
+the first peer's answers is the time that the uplink needed for the last two. That peer's own link
+carries only two of the three, so it does not widen the gap unless it is less than half as fast.
+
+Other traffic can only widen a gap on the downlink, so the highest estimate is the best one. Queues
+on the way back can also narrow a train's gap, so the median is used there. Traffic shapers that
+allow bursts make both estimates too high.
+"""
+
+from __future__ import annotations
+
+from statistics import median_high
+
+from priomon_core.config import NEVER, NO_LIMIT, SECOND
+
+MIN_TRAINS = 2  # before the uplink's estimate is used
+MAX_TRAINS = 5  # that it is based on
+MIN_ASYMMETRY = 1.5  # otherwise the downlink's estimate, which is more exact, serves for both
+AMPLE_RATIO = 8
+TRAIN_INTERVAL_NS = 20 * SECOND
+
+
+class Capacity:
+    """The capacity of a node's network link. Rates are in bytes per second, and times in ns."""
+
+    def __init__(self) -> None:
+        self.received_at = 0
+        self._downlink = 0
+        self._uplink_samples: list[int] = []
+        self._train_sent_at = -NEVER
+        self._train_bytes = 0
+        self._answered_at: dict[int, int] = {}  # for the train's first and last echo, by number
+
+    @property
+    def rate(self) -> int:
+        """The capacity of the slower direction, or 0 if it is unknown."""
+        return min(self._downlink, self.uplink)
+
+    @property
+    def uplink(self) -> int:
+        """The capacity of the uplink if it is clearly the slower direction, or else `NO_LIMIT`."""
+        if len(self._uplink_samples) < MIN_TRAINS or not self._may_be_asymmetric():
+            return NO_LIMIT
+        return median_high(self._uplink_samples)
+
+    def is_ample(self, throughput: float) -> bool:
+        """Return whether the link can absorb bursts on top of this throughput, without a limit."""
+        return max([self.rate, *self._uplink_samples[-1:]]) > AMPLE_RATIO * throughput
+
+    def _may_be_asymmetric(self) -> bool:
+        return max(self._uplink_samples, default=0) * MIN_ASYMMETRY < self._downlink
+
+    def note_arrival(self, size: int, now: int) -> None:
+        """Record that a datagram of `size` bytes has arrived."""
+        if now > self.received_at:
+            self._downlink = max(self._downlink, size * SECOND // (now - self.received_at))
+        self.received_at = now
+
+    def needs_train(self, now: int) -> bool:
+        """Return whether it is time to measure the uplink."""
+        interval = TRAIN_INTERVAL_NS
+        if not self._may_be_asymmetric():
+            interval *= 8
+        elif len(self._uplink_samples) < MAX_TRAINS:
+            interval //= 4
+        return now - self._train_sent_at >= interval
+
+    def note_train(self, first: int, last: int, size: int, now: int) -> None:
+        """Record the numbers of a train's outer echoes, and its `size` without the first echo."""
+        self._train_sent_at = now
+        self._train_bytes = size
+        self._answered_at = {first: NEVER, last: NEVER}
+
+    def note_answer(self, number: int, now: int) -> None:
+        """Record the answer to an echo, which may complete a train."""
+        if number not in self._answered_at:
+            return
+        self._answered_at[number] = now
+        first, last = self._answered_at.values()
+        if NEVER not in (first, last):
+            sample = self._train_bytes * SECOND // max(last - first, 1)
+            self._uplink_samples = [*self._uplink_samples[1 - MAX_TRAINS :], sample]
+            self._answered_at = {}

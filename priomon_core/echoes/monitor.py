@@ -1,0 +1,241 @@
+"""Decides when a node measures round trips, and passes the results to congestion control.
+
+A node sends echoes only after a sign of trouble, and for two purposes:
+
+- To *test its line*, its own network link. These echoes go to the nearest peer and to random ones.
+  If all of them are late, the queue is on the one link that their paths have in common.
+- To *measure a path*: to a peer whose answer is late, and over congested paths until they clear.
+
+A healthy cluster sends no echoes. All times are in ns.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from priomon_core.config import NEVER, NO_LIMIT, SECOND
+from priomon_core.congestion.controller import BLOCKED_ECHOES, LATE_ECHOES, Congestion, State
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.congestion.paths import BURST_DELAY_NS, SAMPLE_TTL_NS, TARGET_DELAY_NS
+from priomon_core.echoes.admission import admit
+from priomon_core.echoes.message import Echo
+from priomon_core.echoes.reporter import Reporter
+from priomon_core.echoes.sender import EchoSender
+from priomon_core.relays import Directory
+from priomon_core.state.messages import HEADER_BYTES, Message, decode_age
+from priomon_core.state.replica import Replica
+from priomon_core.strategy import Outbox, Peer, Receiver
+
+HEARSAY_FANOUT = 3  # echoes sent at once to spread a report that affects suspicion timeouts
+ECHO_SHARE = 0.03  # share of a node's rate for its own echoes; replies take about as much again
+ROUND_TRIPS_BETWEEN_ECHOES = 8  # a minimum, because the peers' links may be slow too
+MAX_ECHO_INTERVAL_NS = 5 * SECOND
+MAX_PATH_ECHO_INTERVAL_NS = 15 * SECOND  # between echoes over the path with the longest queue
+LINK_ECHO_INTERVAL_NS = SECOND * 3 // 2  # the minimum, over a tree link that has a queue
+
+
+class LineMonitor(Receiver):
+    """The part of a node that sends and answers echoes (round-trip probes). Times are in ns.
+
+    `others(n)` returns up to n random live peers, and `locate(key)` a node's peer if it is alive.
+    """
+
+    def __init__(
+        self,
+        replica: Replica,
+        congestion: Congestion,
+        outbox: Outbox,
+        directory: Directory,
+        others: Callable[[int], Sequence[Peer]],
+        locate: Callable[[int], Peer | None],
+    ) -> None:
+        self._replica = replica
+        self._congestion = congestion
+        self._sharing = congestion.sharing
+        self._paths = congestion.paths
+        self._outbox = outbox
+        self._sender = EchoSender(replica, congestion, outbox, directory, others, locate)
+        self.reporter = Reporter(replica, congestion, self._sender)
+        self._measured_at = self._path_measured_at = -NEVER
+        self._may_spread = True  # whether urgent reports may still be spread in this round
+
+    def round(self, now: int) -> None:
+        """Send the echoes that are due.
+
+        Called once per round while congestion control is active.
+        """
+        congestion = self._congestion
+        congestion.expire(now)
+        self._may_spread = True
+        self.reporter.publish_report(now)
+        if now - self._measured_at >= self._echo_interval(now):
+            self._test_line(now)
+            # Once the first echo has failed, send several to reach a decision sooner.
+            is_failing = congestion.state is State.CHECKING and congestion.unanswered > 1
+            if is_failing and not congestion.is_loss_likely(now):
+                for _ in range(BLOCKED_ECHOES - congestion.unanswered):
+                    self._test_line(now)
+        if not congestion.rate:
+            self._watch_paths(now)
+        if congestion.reports.has_hearsay() and self._has_fast_line(now):
+            self.reporter.verify_hearsay()
+        self.reporter.expire_denial(now)
+        self.reporter.notify_neighbours(now)
+
+    def receive(self, message: Message, source: Peer, now: int) -> None:
+        """Store an echo's link reports, then answer a request or time the round trip of a reply."""
+        assert isinstance(message, Echo)
+        congestion = self._congestion
+        is_urgent = congestion.is_enabled and self.reporter.store_reports(message.reports, now)
+        if message.backlog and congestion.rate and not self._sharing.rate_of(message.sender):
+            # The sender has no limit, so its updates are delayed by this node's network link.
+            congestion.note_backlog(message.sender, decode_age(message.backlog), now)
+        if message.is_answer:
+            self._receive_answer(message, source, now)
+        is_urgent |= self.reporter.deny_hearsay(now)
+        if not message.is_answer:
+            self._sender.send(source, message.sender, message.number, is_answer=True)
+            if source in self._sharing.linked_peers:
+                self._measure_back(message.sender, now)
+        if is_urgent and self._may_spread and self._has_fast_line(now):
+            self._may_spread = False
+            for _ in range(HEARSAY_FANOUT):
+                self._test_line(now)
+
+    def enforce_rate(self, start: int, now: int, answers_probe: bool = False) -> None:
+        """Count the messages in the outbox from index `start` on, and drop the excess."""
+        self._outbox[start:] = admit(self._congestion, self._outbox[start:], answers_probe, now)
+
+    def _receive_answer(self, answer: Echo, source: Peer, now: int) -> None:
+        """Pass the round trip of an answered echo to congestion control."""
+        congestion = self._congestion
+        request = self._sender.take_request(answer, source)
+        if request is None:
+            return
+        _, sent_at, tests_line = request
+        key = answer.sender
+        old_rate = congestion.rate or NO_LIMIT
+        old_delay = self._paths.own_delay(key)
+        delay = congestion.note_path(key, sent_at, now)
+        if delay is None:
+            return
+        congestion.note_train_answer(answer.number, now)
+        if tests_line:
+            self._judge_line(key, delay, sent_at, now)
+        if self._paths.is_undecided(key):
+            if tests_line or not self._sharing.explains_delay(key):
+                self._sender.request(source, key, now, tests_line)
+        elif 2 * delay < old_delay and self._paths.shared_delay > delay:
+            self._measure_worst_path(now)  # the other paths are probably clearing too
+        if 0 < congestion.rate < old_rate:
+            self.reporter.publish_report(now)
+            self.reporter.notify_neighbours(now)
+
+    # Testing the node's own line
+
+    def _echo_interval(self, now: int) -> int:
+        """Return the interval between two round-trip measurements."""
+        congestion = self._congestion
+        if congestion.state is State.CHECKING:
+            return 0
+        interval = ROUND_TRIPS_BETWEEN_ECHOES * congestion.round_trip(now)
+        if congestion.state is State.LIMITED:
+            echo_size = DATAGRAM_OVERHEAD + HEADER_BYTES
+            interval = max(interval, int(echo_size * SECOND / (ECHO_SHARE * congestion.rate)))
+        elif not congestion.reports.has_unforwarded:
+            return 2 * NEVER - 1  # longer than the time since `-NEVER`
+        return min(interval, MAX_ECHO_INTERVAL_NS)
+
+    def _test_line(self, now: int) -> None:
+        """Send an echo that tests this node's own network link."""
+        congestion = self._congestion
+        # A rate-limited node starts with a random peer, because its echoes also spread reports.
+        is_nearests_turn = congestion.unanswered % LATE_ECHOES == (congestion.rate > 0)
+        is_testing = congestion.state is not State.OPEN
+        target = self._sender.choose_nearest() if is_testing and is_nearests_turn else None
+        target = target or self._sender.choose_random()
+        if target is None:
+            return
+        self._measured_at = now
+        congestion.note_echo(now)
+        first = self._sender.request(*target, now, tests_line=True)
+        if congestion.rate and congestion.capacity.needs_train(now):
+            self._complete_train(*target, first, now)
+
+    def _complete_train(self, peer: Peer, key: int, first: Echo, now: int) -> None:
+        """Follow the echo `first` with two more, to measure the uplink; see capacity.py."""
+        sender = self._sender
+        other = sender.choose_random() or (peer, key)
+        filler = sender.send(*other, sender.next_number(), is_answer=True)  # it needs no reply
+        last = sender.request(peer, key, now, tests_line=False)
+        size = filler.size + last.size + 2 * DATAGRAM_OVERHEAD
+        self._congestion.capacity.note_train(first.number, last.number, size, now)
+
+    def _judge_line(self, key: int, delay: int, sent_at: int, now: int) -> None:
+        """Take an echo's delay as a sign of this node's own link, unless the peer is to blame."""
+        congestion = self._congestion
+        is_peer_slow = self._sharing.rate_of(key) > 0 and delay > TARGET_DELAY_NS
+        is_peers_delay = (
+            is_peer_slow and not congestion.rate and self._sharing.are_slow_lines_rare()
+        )
+        self._sharing.note_peer(key)
+        if not is_peers_delay:
+            for _ in range(congestion.note_round_trip(key, delay, sent_at, now)):
+                self._test_line(now)
+
+    def _has_fast_line(self, now: int) -> bool:
+        """Return whether nothing suggests that this node's own network link is congested."""
+        congestion = self._congestion
+        if congestion.rate or congestion.is_blocked(now):
+            return False
+        return congestion.round_trip(now) < TARGET_DELAY_NS
+
+    # Measuring paths
+
+    def note_late_peer(self, key: int, now: int) -> None:
+        """Measure the path to a node whose answer is late, unless a known queue explains that."""
+        is_explained = self._congestion.rate > 0 or not self._paths.is_clear(key)
+        if is_explained or self._sender.count_pending(now - MAX_ECHO_INTERVAL_NS) >= BLOCKED_ECHOES:
+            return
+        self._measure_path(key, now)
+
+    def _measure_back(self, key: int, now: int) -> None:
+        """Measure the path to a tree neighbour that has done so, and may have found a queue.
+
+        The end of a link that fills a queue may see no other sign of it.
+        """
+        is_due = now - self._sender.requested_at(key) > SAMPLE_TTL_NS
+        if is_due and not self._sharing.explains_delay(key):
+            self._measure_path(key, now)
+
+    def _watch_paths(self, now: int) -> None:
+        """Measure the tree links that may cross a queue, and the path with the longest queue."""
+        paths, limits = self._paths, self._sharing.path_limits
+        if not paths.slow and not limits.rates:
+            return
+        for key in self._sharing.neighbours:
+            delay = paths.delay_to(key)
+            if key not in limits.rates and delay <= BURST_DELAY_NS:
+                continue
+            waited = now - self._sender.requested_at(key)
+            if TARGET_DELAY_NS < waited < min(now - paths.echoed_at(key), SAMPLE_TTL_NS):
+                limits.note_unanswered(key)
+            if waited >= min(max(delay, LINK_ECHO_INTERVAL_NS), MAX_ECHO_INTERVAL_NS):
+                self._measure_path(key, now)
+        # All nodes measure a shared queue, so their echoes must thin out as it grows.
+        interval = max(2 * paths.longest_delay, MAX_ECHO_INTERVAL_NS)
+        if now - self._path_measured_at >= min(interval, MAX_PATH_ECHO_INTERVAL_NS):
+            self._measure_worst_path(now)
+
+    def _measure_worst_path(self, now: int) -> None:
+        """Send an echo over the path that had the longest queueing delay, if that was long."""
+        if self._paths.longest_delay > BURST_DELAY_NS:
+            self._path_measured_at = now
+            self._measure_path(max(self._paths.slow, key=self._paths.own_delay), now)
+
+    def _measure_path(self, key: int, now: int) -> None:
+        """Send an echo to the node `key`, unless either node cannot afford or answer echoes."""
+        if not self._congestion.is_enabled or self._replica.pace(self._replica.key):
+            return
+        if (peer := self._sender.peer_if_echoing(key)) is not None:
+            self._sender.request(peer, key, now, tests_line=False)

@@ -1,0 +1,167 @@
+"""Sends echoes: numbers them, chooses their targets, and attaches reports. Times are in ns."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from priomon_core.config import NEVER
+from priomon_core.congestion.controller import Congestion, State
+from priomon_core.congestion.line_reports import LineReport
+from priomon_core.echoes.message import Echo
+from priomon_core.relays import Directory
+from priomon_core.state.messages import encode_age
+from priomon_core.state.replica import Replica
+from priomon_core.strategy import Outbox, Peer
+
+ECHO_FORMAT = 3  # the first wire format with echoes
+MAX_REPORTS = 8  # in one echo
+MAX_PENDING = 128  # unanswered echoes that a node remembers
+TARGET_CANDIDATES = 4  # random peers from which the target of an echo is chosen
+
+
+class Request(NamedTuple):
+    """An unanswered echo. Unless it `tests_line`, it only measures the path to `peer`."""
+
+    peer: Peer
+    sent_at: int
+    tests_line: bool
+
+
+class EchoSender:
+    """Puts one node's echoes into its outbox.
+
+    Attributes:
+        others: `others(n)` returns up to n random live peers.
+        locate: `locate(key)` returns a node's peer, or None unless the node is alive.
+        own_report: Returns the report about this node to attach for a recipient's key, if any.
+    """
+
+    def __init__(
+        self,
+        replica: Replica,
+        congestion: Congestion,
+        outbox: Outbox,
+        directory: Directory,
+        others: Callable[[int], Sequence[Peer]],
+        locate: Callable[[int], Peer | None],
+    ) -> None:
+        self.others = others
+        self.locate = locate
+        self.own_report: Callable[[int], LineReport | None] = _no_report
+        self._replica = replica
+        self._congestion = congestion
+        self._sharing = congestion.sharing
+        self._paths = congestion.paths
+        self._outbox = outbox
+        self._directory = directory
+        self._number = 0  # the sequence number of the last echo
+        self._pending: dict[int, Request] = {}  # by number
+        self._requested_at: dict[int, int] = {}  # when the last request went to a node, by key
+
+    # Requests and their answers
+
+    def request(self, peer: Peer, key: int, now: int, tests_line: bool) -> Echo:
+        """Send an echo, remember it until the answer arrives, and return it."""
+        number = self.next_number()
+        self._pending[number] = Request(peer, now, tests_line)
+        self._requested_at.pop(key, None)
+        self._requested_at[key] = now
+        for table in (self._pending, self._requested_at):
+            if len(table) > MAX_PENDING:
+                del table[next(iter(table))]
+        return self.send(peer, key, number, is_answer=False)
+
+    def take_request(self, answer: Echo, source: Peer) -> Request | None:
+        """Return and forget the request that an echo answers, or None if there is none."""
+        request = self._pending.get(answer.number)
+        if request is None or request.peer != source:
+            return None
+        return self._pending.pop(answer.number)
+
+    def requested_at(self, key: int) -> int:
+        """Return when the last request went to the node `key`."""
+        return self._requested_at.get(key, -NEVER)
+
+    def count_pending(self, since: int) -> int:
+        """Return how many of the requests sent after `since` are unanswered."""
+        return sum(request.sent_at > since for request in self._pending.values())
+
+    def next_number(self) -> int:
+        self._number = (self._number + 1) % 256
+        self._pending.pop(self._number, None)
+        return self._number
+
+    # Targets
+
+    def choose_nearest(self) -> tuple[Peer, int] | None:
+        """Return the nearest live peer, and its key.
+
+        The path to that peer has the fewest other queues, so a timely answer clears this node's own
+        network link even if most peers are behind a congested line.
+        """
+        for key in self._paths.nearest_first():
+            peer = self.locate(key)
+            if peer is not None and self.key_if_echoing(peer) is not None:
+                return peer, key
+        return None
+
+    def choose_random(self) -> tuple[Peer, int] | None:
+        """Return a random peer and its key, preferring one without a rate limit or a queue."""
+        fallback = None
+        for peer in self.others(TARGET_CANDIDATES):
+            key = self.key_if_echoing(peer)
+            if key is None:
+                continue
+            if not self._sharing.rate_of(key) and not self._paths.delay_to(key):
+                return peer, key
+            fallback = fallback or (peer, key)
+        if self._paths.shared_delay and self._congestion.state is State.OPEN:
+            return self.choose_nearest()  # the echo only spreads reports, so any peer will do
+        return fallback
+
+    def key_if_echoing(self, peer: Peer) -> int | None:
+        """Return a peer's key, or None if the peer has a data budget or cannot answer echoes."""
+        key = self._directory.key_at(peer)
+        if key is None or self._replica.format_with(key) < ECHO_FORMAT or self._replica.pace(key):
+            return None
+        return key
+
+    def peer_if_echoing(self, key: int) -> Peer | None:
+        """Return the peer of the node `key`, or None if it has a budget or cannot answer echoes."""
+        peer = self._directory.peer_of(key)
+        return None if peer is None or self.key_if_echoing(peer) is None else peer
+
+    # Messages
+
+    def send(self, peer: Peer, key: int, number: int, is_answer: bool) -> Echo:
+        """Send and return an echo to the node `key`, with any reports that await forwarding."""
+        congestion = self._congestion
+        reports = self._reports_for(key, is_answer) if congestion.reports else ()
+        backlog = encode_age(congestion.backlog_of(key))
+        echo = Echo(self._replica.key, number, is_answer, backlog, reports)
+        self._outbox.append((peer, echo))
+        return echo
+
+    def send_reports(self, peer: Peer, key: int, reports: Sequence[LineReport]) -> None:
+        """Send particular reports to the node `key`, in an echo that measures nothing."""
+        backlog = encode_age(self._congestion.backlog_of(key))
+        echo = Echo(self._replica.key, self.next_number(), False, backlog, tuple(reports))
+        self._outbox.append((peer, echo))
+
+    def _reports_for(self, key: int, is_answer: bool) -> tuple[LineReport, ...]:
+        """Return the link reports to attach to an echo, including this node's if it is limited."""
+        congestion = self._congestion
+        count = 1 if self._sharing.line_rate(key) else MAX_REPORTS - 1
+        reports = {report.key: report for report in congestion.reports.take_unforwarded(count)}
+        if is_answer and not congestion.rate and self._sharing.are_slow_lines_rare():
+            # The peer may have missed some reports while they were spreading.
+            for report in congestion.reports.take_in_turn(count - len(reports), reports):
+                reports[report.key] = report
+        if (own := self.own_report(key)) is not None:
+            reports[own.key] = own
+        return tuple(sorted(reports.values()))
+
+
+def _no_report(key: int) -> LineReport | None:
+    return None
