@@ -107,6 +107,30 @@ def measure_slow_minority(seed: int) -> Figures:
     }
 
 
+def measure_wide_area(seed: int, **settings: Any) -> Figures:
+    """Measure 50 nodes with the default metrics on a wide-area network, from 40 s on."""
+    timing = {"duration": "120 s", "measure": {"after": "40 s", "every": "4.9 s"}}
+    run = sim.run(nodes=50, seed=seed, quiet=True, **COMMON | timing | settings)
+    return {
+        "lag p99 (s)": run.lag_seconds["p99"],
+        "within 5 s (%)": 100 * run.delivery["rate"],
+        FALSE_DEATHS: run.summary["detection"]["accused"]["death"],
+    }
+
+
+def measure_two_sites(bandwidth: str, seed: int) -> Figures:
+    """Measure two sites of 25 nodes that share one line with a queue of 256 kB."""
+    remote = [{"nodes": 25, "latency": "20 ms", "bandwidth": bandwidth}]
+    return measure_wide_area(seed, topology={"kind": "sites", "remote": remote})
+
+
+def measure_slow_uplinks(downlink: str, seed: int) -> Figures:
+    """Measure nodes with uplinks of 8 kbit/s and queues of 32 kB."""
+    uplinks = {"from": "node*", "to": "*", "bandwidth": "8 kbit/s"}
+    network = {"latency": "20 ms", "bandwidth": downlink, "queue": "32 kB", "links": [uplinks]}
+    return measure_wide_area(seed, network=network)
+
+
 CASES: dict[str, Callable[[int], Figures]] = {
     "1000": partial(measure_updates, "1 Mbit/s"),
     "32": partial(measure_updates, "32 kbit/s"),
@@ -114,6 +138,11 @@ CASES: dict[str, Callable[[int], Figures]] = {
     "minority": measure_slow_minority,
     "crash-1000": partial(measure_crash, "1 Mbit/s"),
     "crash-8": partial(measure_crash, "8 kbit/s"),
+    "sites-128": partial(measure_two_sites, "128 kbit/s"),
+    "sites-64": partial(measure_two_sites, "64 kbit/s"),
+    "satellite": partial(measure_wide_area, network={"latency": "600 ms", "loss": "1%"}),
+    "symmetric": partial(measure_slow_uplinks, "8 kbit/s"),
+    "asymmetric": partial(measure_slow_uplinks, "1 Mbit/s"),
 }
 
 

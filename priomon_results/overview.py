@@ -53,6 +53,9 @@ def sentences(run: Run) -> list[str]:
     summary = run.summary
     if not summary:
         return result
+    if line := summary.get("narrowest_line"):
+        speed = format_bit_rate(line["bits_per_second"])
+        result.append(f"The narrowest line, {line['where']}, has {speed}.")
     if not spreads_metrics(summary):
         return result + _own_protocol_sentences(summary)
     if summary["convergence_seconds"] is None:

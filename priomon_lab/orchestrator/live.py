@@ -31,7 +31,7 @@ from priomon_sim.network import topology
 from priomon_sim.runner.build import ClusterPlan, create_dispatcher
 from priomon_sim.runner.events import fault_rows
 from priomon_sim.runner.experiment import code_version
-from priomon_sim.runner.probes import create_observer, line_bandwidths, make_ending
+from priomon_sim.runner.probes import create_observer, line_bandwidths, make_ending, narrowest_line
 from priomon_sim.runner.replay import create_recorder, replay_header
 from priomon_sim.scenario.document import Scenario
 
@@ -230,6 +230,7 @@ class LiveRun:
         details |= {
             "timers": self.traces.timers(),
             "bandwidths": line_bandwidths(self._scenario, self._plan),
+            "narrowest_line": narrowest_line(self._plan),
         }
         return summarise(
             self.observer,

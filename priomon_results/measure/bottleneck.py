@@ -23,6 +23,13 @@ class Bandwidth(NamedTuple):
     download: int | None
 
 
+class Line(NamedTuple):
+    """One direction of a network connection. `where` is a phrase such as "from rome to oslo"."""
+
+    bits_per_second: int
+    where: str
+
+
 def find_bottleneck(
     bandwidths: Sequence[Bandwidth], traffic: Traffic, seconds: float, names: Sequence[str]
 ) -> dict[str, Any] | None:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from priomon_results.measure.bottleneck import Bandwidth, find_bottleneck
+from priomon_results.measure.bottleneck import Bandwidth, Line, find_bottleneck
 from priomon_results.measure.catalog import spreads_metrics
 from priomon_results.measure.dissemination import (
     SHARES,
@@ -54,6 +54,7 @@ class RunFacts:
     budget_used: Sequence[float] = ()  # percent of the prorated budget, for each metered node
     deadline: int = 5_000_000_000  # the deadline for the delivery rate (ns)
     bandwidths: Sequence[Bandwidth] = ()
+    narrowest_line: Line | None = None  # if it has less than the default bandwidth
     timers: Mapping[str, float] | None = None  # how late real agents ran; see overload.py
 
 
@@ -131,6 +132,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "dissemination_seconds": dissemination,
         "delivery": _delivery_summary(observer, steady, facts.deadline / 1e9),
         "bottleneck": find_bottleneck(facts.bandwidths, traffic, seconds, facts.names),
+        "narrowest_line": None if facts.narrowest_line is None else facts.narrowest_line._asdict(),
         **_priority_and_alarm_summary(observer, facts, steady, since),
         "lost": dict(facts.lost),
         "loss": traffic.lost / datagrams if datagrams else None,

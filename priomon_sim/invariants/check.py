@@ -55,6 +55,7 @@ CHECKERS = (
 )
 ADAPTIVE_STRATEGIES = ("tree", "scuttlebutt")  # the strategies with congestion control
 PERIODS_AFTER_CONVERGENCE = 20  # gossip periods to keep checking after convergence
+MAX_HARMLESS_LOSS = 0.2  # on any path; up to this, no running node may be declared dead
 MAX_LOSS = 0.99  # with more loss, no time limit would be long enough
 
 
@@ -150,7 +151,10 @@ def cluster_info(
 ) -> ClusterInfo:
     """Collect the facts that invariant checkers need about a cluster, such as peers and loss."""
     loss = baseline_loss(plan)
-    is_only_slow = not loss and detection.detector == "swim" and _has_only_slow_lines(plan)
+    # Only the default settings are known to survive packet loss.
+    has_defaults = detection == DetectionSettings() and not plan.link.loss.apart
+    is_loss_harmless = not loss or (has_defaults and round(loss, 9) <= MAX_HARMLESS_LOSS)
+    is_only_slow = is_loss_harmless and detection.detector == "swim" and _has_only_slow_lines(plan)
     return ClusterInfo(
         generations, plan.peers, plan.gossip, detection, loss, plan.overhead, is_only_slow
     )
@@ -160,7 +164,8 @@ def _has_only_slow_lines(plan: ClusterPlan) -> bool:
     """Return whether the run has bandwidth limits and no other faults except crashes."""
     if plan.gossip.strategy not in ADAPTIVE_STRATEGIES or any(plan.nat_groups or ()):
         return False
-    is_limited = plan.link.bandwidth is not None
+    models = (plan.link, *plan.lines.values(), *plan.links.values())
+    is_limited = any(model.bandwidth is not None for model in models)
     for _, action in plan.timeline.actions:
         if isinstance(action, DegradeLinks):
             usual = replace(action.model, bandwidth=plan.link.bandwidth, queue=plan.link.queue)
@@ -175,8 +180,11 @@ def _has_only_slow_lines(plan: ClusterPlan) -> bool:
 def baseline_loss(plan: ClusterPlan) -> float:
     """Return the packet loss over the longest path when no fault is active.
 
-    The result is capped at `MAX_LOSS`. Links that have their own settings may lose more.
+    The result is capped at `MAX_LOSS`. In an overlay, links with their own settings may lose more.
     """
+    if plan.per_cable:
+        sources = range(len(plan.peers))
+        return min(max(_worst_path_loss(plan, source) for source in sources), MAX_LOSS)
     hops = 1
     if plan.hops is not None:
         nodes = range(len(plan.peers))
@@ -186,6 +194,22 @@ def baseline_loss(plan: ClusterPlan) -> float:
     sample = {0, 1, *(min(group) for group in plan.link.loss.groups if group)}
     worst = max(plan.link.loss.mean_loss(a, b) for a in sample for b in sample if a != b)
     return min(1.0 - (1.0 - worst) ** hops, MAX_LOSS)
+
+
+def _worst_path_loss(plan: ClusterPlan, source: int) -> float:
+    """Return the highest loss on a shortest path from `source`, if each edge has its own loss."""
+    survival = {source: 1.0}
+    frontier = [source]
+    while frontier:
+        reached: dict[int, float] = {}
+        for node in frontier:
+            for other in plan.graph.neighbours[node]:
+                if other not in survival:
+                    loss = plan.links.get((node, other), plan.link).loss.mean_loss(node, other)
+                    reached[other] = min(reached.get(other, 1.0), survival[node] * (1 - loss))
+        survival |= reached
+        frontier = list(reached)
+    return 1 - min(survival.values())
 
 
 def check_scenario(scenario: Scenario) -> CheckResult:

@@ -3,7 +3,8 @@
 A scenario has a random topology, network, settings and faults within what the protocol is meant to
 survive, followed by a fault-free phase. The settings are drawn from compatible ranges: a probe has
 time to be answered, and detectors without indirect probes get a network with little loss. A tenth
-of the seeds instead combine the default settings with low-bandwidth links.
+of the seeds instead combine the default settings with low-bandwidth links, and another tenth with a
+wide-area network: shared or asymmetric lines, long round trips, long queues and packet loss.
 
 Shrinking removes faults, nodes, time and settings for as long as the same checker reports a
 violation.
@@ -32,6 +33,7 @@ WARMUP_SECONDS = 5.0  # before the first fault
 UNPLUGGED_SECONDS = 90.0  # the length of the partition in scenarios that have no other fault
 MARGIN_SECONDS = 10.0  # how long a run continues after the convergence deadline
 SLOW_LINE_SHARE = 0.1  # the fraction of seeds that test low-bandwidth links
+WIDE_AREA_SHARE = 0.1
 SLOW_LINE_SECONDS = 60.0
 FAULT_KINDS = (
     "crash",
@@ -156,8 +158,11 @@ def runnable_scenario(data: Mapping[str, Any]) -> Scenario | None:
 
 def random_scenario(seed: int) -> ScenarioData:
     """Generate the scenario for a seed, as plain values that can be written as YAML."""
-    if Random(f"{seed} kind").random() < SLOW_LINE_SHARE:
+    kind = Random(f"{seed} kind").random()
+    if kind < SLOW_LINE_SHARE:
         return _slow_line_scenario(seed)
+    if kind < SLOW_LINE_SHARE + WIDE_AREA_SHARE:
+        return wide_area_scenario(seed)
     random = Random(f"{seed} fuzz")
     nodes = random.choice([*range(3, 13), *range(8, 25), 32])
     period = random.choice([0.2, 0.5, 1.0, 1.0, 2.0])
@@ -254,20 +259,70 @@ def _slow_line_scenario(seed: int) -> ScenarioData:
     if random.random() < 0.5:
         at = _duration(WARMUP_SECONDS + random.random() * SLOW_LINE_SECONDS)
         faults.append({"kind": "crash", "at": at, "nodes": "1"})
+    nodes = random.choice([3, 4, 5, 6, 8, 12, 16, 24, 32])
+    return _with_default_protocol(seed, random, nodes=nodes, network=network, faults=faults)
+
+
+def wide_area_scenario(seed: int) -> ScenarioData:
+    """Return a scenario with default protocol settings on a wide-area network, and one crash.
+
+    Either 2 to 5 sites each share a line, or every node has its own asymmetric line. No path has a
+    round trip above 2 s, or more than 20% packet loss.
+    """
+    random = Random(f"{seed} wide area")
+    path_loss = random.choice([0, 0, 0.05, 0.2])
+    latencies = [0.005, 0.02, 0.02, 0.15, 0.3, 0.6, 1.0]
+    crash_at = _duration(SLOW_LINE_SECONDS * (1 + random.random()) / 2)
+    faults = [{"kind": "crash", "at": crash_at, "nodes": "1"}]
+    if random.random() < 0.25:
+        uplinks = {"from": "node*", "to": "*", "bandwidth": f"{random.choice([8, 16, 64])} kbit/s"}
+        network = {
+            "latency": _duration(random.choice(latencies)),
+            "loss": _percent(path_loss),
+            "bandwidth": random.choice(["64 kbit/s", "1 Mbit/s"]),
+            "queue": f"{random.choice([4, 16, 32])} kB",
+            "links": [uplinks],
+        }
+        nodes = random.choice([2, 3, 5, 8, 16, 24])
+        return _with_default_protocol(seed, random, nodes=nodes, network=network, faults=faults)
+
+    main_size, *sizes = (random.choice([1, 2, 3, 5, 8, 12]) for _ in range(random.randint(2, 5)))
+    lines_per_path = min(len(sizes), 2)
+    remote = []
+    for size in sizes:
+        kilobits = random.choice([32, 64, 64, 128, 1000])
+        site = {
+            "nodes": size,
+            "latency": _duration(random.choice(latencies) / lines_per_path),
+            "loss": _percent(path_loss / lines_per_path),
+            "bandwidth": f"{kilobits} kbit/s",
+            "upload": f"{max(kilobits // random.choice([1, 1, 8]), 16)} kbit/s",
+        }
+        remote.append(site)
+    return _with_default_protocol(
+        seed,
+        random,
+        nodes=main_size + sum(sizes),
+        topology={"kind": "sites", "remote": remote},
+        network={"latency": "1 ms", "queue": f"{random.choice([4, 16, 64, 256])} kB"},
+        faults=faults,
+    )
+
+
+def _with_default_protocol(seed: int, random: Random, **settings: Any) -> ScenarioData:
+    """Return a scenario with the agents' protocol settings and the given other `settings`."""
     data: ScenarioData = {
         "name": f"seed-{seed}",
         "seed": seed,
-        "nodes": random.choice([3, 4, 5, 6, 8, 12, 16, 24, 32]),
         "duration": _duration(2 * SLOW_LINE_SECONDS),
         "filter": random.choice(["bounded", "none"]),
         "start": random.choice(["cold", "known"]),
         "workload": {"kind": "synthetic"},
         "topology": {"kind": "complete"},
         "gossip": {"strategy": random.choice(["tree", "tree", "scuttlebutt"]), "sealed": True},
-        "network": network,
         "detection": {"detector": "swim"},
         "measure": {"every": "1 s"},
-        "faults": faults,
+        **settings,
     }
     return {
         **data,

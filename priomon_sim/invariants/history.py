@@ -40,7 +40,8 @@ class ClusterInfo:
 
     `peers[i]` are the gossip peers of node i, `loss` is the packet loss without faults, and
     `overhead` is the header bytes that a datagram adds to its message. `is_only_slow` means that
-    low bandwidth and crashes are the only problems, and that the strategy has congestion control.
+    a slow network, moderate packet loss and crashes are the only problems, and that the strategy
+    has congestion control.
     """
 
     generations: Generations

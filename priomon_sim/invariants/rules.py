@@ -215,9 +215,10 @@ class NobodyBuriedAlive(Checker):
 
 
 class SlowIsNotDead(Checker):
-    """Checks that no running node is declared dead if low bandwidth is the only network problem.
+    """Checks that no running node is declared dead because of a slow network.
 
-    Crashes may happen as well. Recovery is checked by `Converges`.
+    Crashes may happen as well, and with the default settings, up to 20% packet loss. Recovery is
+    checked by `Converges`.
     """
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:

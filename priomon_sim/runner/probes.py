@@ -19,7 +19,7 @@ import numpy as np
 import simpy
 from numpy.typing import NDArray
 
-from priomon_results.measure.bottleneck import Bandwidth
+from priomon_results.measure.bottleneck import Bandwidth, Line
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.summary import RunFacts, Summary, summarise
@@ -220,6 +220,21 @@ def line_bandwidths(scenario: Scenario, plan: ClusterPlan) -> list[Bandwidth]:
     return bandwidths
 
 
+def narrowest_line(plan: ClusterPlan) -> Line | None:
+    """Return the line with the lowest bandwidth, or None if no line has less than the default."""
+    names = plan.names
+    lines = [
+        (model.bandwidth, f"from {names[source]} to {names[target]}")
+        for (source, target), model in plan.links.items()
+    ]
+    for line, model in plan.lines.items():
+        where = f"the uplink of {names[line]}" if line >= 0 else f"the downlink of {names[~line]}"
+        lines.append((model.bandwidth, where))
+    usual = plan.link.bandwidth or math.inf
+    narrower = [Line(speed, where) for speed, where in lines if speed and speed < usual]
+    return min(narrower, default=None)
+
+
 def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
     """Return the summary of a simulation up to its current time."""
     driver = simulation.driver
@@ -239,6 +254,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
         events=driver.clock.events,
         budget_used=budget_percentages,
         bandwidths=line_bandwidths(simulation.scenario, simulation.plan),
+        narrowest_line=narrowest_line(simulation.plan),
     )
     return summarise(observer, facts) | {
         "spreads_metrics": _spreads_metrics(simulation),

@@ -122,8 +122,10 @@ def _has_bandwidth(scenario: Scenario) -> bool:
     """Return whether the network, one of its links or an edge of the graph has a bandwidth."""
     if any(link.bandwidth is not None for link in (scenario.network, *scenario.network.links)):
         return True
-    if scenario.topology.kind not in ("file", "graph"):
+    if scenario.topology.kind not in ("file", "graph", "sites"):
         return False
+    if scenario.topology.find_size_conflict(scenario.nodes):
+        return True  # another check reports that the graph cannot be built
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
     return any("bandwidth" in conditions for conditions in graph.conditions.values())
 

@@ -26,7 +26,7 @@ from priomon_sim.network.topology import (
 from priomon_sim.scenario.fields import FilePath, OrAuto, OrNone, Settings, yaml_default
 from priomon_sim.scenario.graph_import import DEFAULT_ATTRIBUTES, import_graph
 from priomon_sim.scenario.network import Latency, Locate
-from priomon_sim.scenario.units import Share
+from priomon_sim.scenario.units import Duration, Rate, Share
 
 MAX_GRID_ASPECT_RATIO = 4  # columns per row, if the grid's shape is chosen automatically
 
@@ -325,6 +325,58 @@ def _attribute_names(setting: EdgeAttributes) -> dict[str, str] | None:
     return DEFAULT_ATTRIBUTES | {str(condition): text for condition, text in setting.items()}
 
 
+class Site(Settings):
+    """A remote site, and the line that its nodes share. Omitted keys come from the network."""
+
+    nodes: int = Field(ge=1)
+    """The number of nodes at the site. No default."""
+    latency: OrNone[Duration] = yaml_default("none")
+    """The one-way delay of the line. Default: none."""
+    loss: OrNone[Share] = yaml_default("none")
+    """The packet loss on the line. Default: none."""
+    bandwidth: OrNone[Rate] = yaml_default("none")
+    """The bandwidth of the line in each direction. network.queue sets its queue. Default: none."""
+    upload: OrNone[Rate] = yaml_default("none")
+    """The bandwidth from the site to the main site, if it is different. Default: none."""
+
+    def conditions(self, is_upload: bool) -> dict[str, float]:
+        """Return the conditions that are set for one direction of the line."""
+        bandwidth = self.upload if is_upload and self.upload is not None else self.bandwidth
+        values = {"latency": self.latency, "loss": self.loss, "bandwidth": bandwidth}
+        return {name: value for name, value in values.items() if value is not None}
+
+
+class Sites(NumberedTopology):
+    """Local networks, each joined to a main site by one line that all of its nodes share.
+
+    The main site has the first nodes. The first node of each site also serves as its switch, which
+    keeps forwarding if that node is down. The section network applies to each hop within a site.
+    """
+
+    kind: Literal["sites"]
+    role: Literal["underlay"] = "underlay"
+    """Sites are always the physical network. Default: underlay."""
+    remote: Annotated[tuple[Site, ...], Field(strict=False, min_length=1)]
+    """The sites other than the main one, which has the remaining nodes. No default."""
+
+    def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
+        remote = sum(site.nodes for site in self.remote)
+        if remote < nodes:
+            return None
+        return "remote", f"found {remote} remote nodes, expected at most {nodes - 1} of {nodes}"
+
+    def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
+        switch = nodes - sum(site.nodes for site in self.remote)
+        edges = [(0, node) for node in range(1, switch)]
+        conditions = {}
+        for site in self.remote:
+            edges += [(0, switch), *((switch, switch + i) for i in range(1, site.nodes))]
+            conditions[0, switch] = site.conditions(is_upload=False)
+            conditions[switch, 0] = site.conditions(is_upload=True)
+            switch += site.nodes
+        return replace(Graph.from_edges(nodes, edges), conditions=conditions)
+
+
 class GraphFile(BaseTopology):
     """A graph from a file. It must have as many vertices as the scenario has nodes."""
 
@@ -401,6 +453,7 @@ Topology = Annotated[
     | RandomGeometric
     | Star
     | Ring
+    | Sites
     | GraphFile
     | InlineGraph,
     Field(discriminator="kind"),

@@ -24,8 +24,9 @@ from priomon_sim.invariants.fuzz import (
     recovery_seconds,
     runnable_scenario,
     shrink,
+    wide_area_scenario,
 )
-from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.build import build_simulation, plan_cluster
 from priomon_sim.runner.pools import WorkerDiedError
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Fault
@@ -215,3 +216,17 @@ def test_slow_network_scenarios_are_checked_for_false_deaths(scenarios):
             checked.append(cluster_info(simulation.plan, driver.generations, driver.detection))
     assert len(checked) >= 3
     assert all(cluster.is_only_slow for cluster in checked)
+
+
+def test_wide_area_scenarios_cover_their_ranges_and_are_checked_for_false_deaths() -> None:
+    site_counts, losses = set(), set()
+    for seed in range(1, 31):
+        data = wide_area_scenario(seed)
+        scenario = parse_scenario(data)
+        plan = plan_cluster(scenario)
+        cluster = cluster_info(plan, None, scenario.detection.settings())
+        assert cluster.is_only_slow
+        site_counts.add(1 + len(data["topology"].get("remote", ())))
+        losses.add(round(cluster.loss, 2))
+    assert site_counts == {1, 2, 3, 4, 5}
+    assert min(losses) == 0 and max(losses) == 0.2

@@ -19,7 +19,7 @@ def test_shipped_schema_is_current() -> None:
     assert json.loads((SHIPPED / "schema.json").read_text()) == schema()
 
 
-@pytest.mark.parametrize("name", [*PLAIN, *FAULTY])
+@pytest.mark.parametrize("name", [*PLAIN, *FAULTY, "two-sites"])
 def test_shipped_scenarios_load_and_name_their_schema(name: str) -> None:
     path = SHIPPED / f"{name}.yaml"
     scenario = load(path)
