@@ -13,7 +13,7 @@ def test_machine_remembers_a_probe_that_is_too_ordinary_to_be_gossiped(virtual_l
     cluster = CheckingCluster(virtual_loop)
     cluster.start("n0")
     site = cluster.add_check("shop", every="10s")
-    for response_seconds, seconds in ((0.1, 60), (0.14, 10), (0.1, 20)):
+    for response_seconds, seconds in ((0.1, 60), (0.14, 30), (0.1, 30)):
         site.seconds = response_seconds
         cluster.wait(seconds)
         assert cluster.row("shop")["response_seconds"] == pytest.approx(0.1)
