@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 import psutil
 
 from benchmarks.health import BUSIEST, ITEMS, USAGE, cpu_seconds
-from priomon_node.client import Client
+from priomon_node.client.http_client import Client
 from priomon_node.network.keys import Key
 from tests.support.agent_process import NO_HOST_ALERTS, Running
 from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
