@@ -4,7 +4,7 @@ stores.py       the stores of one node, each with its own limits; start here
 store.py        a replicated key-value store in which the last write wins
 status.py       the store in which each machine describes itself
 filesystems.py  file systems, a topic of the status store
-checks.py       a topic: why health checks fail
+checks.py       a topic: why local checks fail
 facts.py        a topic: operating system, processor, memory and boot time
 health.py       a topic: the health of containers, services, arrays and disks
 health_state.py the states of those items

@@ -1,1 +1,1 @@
-"""What an agent knows about its cluster, and how it keeps and shares that knowledge."""
+"""An agent's view of its cluster, and the state that it saves and shares with other machines."""

@@ -45,7 +45,7 @@ class Machine(NamedTuple):
     """Whether the host rejects datagrams, which means that it is up but its agent is not."""
     filesystems: tuple[FileSystem, ...] = ()
     check_failures: tuple[tuple[str, str], ...] = ()
-    """The name and reason of each failing health check."""
+    """The name and reason of each failing local check."""
 
     @property
     def is_live(self) -> bool:

@@ -19,7 +19,7 @@ from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import EncryptedEntries
 from priomon_node.cluster.persistence import store_file
 from priomon_node.measure import storage
-from priomon_node.measure.checks import HealthCheck
+from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.state.directory import StateDirectory
 
@@ -114,7 +114,7 @@ class SharedState:
         }
         publish_filesystem_errors(self._stores.status, errors, self._agent.now_ns())
 
-    def publish_checks(self, checks: Mapping[str, HealthCheck]) -> None:
+    def publish_checks(self, checks: Mapping[str, LocalCheckRunner]) -> None:
         """Publish the descriptions of this machine's own checks, and why any of them fail."""
         status, now = self._stores.status, self._agent.now_ns()
         reasons = {name: check.failure for name, check in checks.items() if check.failure}

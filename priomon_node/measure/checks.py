@@ -1,4 +1,4 @@
-"""Runs the health checks that the settings file defines.
+"""Runs the local checks that the settings file defines.
 
 A check is a metric: 0 while it passes and 1 while it fails. Its last result is kept for the API,
 and the reason for a failure is published for use in alerts.
@@ -35,8 +35,8 @@ OUTAGE_FAILURES = 3  # in a row; the rule `alarm` fires by then
 log = logging.getLogger(__name__)
 
 
-class HealthCheck:
-    """One health check, which probes a target or runs a command.
+class LocalCheckRunner:
+    """Runs one local check, which probes a target or runs a command.
 
     `position` is the number of checks that start before this one.
     """

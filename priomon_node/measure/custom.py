@@ -14,7 +14,7 @@ from codecs import BOM_UTF8, BOM_UTF16_LE
 from typing import Any
 
 from priomon_node.measure import Value
-from priomon_node.measure.checks import HealthCheck
+from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.platform.files import READ_WITHOUT_BLOCKING
 from priomon_node.probes.guard import PublicRedirectGuard
 from priomon_node.probes.result import ProbeError
@@ -29,14 +29,14 @@ from priomon_node.settings.metrics import CustomMetric
 
 
 class MetricSource:
-    """Reads one custom metric or health check.
+    """Reads one custom metric or local check.
 
-    `position` is the number of health checks that start before this one.
+    `position` is the number of local checks that start before this one.
     """
 
     def __init__(self, definition: CustomMetric, position: int = 0) -> None:
         self.definition = definition
-        self.check = HealthCheck(definition, position) if definition.kind == "check" else None
+        self.check = LocalCheckRunner(definition, position) if definition.kind == "check" else None
         self._worker = Worker()
         self._prober = None
         if self.check is None and (target := definition.probe_target) is not None:

@@ -37,7 +37,7 @@ from priomon_node.measure import (
     is_linux,
     system,
 )
-from priomon_node.measure.checks import HealthCheck
+from priomon_node.measure.checks import LocalCheckRunner
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
@@ -360,8 +360,8 @@ class Sampler:
         return frozenset(self._enabled)
 
     @property
-    def checks(self) -> dict[str, HealthCheck]:
-        """The health checks, by name."""
+    def checks(self) -> dict[str, LocalCheckRunner]:
+        """The local checks, by name."""
         return {name: source.check for name, source in self._sources.items() if source.check}
 
     def expect_disks(self, disks: Mapping[str, str]) -> AgentSettings:

@@ -1,1 +1,1 @@
-"""What every part of a running agent needs: logs, clocks, worker threads and supervised tasks."""
+"""Logs, clocks, worker threads and supervised tasks, which all parts of an agent use."""

@@ -148,9 +148,9 @@ class ServiceManager:
         """Send states such as READY=1. Errors are ignored, so that they cannot stop the agent."""
         notify_systemd(self._environment, *states)
 
-    async def feed_watchdog(self, is_healthy: Callable[[], bool]) -> None:
-        """Send keep-alives to systemd's watchdog, if enabled, while `is_healthy()` is true."""
+    async def feed_watchdog(self, is_working: Callable[[], bool]) -> None:
+        """Send keep-alives to systemd's watchdog, if enabled, while `is_working()` is true."""
         while self._watchdog_seconds:
-            if is_healthy():
+            if is_working():
                 self.notify("WATCHDOG=1")
             await asyncio.sleep(self._watchdog_seconds / 4)

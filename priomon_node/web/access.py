@@ -31,7 +31,7 @@ from priomon_node.client.headers import LOCAL_TOKEN_HEADER
 from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
 from priomon_node.settings.values import is_loopback
 
-HEALTH_PATHS = ("/healthz", "/readyz")  # health checks send no token, and these reveal no secrets
+LIVENESS_PATHS = ("/healthz", "/readyz")  # their clients send no token, and they reveal no secrets
 STATIC_PREFIX = "/static/"  # error pages need the style sheet too
 PING_PREFIX = "/ping/"  # the rest of the path is a heartbeat's token, which its handler checks
 PUBLIC_PREFIXES = ("/login", STATIC_PREFIX, PING_PREFIX)
@@ -118,7 +118,7 @@ class AccessMiddleware:
                     self._active_requests.discard(request)
             await send(message)
 
-        if scope["path"] not in HEALTH_PATHS:
+        if scope["path"] not in LIVENESS_PATHS:
             rejection = self._authorize(request)
             if rejection is None and len(self._active_requests) >= MAX_CONCURRENT_REQUESTS:
                 reason = f"{MAX_CONCURRENT_REQUESTS} requests are in progress; try again later"

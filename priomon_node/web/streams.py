@@ -25,7 +25,7 @@ from priomon_node.web.server import SHUTDOWN_GRACE_SECONDS, connection_limit, wa
 
 Event = tuple[int, str, str]  # sequence number, name, fields as JSON
 
-HEARTBEAT_SECONDS = 15.0  # an idle stream sends a comment this often
+KEEPALIVE_SECONDS = 15.0  # an idle stream sends a comment this often
 UPDATE_INTERVAL_SECONDS = 1.0
 GZIP_OPTIONS = (1, zlib.DEFLATED, 16 + 12, 5)  # fast, and only 32 kB per client
 
@@ -184,7 +184,7 @@ def event_stream(events: EventSource) -> Stream:
             yield ": connected\n\n"
             while True:
                 try:
-                    async with asyncio.timeout(HEARTBEAT_SECONDS):
+                    async with asyncio.timeout(KEEPALIVE_SECONDS):
                         number, kind, fields = await subscription.get()
                     yield f"id: {number}\nevent: {kind}\ndata: {fields}\n\n"
                 except TimeoutError:

@@ -78,12 +78,12 @@ class Dispatcher:
         """All channels, starting with this machine's own."""
         return list(self.senders)
 
-    def set_channels(self, channels: Sequence[Channel], audience: str = MACHINES) -> None:
-        """Replace this machine's or the cluster's channels, as the scope `audience` selects.
+    def set_channels(self, channels: Sequence[Channel], scope: str = MACHINES) -> None:
+        """Replace this machine's or the cluster's channels, as `scope` selects.
 
         A channel that is configured in both places counts as the cluster's.
         """
-        self._channels[audience] = channels
+        self._channels[scope] = channels
         unused = {sender.outbox.channel: sender for sender in self.senders.values()}
         self.senders = {}
         for channel, name, scope in self._name_channels():

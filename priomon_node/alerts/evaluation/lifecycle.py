@@ -37,7 +37,7 @@ class Finding(NamedTuple):
     summary: str = ""  # see `Statement.summary`
     reason: Reason = Reason.CONDITION
     part: Subject | None = None  # the subject, or None for a whole machine
-    is_check: bool = False  # whether the metric is a health check
+    is_check: bool = False  # whether the metric is a local check
     title: str = ""  # see `Statement.title`
     not_before: int | None = None  # the alert stays pending at least until this time (ns)
 
@@ -73,7 +73,7 @@ class Alert:
     summary: str = ""  # see `Statement.summary`
     reason: Reason = Reason.CONDITION
     part: Subject | None = None  # the subject, or None for a whole machine
-    is_check: bool = False  # whether the metric is a health check
+    is_check: bool = False  # whether the metric is a local check
     observed: int | None = None  # None if it equals `since`; see `observed_since`
     ended: int | None = None  # None if it equals `last_held`; see `ended_at`
     title: str = ""  # see `Statement.title`

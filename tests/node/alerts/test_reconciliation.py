@@ -301,9 +301,9 @@ def test_another_agent_repeats_alerts_to_alertmanager_during_a_long_pause(site):
     assert manager.senders[-1] != owner
 
 
-def set_channels(site, channels, audience=MACHINES, names=NAMES):
+def set_channels(site, channels, scope=MACHINES, names=NAMES):
     for name in names:
-        site.alerting[name].dispatcher.set_channels(channels, audience)
+        site.alerting[name].dispatcher.set_channels(channels, scope)
 
 
 def skip_hours(site, hours):
@@ -320,19 +320,19 @@ def report_and_clear_through_n0_only(site):
     site.set_memory(40)
 
 
-@pytest.mark.parametrize(("audience", "hours"), [(MACHINES, 7 * 24), (CLUSTER, 1)])
-def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site, audience, hours):
+@pytest.mark.parametrize(("scope", "hours"), [(MACHINES, 7 * 24), (CLUSTER, 1)])
+def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site, scope, hours):
     set_channels(site, ())
-    set_channels(site, site.channels, audience)
+    set_channels(site, site.channels, scope)
     site.set_memory(99)
     site.wait(20)
-    set_channels(site, (), audience)
+    set_channels(site, (), scope)
     site.set_memory(40)
     site.wait(70)
     skip_hours(site, hours)
     site.set_memory(99)
     site.wait(10)
-    set_channels(site, site.channels, audience)
+    set_channels(site, site.channels, scope)
     site.wait(20)
     assert [title.removeprefix("Reminder: ") for title in site.titles] == [FULL, FULL]
 

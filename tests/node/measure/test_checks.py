@@ -1,4 +1,4 @@
-"""Tests for health checks, from their settings to the reason that users see."""
+"""Tests for local checks, from their settings to the reason that users see."""
 
 import asyncio
 import json
@@ -14,7 +14,7 @@ import pytest
 
 from priomon_node.cli.local_checks import check_findings, describe_check
 from priomon_node.measure import checks
-from priomon_node.measure.checks import CHECK_INTERVAL_SECONDS, HealthCheck
+from priomon_node.measure.checks import CHECK_INTERVAL_SECONDS, LocalCheckRunner
 from priomon_node.measure.custom import MetricSource
 from priomon_node.probes import ping
 from priomon_node.probes.prober import Prober
@@ -42,7 +42,7 @@ def define(**keys):
 
 
 def run_check(line, **keys):
-    check = HealthCheck(define(check=line, **keys))
+    check = LocalCheckRunner(define(check=line, **keys))
     asyncio.run(check.read())
     return check
 
@@ -137,7 +137,7 @@ def test_error_output_is_shown_locally_but_not_published(messages):
 def test_check_runs_once_per_interval_and_logs_changes(serve, messages):
     statuses = [500, 500, 502, 200]
     site = serve(lambda request: request.reply(statuses.pop(0)))
-    check = HealthCheck(define(check=site.url))
+    check = LocalCheckRunner(define(check=site.url))
 
     async def scenario():
         loop = asyncio.get_running_loop()
@@ -177,7 +177,7 @@ def test_ping_that_is_not_permitted_is_not_a_failure(monkeypatch):
         raise ProbeError(Cause.UNAVAILABLE, ping.NOT_PERMITTED)
 
     monkeypatch.setattr(ping, "_open_socket", refuse)
-    check = HealthCheck(define(check="127.0.0.1"))
+    check = LocalCheckRunner(define(check="127.0.0.1"))
     assert asyncio.run(check.read()) == ping.NOT_PERMITTED
     assert (check.failure, check.describe()["state"]) == ("", "unknown")
 
@@ -215,7 +215,7 @@ def test_http_metric_logs_in_and_accepts_a_self_signed_certificate(serve, tmp_pa
     [("+-+-+-++++", 0.3), ("+-+-++++++", 0), ("+----+---+", 0), ("-+-+-++++++", 0)],
 )
 def test_only_intermittent_failures_are_published_as_a_rate(monkeypatch, results, rate):
-    check = HealthCheck(define(check="https://blog.test/"))
+    check = LocalCheckRunner(define(check="https://blog.test/"))
     probes = [ProbeResult(None if result == "+" else Cause.STATUS) for result in results]
     monkeypatch.setattr(Prober, "probe", AsyncMock(side_effect=probes))
     monkeypatch.setattr(checks, "CHECK_INTERVAL_SECONDS", 0)
@@ -225,7 +225,7 @@ def test_only_intermittent_failures_are_published_as_a_rate(monkeypatch, results
 
 
 def test_summary_has_no_secrets_and_changes_only_with_the_result(monkeypatch):
-    check = HealthCheck(define(check="https://me:secret@blog.test/secret"))
+    check = LocalCheckRunner(define(check="https://me:secret@blog.test/secret"))
     soon = Certificate("blog.test", 0, time.time() + 3600)
     results = [ProbeResult(None, seconds=seconds) for seconds in (0.1, 0.11, 0.2)]
     results += [ProbeResult(None, "", 0.2, soon), ProbeResult(Cause.UNAVAILABLE, "no threads")]
@@ -240,7 +240,10 @@ def test_summary_has_no_secrets_and_changes_only_with_the_result(monkeypatch):
     assert [summary.response_seconds for summary in summaries[1:3]] == [0.1, 0.2]
     assert summaries[3].warning.startswith("the certificate of blog.test expires on ")
     assert summaries[4].obstacle == "no threads"
-    assert HealthCheck(define(check="psql --password secret")).summary[:2] == ("command", "psql")
+    assert LocalCheckRunner(define(check="psql --password secret")).summary[:2] == (
+        "command",
+        "psql",
+    )
 
 
 @pytest.mark.parametrize(

@@ -501,7 +501,7 @@ def test_stream_ends_if_a_burst_of_events_overflows_its_queue(virtual_loop: Any)
 
 
 def test_idle_stream_sends_heartbeats(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(streams, "HEARTBEAT_SECONDS", 0.001)
+    monkeypatch.setattr(streams, "KEEPALIVE_SECONDS", 0.001)
 
     async def scenario(
         address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
