@@ -32,13 +32,13 @@ from priomon_node.checks.uptime import UPTIME_FILE
 from priomon_node.checks.uptime_backfill import UptimeBackfill
 from priomon_node.client.peers import PeerClient
 from priomon_node.cluster import data_usage
+from priomon_node.cluster.compat import notes_file
 from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.cluster.diagnosis import raise_when_broken, report_problems, stuck_reason
 from priomon_node.cluster.joining import Joining
 from priomon_node.cluster.membership import MemberUpdater
 from priomon_node.cluster.persistence import (
     agent_files,
-    notes_file,
     restore_members,
     restore_stores,
 )

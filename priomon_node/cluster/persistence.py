@@ -6,23 +6,21 @@ import time
 from collections.abc import Callable, Iterable
 from functools import partial
 
-from priomon_core.compat.notes import MAX_NOTES, note_error
-from priomon_core.compat.notes_bridge import store_for, to_note
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import Entry
 from priomon_core.shared.store import Store
 from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN
 from priomon_node.agent import Agent
+from priomon_node.cluster.compat import import_newer_notes
 from priomon_node.cluster.membership import remove_previous_name
 from priomon_node.state.directory import (
     GENERATION,
     MEMBERS,
-    NOTES,
     PEERS,
+    STORE_REFRESH_SECONDS,
     STORES,
     SavedFile,
     SavedMembers,
-    SavedNotes,
     SavedStore,
     StateDirectory,
     encode_peers,
@@ -33,8 +31,6 @@ MEMBERS_REFRESH_SECONDS = 300
 # The status store and past runs of jobs are saved only this often: they are large, may change
 # constantly, and peers can supply them after a restart.
 THROTTLED_SAVE_SECONDS = 300
-# An unchanged store is saved this often, so that its file shows how long the agent was down.
-STORE_REFRESH_SECONDS = 24 * 3600
 # A smaller change of the wall clock, relative to the agent's clock, does not count as a step.
 MIN_CLOCK_STEP_SECONDS = 5
 # A step this soon after the start means that the clock was wrong at the start. A later step is as
@@ -152,10 +148,7 @@ def _throttled_marker(store: Store) -> Callable[[], object]:
 
 
 async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonitor:
-    """Load the shared stores from the state directory, and return a monitor for the caller to poll.
-
-    Also import the legacy file notes.json, unless every store was saved more recently.
-    """
+    """Load the shared stores, and return a monitor for the caller to poll."""
     stores = agent.node.stores
     stores.set_wall_clock(round(time.time() * SECOND), agent.now_ns())
     downtimes: dict[Store, int] = {}
@@ -170,48 +163,8 @@ async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonito
     await state.load(STORES["runs"], partial(restore, stores.pings))
     for store in stores.persistent:
         await state.load(STORES[store.name], partial(restore, store))
-    if (notes := await state.read(NOTES)) is not None:
-        notes_time, _ = notes
-        legacy_stores = stores.config, stores.incidents, stores.members, stores.custom
-        if any(saved_at.get(store, 0) < notes_time for store in legacy_stores):
-            restore_notes(agent, notes)
+    await import_newer_notes(agent, state, saved_at)
     return ClockStepMonitor(agent, state, downtimes)
-
-
-def restore_notes(agent: Agent, saved: SavedNotes | None) -> None:
-    """Import the unexpired shared state that a release before 0.3.0 saved."""
-    if saved is None:
-        return
-    saved_at, notes = saved
-    downtime = max(0, int(time.time() - saved_at))
-    for note in notes:
-        agent.node.notes.restore(note._replace(life=note.life - downtime), agent.now_ns())
-
-
-def notes_file(agent: Agent, state: StateDirectory) -> SavedFile:
-    """Return the state file that a release before 0.3.0 reads after a downgrade.
-
-    It is saved only if such a release has left one, which would bring back old settings.
-    """
-    stores = agent.node.stores
-
-    def content() -> dict[str, object] | None:
-        if not state.has_read(NOTES):
-            return None
-        notes = [
-            note
-            for store in (stores.config, stores.members, stores.custom)
-            for note in map(to_note, store.dump(agent.now_ns()))
-            if store_for(stores, note.key) is store and not note_error(note)
-        ]
-        notes.sort(key=lambda note: not note.text)  # tombstones are the first to be left out
-        return {"unix_seconds": time.time(), "notes": notes[:MAX_NOTES]}
-
-    def marker() -> object:
-        changes = stores.config.changes, stores.members.changes, stores.custom.changes
-        return changes, time.time() // STORE_REFRESH_SECONDS
-
-    return SavedFile(NOTES, content, marker)
 
 
 def restore_members(agent: Agent, saved: SavedMembers | None) -> None:

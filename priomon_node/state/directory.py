@@ -55,6 +55,8 @@ MAX_SAVED_PEERS = 256
 MAX_UNIX_SECONDS = 1 << 40
 DISK_TIMEOUT_SECONDS = 5.0
 SAVE_INTERVAL_SECONDS = 5.0
+# An unchanged store is saved this often, so that its file shows how long the agent was down.
+STORE_REFRESH_SECONDS = 24 * 3600
 
 Result = TypeVar("Result")
 

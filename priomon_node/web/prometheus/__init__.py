@@ -22,9 +22,9 @@ from typing import TYPE_CHECKING
 
 from priomon_node.cluster import machines
 from priomon_node.web.prometheus.checks import check_families
+from priomon_node.web.prometheus.compat import deprecated_families
 from priomon_node.web.prometheus.containers import container_families
 from priomon_node.web.prometheus.nodes import discovery_targets, line_families, node_families
-from priomon_node.web.prometheus.old_names import deprecated_families
 from priomon_node.web.prometheus.own_agent import agent_families, counter_families, machine_families
 from priomon_node.web.prometheus.process import process_families
 from priomon_node.web.prometheus.text_format import CONTENT_TYPE, Family, format_family

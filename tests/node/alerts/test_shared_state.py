@@ -22,7 +22,8 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.shared.filesystems import read_filesystems
 from priomon_core.shared.sync import Sync
 from priomon_node.agent import Tracer
-from priomon_node.cluster.persistence import agent_files, notes_file, restore_stores
+from priomon_node.cluster.compat import notes_file
+from priomon_node.cluster.persistence import agent_files, restore_stores
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.cluster.views import describe_nodes
 from priomon_node.measure.storage import FileSystem

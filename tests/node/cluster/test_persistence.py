@@ -13,12 +13,12 @@ from priomon_core.compat.notes import Note
 from priomon_core.config import SECOND
 from priomon_core.state.identity import Address, Identity
 from priomon_node.cluster import persistence
+from priomon_node.cluster.compat import restore_notes
 from priomon_node.cluster.persistence import (
     CLOCK_SYNC_WINDOW_NS,
     MEMBERS_REFRESH_SECONDS,
     agent_files,
     restore_members,
-    restore_notes,
 )
 from priomon_node.state import directory as state
 from priomon_node.state.directory import MEMBERS, SAVE_INTERVAL_SECONDS, StateDirectory
