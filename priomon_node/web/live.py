@@ -28,18 +28,23 @@ if TYPE_CHECKING:
     from priomon_node.runtime.supervisor import Supervisor
 
 
-class LiveComponents(Protocol):
+class CheckRowComponents(Protocol):
+    """The parts of a running agent that `list_check_rows` uses."""
+
+    checks: CheckService
+    supervisor: Supervisor
+
+
+class LiveComponents(CheckRowComponents, Protocol):
     """The parts of a running agent that these endpoints use."""
 
     agent: Agent
     alerts: AlertEvaluator
-    checks: CheckService
     data_usage: DataUsage
     history: History | None
     http: Address | None
     slow_line_notices: SlowLineNotices
     stop: asyncio.Event
-    supervisor: Supervisor
 
 
 class LiveApi:
@@ -77,7 +82,7 @@ class LiveApi:
             self._agent,
             _notices(program),
             program.alerts.exempt,
-            list_check_rows(program.checks, program.supervisor),
+            list_check_rows(program),
         )
         return revision, changes | {
             "version": __version__,
@@ -97,7 +102,7 @@ def build_page_overview(program: LiveComponents) -> Json:
         program.agent,
         _notices(program),
         program.alerts.exempt,
-        list_check_rows(program.checks, program.supervisor),
+        list_check_rows(program),
     )
     return overview
 
@@ -107,10 +112,10 @@ def _notices(program: LiveComponents) -> list[Json]:
     return [*program.alerts.notices(), *program.slow_line_notices.notices()]
 
 
-def list_check_rows(checks: CheckService, supervisor: Supervisor) -> list[CheckView]:
+def list_check_rows(program: CheckRowComponents) -> list[CheckView]:
     """Return the rows of all checks. If that fails, the machines must still be shown."""
     try:
-        return checks.rows()
+        return program.checks.rows()
     except Exception as error:
-        supervisor.record_failure("list of checks", error)
+        program.supervisor.record_failure("list of checks", error)
         return []

@@ -65,7 +65,7 @@ class MetricsApi:
             "data_budget": program.data_usage.budget,
         }
         machine = program.samples.machine
-        checks = list_check_rows(program.checks, program.supervisor)
+        checks = list_check_rows(program)
         containers = program.inventory.containers.list_own()
         chunks = prometheus.render_chunks(self._agent, counters, machine, checks, containers)
         return ChunkedResponse(map(str.encode, chunks), prometheus.CONTENT_TYPE)

@@ -269,7 +269,7 @@ def test_agent_as_pid_1_reaps_orphaned_children() -> None:
 import asyncio, ctypes
 from contextlib import suppress
 from pathlib import Path
-from priomon_node.concurrency import run_command
+from priomon_node.runtime.concurrency import run_command
 
 ctypes.CDLL(None).prctl(36, 1)  # PR_SET_CHILD_SUBREAPER: it inherits orphans, as process 1 does
 
