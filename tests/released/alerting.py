@@ -34,8 +34,7 @@ MDSTAT = "md0 : active raid1 sda1[0]\n      100 blocks [2/1] [U_]\n"
 ROOT_SERVICE = """
 import sys
 from pathlib import Path
-from priomon_node.cli.saved_options import save_options
-from priomon_node.default_paths import AgentPaths
+from priomon_node.cli.saved_options import AgentPaths, save_options
 from priomon_node.inspection.host import Host
 from priomon_node.inspection.root_service import RootService
 root, config = map(Path, sys.argv[1:])
