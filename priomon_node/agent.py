@@ -212,8 +212,9 @@ class Agent(asyncio.DatagramProtocol):
 
     @property
     def is_cut_off(self) -> bool:
-        """Whether no other live node is known, although the agent has seeds or once had peers."""
-        return self.is_alone and bool(self.peers.list or self.peers.unresolved)
+        """Whether no other live node is known, although the agent expects seeds or former peers."""
+        has_addresses = bool(self.peers.list or self.peers.unresolved)
+        return self.is_alone and has_addresses and not self.registry.is_last_member(self.now_ns())
 
     @property
     def interface_bytes(self) -> int:

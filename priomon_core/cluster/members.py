@@ -294,6 +294,13 @@ class MemberRegistry:
         """Return whether the protocol considers a node alive or suspect."""
         return self._states.get(name, State.DEAD) < State.DEAD
 
+    def is_last_member(self, now: int) -> bool:
+        """Return whether the cluster had other members, and all of them have been removed."""
+        if len(self.members) != 1:
+            return False
+        removals = self._node.stores.members.find(REMOVED, now)
+        return any(entry.key.removeprefix(REMOVED) not in self.members for entry in removals)
+
     def absent(self) -> list[Member]:
         """Return the members that the protocol has forgotten, or has not seen since the start."""
         return [member for name, member in self.members.items() if name not in self._states]

@@ -66,7 +66,7 @@ def find_problems(agent: Agent) -> list[Problem]:
     if legacy_addresses:
         peers = format_names(legacy_addresses)
         problems.append(Problem(UNREADABLE, "too old", peers, f"each {TOO_OLD}"))
-    elif _hears_nothing(agent, now):
+    elif _hears_nothing(agent, now) and not agent.registry.is_last_member(now):
         send_errors = [error for error in errors if error.what != UNREADABLE]
         if agent.peers.list and send_errors:
             problems.append(send_errors[0]._replace(what=NO_ANSWER))

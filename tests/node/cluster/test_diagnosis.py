@@ -10,6 +10,7 @@ from priomon_core.config import SECOND
 from priomon_core.state.identity import Address
 from priomon_node.cluster.diagnosis import NO_ANSWER, NO_ANSWER_CAUSES, find_problems, stuck_reason
 from priomon_node.network.errors import BOUNCED, SEND_FAILED, UNREADABLE, DatagramErrors, Problem
+from tests.support.checking_cluster import CheckingCluster
 
 
 @pytest.mark.parametrize(
@@ -56,6 +57,7 @@ class SilentAgent:
         self.replica = SimpleNamespace(key=1, pace=lambda _: pace)
         self.now, self.peers, self.period = round(now * SECOND), SimpleNamespace(list=peers), period
         self.is_cut_off = True
+        self.registry = SimpleNamespace(is_last_member=lambda _: False)
         self.datagram_errors = DatagramErrors()
         self.other_releases = SimpleNamespace(identity_at=lambda _: None, legacy_addresses=list)
         for what, cause, at in noted:
@@ -142,3 +144,20 @@ def test_problem_with_one_peer_persists_while_others_work() -> None:
         (SEND_FAILED, str(PEER)),
         (UNREADABLE, str(PEER)),
     ]
+
+
+def test_agent_stops_missing_its_peers_once_all_have_been_removed(virtual_loop):
+    cluster = CheckingCluster(virtual_loop)
+    cluster.start("n0", "n1", "n2")
+    cluster.wait(5)
+    cluster.crash("n0")
+    cluster.crash("n2")
+    cluster.wait(70)
+    agent = cluster.agents["n1"]
+    for name in ("n0", "n2"):
+        assert agent.is_cut_off
+        assert [problem.what for problem in find_problems(agent)] == [NO_ANSWER]
+        cluster.call(agent.registry.remove, name, agent.now_ns())
+        cluster.wait(2)
+    assert not agent.is_cut_off
+    assert not find_problems(agent)
