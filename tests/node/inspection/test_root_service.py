@@ -59,6 +59,17 @@ def test_agent_reads_what_the_service_found(host):
     assert states(Inspector(host).inspect(kinds=["zfs"])) == {"tank": "ok"}
 
 
+@pytest.mark.parametrize(("run_seconds", "pause"), [(10, 20), (28, 5), (100, 5)])
+def test_slow_run_shortens_the_pause_down_to_a_minimum(host, run_seconds, pause):
+    def list_pools(*_):
+        host.now += run_seconds
+        return Output(0, '{"pools": {}}')
+
+    host.write("proc/spl/kstat/zfs/tank/state", "ONLINE")
+    host.programs["zpool"] = list_pools
+    assert run_service(host) == [pause]
+
+
 def test_everyone_can_read_the_results_but_only_root_the_counters(host):
     run_service(host)
     modes = {
