@@ -54,24 +54,30 @@ def main(
 
 def try_faults(faults: list[Fault], ranking: Ranking, sandbox: Sandbox, seed: int) -> None:
     """Print the outcome of each fault, and then the totals, even after Ctrl-C."""
-    caught, survivors = 0, []
+    caught, undecided, uncaught = 0, 0, []
     try:
         for number, fault in enumerate(faults, 1):
             click.echo(
                 f"[{number}/{len(faults)}] {fault.name} {fault.path}:{fault.line} ", nl=False
             )
             outcome = sandbox.try_fault(fault, ranking.order_tests(fault))
-            if outcome.failed is None:
-                survivors.append(fault.name)
-                click.echo(f"SURVIVED {outcome.tests_run} tests\n{fault.diff()}")
-            else:
+            if outcome.failed is not None:
                 caught += 1
                 click.echo(f"caught by {outcome.failed}")
+                continue
+            uncaught.append(fault.name)
+            if unrun := outcome.unrun & ranking.find_relevant_tests(fault):
+                undecided += 1
+                click.echo(f"NOT DECIDED: no time was left for {len(unrun)} relevant tests")
+            else:
+                click.echo(f"SURVIVED {outcome.tests_run} tests")
+            click.echo(fault.diff())
     finally:
-        click.echo(f"\nThe tests caught {caught} of {caught + len(survivors)} faults.")
-        if survivors:
-            options = f"--seed {seed} --only {','.join(survivors)} --slow --seconds 60"
-            click.echo(f"To try the survivors against more tests: {options}")
+        click.echo(f"\nThe tests caught {caught} of {caught + len(uncaught)} faults.")
+        if uncaught:
+            click.echo(f"Survived: {len(uncaught) - undecided}. Not decided: {undecided}.")
+            options = f"--seed {seed} --only {','.join(uncaught)} --slow --seconds 60"
+            click.echo(f"To try these against more tests: {options}")
         for test in sorted(sandbox.unreliable):
             click.echo(f"Left out, because it fails without a fault: {test}")
 

@@ -1,7 +1,8 @@
 """Orders the tests so that those that are most likely to catch a fault run first.
 
 A test's score is the similarity of its words to those of the faulty function (the cosine of their
-TF-IDF vectors), plus a bonus if its file is close to the faulty module.
+TF-IDF vectors), plus a bonus if its file is close to the faulty module. The tests with the best
+scores run first, then the other relevant tests, and then the rest.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ TEST_FUNCTION = re.compile(r"^(?:async )?def (test_\w+).*?(?=^[^\s)]|\Z)", re.MU
 NAME_BONUS = 0.2  # in full for test_clock.py and clock.py, and in part if they share a word
 IMPORTER_BONUS = 0.05
 PACKAGE_BONUS = 0.05
+BEST_TESTS = 24  # the number of tests that run first, whether they are relevant or not
 
 
 class Ranking:
@@ -39,6 +41,11 @@ class Ranking:
             for path in {path for path, _ in words}
         }
 
+    def find_relevant_tests(self, fault: Fault) -> set[str]:
+        """Return the test functions in the files that `make check` runs for the faulty module."""
+        files = concerning(fault.path, self._sources)
+        return {f"{path.as_posix()}::{name}" for path, name in self._vectors if path in files}
+
     def order_tests(self, fault: Fault) -> list[str]:
         """Return all test functions as `file::name`, with the most promising one first."""
         line = fault.original.splitlines()[fault.line - 1]
@@ -56,6 +63,7 @@ class Ranking:
             return total
 
         ordered = sorted(self._vectors, key=score, reverse=True)
+        ordered[BEST_TESTS:] = sorted(ordered[BEST_TESTS:], key=lambda t: t[0] not in importers)
         return [f"{path.as_posix()}::{name}" for path, name in ordered]
 
     def _to_vector(self, counts: Counter[str]) -> dict[str, float]:

@@ -29,6 +29,7 @@ class Outcome:
 
     failed: str | None
     tests_run: int
+    unrun: frozenset[str] = frozenset()  # the test functions for which no time was left
 
 
 def list_files() -> list[Path]:
@@ -82,11 +83,11 @@ class Sandbox:
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
     def _run(self, tests: list[str], environment: dict[str, str]) -> Outcome:
-        log = self._folder / "started"
+        log, unrun = self._folder / "started", self._folder / "unrun"
         log.write_text("")
         # Without cached bytecode, imports would take most of the time.
         variables = {"PYTHONPATH": str(self._tree), "PYTHONDONTWRITEBYTECODE": ""}
-        arguments = str(log), str(self._seconds), *self._options
+        arguments = str(log), str(unrun), str(self._seconds), *self._options
         with (self._folder / "output").open("wb") as output:
             process = subprocess.Popen(
                 [sys.executable, "-m", "tests.mutants.session", *arguments],
@@ -105,7 +106,7 @@ class Sandbox:
             process.wait()
         started = log.read_text("utf-8").splitlines()
         if process.returncode == 0:
-            return Outcome(None, len(started))
+            return Outcome(None, len(started), frozenset(unrun.read_text("utf-8").split()))
         return Outcome(started[-1].partition("[")[0] if started else "an import", len(started))
 
 

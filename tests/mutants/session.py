@@ -1,9 +1,10 @@
 """The process that runs tests in a given order, until one fails or the time is up.
 
-Usage: python -m tests.mutants.session LOG SECONDS [PYTEST_OPTION...] < TESTS
+Usage: python -m tests.mutants.session LOG UNRUN SECONDS [PYTEST_OPTION...] < TESTS
 
 The ID of each test is appended to LOG before it starts, so the last line names the test that has
-failed, crashed or hung. The exit code is 0 if none has.
+failed, crashed or hung. The exit code is 0 if none has, and UNRUN then lists the test functions for
+which no time was left.
 """
 
 from __future__ import annotations
@@ -30,6 +31,7 @@ class Batch:
 
     def __init__(self, names: list[str], log: Path, seconds: float) -> None:
         self.files = list(dict.fromkeys(name.partition("::")[0] for name in names))
+        self.unrun: list[str] = []  # a test function for each case that has not started
         self._positions = {name: position for position, name in enumerate(names)}
         self._log = log
         self._seconds = seconds
@@ -56,7 +58,11 @@ class Batch:
 
         items[:] = sorted((i for i in items if _function_of(i) in self._positions), key=position)
 
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        self.unrun = [_function_of(item) for item in session.items]
+
     def pytest_runtest_logstart(self, nodeid: str) -> None:
+        del self.unrun[0]
         self._write_log(nodeid)
         _restart_watchdog()
 
@@ -98,8 +104,8 @@ class Failures:
     pytest_collectreport = pytest_runtest_logreport
 
 
-def run_tests(names: list[str], log: Path, seconds: float, options: list[str]) -> bool:
-    """Run the tests in batches of growing size, and return whether all that ran have passed."""
+def run_tests(names: list[str], log: Path, seconds: float, options: list[str]) -> list[str] | None:
+    """Run the tests in batches of growing size. Return those left unrun, or None if one failed."""
     size = FIRST_BATCH
     while names:
         batch, failures = Batch(names[:size], log, seconds), Failures()
@@ -109,16 +115,17 @@ def run_tests(names: list[str], log: Path, seconds: float, options: list[str]) -
             pytest.ExitCode.INTERNAL_ERROR,
             pytest.ExitCode.USAGE_ERROR,
         ):
-            return False
+            return None
         if batch.is_out_of_time():
-            break
+            return batch.unrun + names[size:]
         names, size = names[size:], 2 * size
-    return True
+    return []
 
 
 if __name__ == "__main__":
     if sys.platform == "linux":
         resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
-    log, seconds, *options = sys.argv[1:]
-    has_passed = run_tests(sys.stdin.read().split(), Path(log), float(seconds), options)
-    os._exit(not has_passed)  # without waiting for threads that a failed test has left
+    log, unrun_file, seconds, *options = sys.argv[1:]
+    unrun = run_tests(sys.stdin.read().split(), Path(log), float(seconds), options)
+    Path(unrun_file).write_text("\n".join(unrun or ()), "utf-8")
+    os._exit(unrun is None)  # without waiting for threads that a failed test has left

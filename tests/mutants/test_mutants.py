@@ -98,8 +98,8 @@ def project(tmp_path):
     return tmp_path
 
 
-def start_tool(project):
-    command = [sys.executable, "-m", "tests.mutants", "priomon_toy"]
+def start_tool(project, *options):
+    command = [sys.executable, "-m", "tests.mutants", "priomon_toy", *options]
     return subprocess.Popen(command, cwd=project, stdout=subprocess.PIPE, text=True)
 
 
@@ -111,6 +111,15 @@ def test_command_reports_killers_survivors_and_unreliable_tests(project):
     assert "-    return not price\n+    return" in output
     assert "caught 1 of 2 faults" in output
     assert "without a fault: tests/test_prices.py::test_add_tax_is_broken_anyway" in output
+
+
+@pytest.mark.verify
+def test_fault_is_not_decided_if_time_runs_out_before_its_tests(project):
+    (project / "tests/test_prices.py").write_text(TESTS.replace("is None", "is not None"))
+    (project / "tests/test_unrelated.py").write_text("def test_nothing():\n    pass\n")
+    output, _ = start_tool(project, "--seconds", "0").communicate()
+    assert "prices.py:9 NOT DECIDED: no time was left for 1 relevant tests" in output
+    assert "Survived: 0." in output
 
 
 @pytest.mark.verify
