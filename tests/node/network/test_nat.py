@@ -211,7 +211,7 @@ def test_machines_behind_nat_and_public_machines_see_each_other(virtual_loop: An
         machines.until(arrived, SOON)
     machines.wait(600)
     assert machines.all_alive()
-    assert not machines.find_reports("node died")
+    assert machines.find_reports("node suspected") == machines.find_reports("node died") == []
 
 
 @pytest.mark.parametrize(
