@@ -24,6 +24,7 @@ from priomon_node.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.client.http_client import Client, ClientError
 from priomon_node.cluster import diagnosis
 from priomon_node.network import advertised, broadcast
+from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.keys import Key
 from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
 from priomon_node.network.udp import SocketError, UdpTransport
@@ -311,6 +312,24 @@ def test_agent_without_a_key_refuses_a_public_address(monkeypatch: pytest.Monkey
 
     with pytest.raises(PriomonError, match=r"9\.9\.9\.9 is a public address, .* create a key"):
         Inside(monkeypatch, advertise=Address("9.9.9.9", 7946), insecure=True).run(nothing)
+
+
+@pytest.mark.parametrize("advertise", [None, Address("127.0.0.1", 7946)])
+def test_address_is_discovered_before_gossip_starts_unless_it_is_set(monkeypatch, advertise):
+    rounds_at_discovery = []
+
+    async def discover(tracker):
+        rounds_at_discovery.append(tracker._agent.last_round)
+
+    monkeypatch.setattr(AddressTracker, "discover", discover)
+    agent = Inside(monkeypatch, advertise=advertise, http=Address("127.0.0.1", 0))
+
+    async def scenario():
+        await agent.until_said("serving HTTP")
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(scenario)
+    assert rounds_at_discovery == ([] if advertise else [None])
 
 
 def test_unresponsive_dns_does_not_delay_the_start(monkeypatch: pytest.MonkeyPatch) -> None:

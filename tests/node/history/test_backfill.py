@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -220,11 +221,12 @@ def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
     monkeypatch.setattr(backfill, "live_peers", lambda _: [*peers.values()])
     monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
     monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
+    # Only the upgrade can cause the second request.
+    monkeypatch.setattr(backfill, "RETRY_SECONDS", (math.inf,))
 
     async def scenario() -> None:
         filling = asyncio.ensure_future(Backfill(agent, history, peer_client, log).run())
-        # Less than the first retry, so only the upgrade can cause the second request.
-        async with asyncio.timeout(30):
+        async with asyncio.timeout(WAIT_SECONDS):
             while not history.awaited_upgrades:
                 await asyncio.sleep(0)
             assert history.status()["gap"]["awaited_upgrades"] == ["old"]
@@ -237,3 +239,30 @@ def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
         ] == [5]
 
     asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("has_answer", "before", "changes_at", "after", "seconds"),
+    [
+        (False, "0.1.0", 0, "0.1.0", 60),
+        (False, "0.1.0", 20, "0.4.0", 20),
+        (False, "0.4.0", 0, "0.4.0", 60),  # it has been asked since its upgrade
+        (False, "0.1.0", 20, None, 60),
+        (True, "0.1.0", 500, "0.4.0", 500),
+        (True, "0.1.0", 500, None, 500),
+        (True, "0.1.0", 20, None, 60),
+    ],
+)
+def test_retry_waits_for_its_delay_or_for_an_awaited_upgrade(
+    virtual_loop, monkeypatch, has_answer, before, changes_at, after, seconds
+):
+    began = virtual_loop.time()
+
+    def live_peers(_):
+        version = before if virtual_loop.time() < began + changes_at else after
+        return [SimpleNamespace(name="old", release=Release(version, 1, 2))] if version else []
+
+    monkeypatch.setattr(backfill, "live_peers", live_peers)
+    task = Backfill(None, SimpleNamespace(awaited_upgrades=["old"]), None, None)
+    virtual_loop.run_until_complete(asyncio.wait_for(task._wait_for_retry(60, has_answer), 1000))
+    assert seconds <= virtual_loop.time() - began <= seconds + backfill.POLL_SECONDS

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from priomon_node.inspection.host import Output
+from priomon_node.inspection.zfs import Device, Pool, judge_pool
 
 STATE_FILE = "proc/spl/kstat/zfs/tank/state"
 STATUS = """\
@@ -74,6 +75,51 @@ def test_pool_verdict_is_derived_from_zpool_json_output(host, read_errors, chang
     host.write(STATE_FILE, "ONLINE")
     host.programs["zpool"] = lambda *_: Output(0, json.dumps({"pools": {"tank": pool}}))
     assert host.inspect()["tank"][0] == expected
+
+
+@pytest.mark.parametrize("is_json", [True, False])
+@pytest.mark.parametrize(
+    ("kernel", "zpool", "expected"),
+    [
+        ("ONLINE", "DEGRADED", "warning"),
+        ("ONLINE", "FAULTED", "failing"),
+        ("ONLINE", "NEWSTATE", "unknown"),
+        ("ONLINE", "", "ok"),
+        ("DEGRADED", "ONLINE", "warning"),
+        ("DEGRADED", "FAULTED", "failing"),
+        ("FAULTED", "DEGRADED", "failing"),
+    ],
+)
+def test_worse_state_counts_if_the_kernel_and_zpool_disagree(
+    host, is_json, kernel, zpool, expected
+):
+    as_json = json.dumps({"pools": {"tank": {"state": zpool, "error_count": 0}}})
+    as_text = f"pool: tank\nstate: {zpool}\nsda ONLINE 0 0 0\nerrors: No known data errors"
+    host.write(STATE_FILE, kernel)
+    host.programs["zpool"] = lambda *_: Output(0, as_json if is_json else as_text)
+    assert host.inspect()["tank"][0] == expected
+
+
+LOST = Device("sda", "FAULTED", has_errors=True)
+MIRROR = Device("mirror-0", "DEGRADED", has_errors=False)
+FLAKY = Device("sdb", "ONLINE", has_errors=True)
+
+
+@pytest.mark.parametrize(
+    ("pool", "predicate", "damage", "causes"),
+    [
+        (Pool("tank", "DEGRADED"), "is degraded", 0, ("degraded",)),
+        (Pool("tank", "DEGRADED", (MIRROR,)), "mirror-0 is DEGRADED", 1, ("degraded",)),
+        (Pool("tank", "DEGRADED", (MIRROR, LOST)), "degraded: sda is", 2, ("degraded", "errors")),
+        (Pool("tank", "ONLINE", (FLAKY,)), "is online, but there were", 1, ("errors",)),
+        (Pool("tank", "ONLINE", is_resilvering=True), "but a resilver", 0, ("sync",)),
+        (Pool("tank", "ONLINE", (FLAKY,), True), "permanent data errors", 1, ("data", "errors")),
+    ],
+)
+def test_verdict_names_the_causes_and_counts_damaged_devices(pool, predicate, damage, causes):
+    verdict = judge_pool(pool)
+    assert predicate in verdict.predicate
+    assert (verdict.damage, verdict.causes) == (damage, causes)
 
 
 def test_zpool_is_not_started_while_a_pool_is_suspended(host):
