@@ -105,7 +105,7 @@ def run_history(
     program = SimpleNamespace(
         agent=agent,
         history=history,
-        checks=SimpleNamespace(rows=list),
+        checks=SimpleNamespace(rows=list, catalog=SimpleNamespace(definitions={})),
         slow_line_notices=SimpleNamespace(notices=list),
         alerts=SimpleNamespace(notices=list, exempt=frozenset()),
     )
