@@ -86,11 +86,15 @@ class Fault:
         enclosing = [
             node
             for node in ast.walk(ast.parse(self.original))
-            if isinstance(node, ast.stmt) and node.lineno <= self.line <= node.end_lineno
+            if isinstance(node, ast.stmt) and _first_line(node) <= self.line <= node.end_lineno
         ]
         functions = [n for n in enclosing if isinstance(n, ast.FunctionDef | ast.AsyncFunctionDef)]
         node = functions[0] if functions else enclosing[-1]
-        return "\n".join(self.original.splitlines()[node.lineno - 1 : node.end_lineno])
+        return "\n".join(self.original.splitlines()[_first_line(node) - 1 : node.end_lineno])
+
+
+def _first_line(node: ast.stmt) -> int:
+    return min(part.lineno for part in (node, *getattr(node, "decorator_list", ())))
 
 
 def draw_faults(sources: dict[Path, str], seed: int, names: Iterable[str] = ()) -> Iterator[Fault]:

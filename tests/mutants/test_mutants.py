@@ -70,6 +70,11 @@ def test_faults_in_real_code_are_valid_python():
         assert ast.dump(ast.parse(fault.mutated)) != ast.dump(ast.parse(source))
 
 
+def test_context_of_a_fault_in_a_decorator_is_the_function():
+    source = "@option(default=True)\ndef f():\n    pass"
+    assert [fault.context() for fault in draw_faults({MODULE: f"{source}\n"}, 1)] == [source]
+
+
 def test_a_seed_gives_the_same_faults_after_an_edit():
     assert changed_lines(f"import os\n{PRICES}") == changed_lines(PRICES)
     assert changed_lines(PRICES, seed=2).keys().isdisjoint(changed_lines(PRICES))
