@@ -11,6 +11,7 @@ import sys
 from base64 import b64encode
 from datetime import UTC, datetime, timedelta
 from http.client import HTTPConnection
+from unittest.mock import Mock
 
 import pytest
 
@@ -341,12 +342,29 @@ def test_mail_counts_as_sent_if_only_the_goodbye_fails():
         assert "accepted" in mail(f"smtp://127.0.0.1:{port}/?to=ann@example.org", MESSAGE)
 
 
-def test_summary_of_a_mail_error_has_only_the_code_of_the_reply():
+@pytest.mark.parametrize(
+    ("reply", "text", "summary"),
+    [
+        (b"554 internal detail\r\n", "answered 554: internal detail", "127.0.0.1 answered 554"),
+        (b"554-two\r\n554 lines\r\n", "answered 554: two lines", "127.0.0.1 answered 554"),
+        (b"not SMTP\r\n", "response: SMTP", "127.0.0.1 sent an invalid SMTP response"),
+    ],
+)
+def test_summary_of_a_mail_error_has_only_the_code_of_the_reply(reply, text, summary):
     server = SmtpServer()
-    server.replies[b"MAIL"] = b"554 internal detail\r\n"
-    with serving(server) as port, pytest.raises(OSError, match="554: internal detail") as caught:
+    server.replies[b"MAIL"] = reply
+    with serving(server) as port, pytest.raises(OSError, match=text) as caught:
         mail(f"smtp://127.0.0.1:{port}/?to=ann@example.org", MESSAGE)
-    assert caught.value.summary == "127.0.0.1 answered 554"
+    assert caught.value.summary == summary
+
+
+@pytest.mark.parametrize("step", ["connect", "send_message"])
+@pytest.mark.parametrize("error", [OSError("it broke"), OSError(32, "it broke")])
+def test_mail_error_names_the_server_and_the_cause(monkeypatch, step, error):
+    monkeypatch.setattr(smtplib.SMTP, step, Mock(side_effect=error))
+    with serving(SmtpServer()) as port, pytest.raises((OSError, ChannelError)) as caught:
+        mail(f"smtp://127.0.0.1:{port}/?to=ann@example.org", MESSAGE)
+    assert str(caught.value) == "127.0.0.1: it broke"
 
 
 @pytest.mark.parametrize("plus", ["+", "%2B"])
