@@ -135,7 +135,8 @@ class Panel:
     """A pair of axes and the shapes drawn on them. `notes` are (x, y, text) annotations.
 
     Infinite coordinates extend to the border. If `is_map` is set, both axes have the same scale, so
-    that circles stay round.
+    that circles stay round. If `has_bars` is set, each note belongs to a row that `y.names` labels;
+    in a panel too narrow for the notes, they become part of those labels.
     """
 
     x: Axis = field(default_factory=Axis)
@@ -144,6 +145,7 @@ class Panel:
     shapes: list[Shape] = field(default_factory=list)
     notes: list[tuple[float, float, str]] = field(default_factory=list)
     is_map: bool = False
+    has_bars: bool = False
 
     def line(
         self,
@@ -201,7 +203,10 @@ class Panel:
 
         # Reserve room for the labels. The rest of the rectangle is the plot area.
         y_characters = max(int(width / 2 / CHARACTER_WIDTH_PX), 1)
-        y_labels = [(value, wrap(text, y_characters)) for value, text in self.y.ticks(height / 45)]
+        y_labels = [
+            (value, [line for part in text.splitlines() for line in wrap(part, y_characters)])
+            for value, text in self.y.ticks(height / 45)
+        ]
         x_ticks = self.x.ticks(width / 90)
         longest = max((len(text) for _, lines in y_labels for text in lines), default=0)
         left_margin = 8 + CHARACTER_WIDTH_PX * longest
@@ -226,6 +231,14 @@ class Panel:
                 1 - y_axis.normalize(y)
             ) * area_height
 
+        def fits(note: tuple[float, float, str]) -> bool:
+            x, y, text = note
+            return bool(to_pixels(x, y)[0] + 5 + _text_width(text) < left + width)
+
+        if self.has_bars and not all(map(fits, self.notes)):
+            yield from self._with_notes_in_labels().marks(left, top, width, height)
+            return
+
         borders = np.array([-math.inf, math.inf])
         for value, lines in y_labels:
             x, y = to_pixels(borders, np.full(2, value))
@@ -245,13 +258,21 @@ class Panel:
             yield shape._replace(x=x, y=y), box
         for note_x, note_y, text in self.notes:
             x, y = to_pixels(note_x, note_y)
-            if x + 5 + 0.9 * CHARACTER_WIDTH_PX * len(text) < left + width:
+            if fits((note_x, note_y, text)):
                 yield Text(float(x) + 5, float(y) - 4, text, "start", MUTED)
             else:  # the annotation would overflow, so align it with the right border
                 yield Text(area_left + area_width, float(y) - 4, text, "end", MUTED)
         yield Text(area_left, top + 13, self.title)
-        yield Text(area_left + area_width / 2, top + height - 3, self.x.label, "middle")
+        centre = min(area_left + area_width / 2, left + width - _text_width(self.x.label) / 2)
+        yield Text(max(centre, left + width / 2), top + height - 3, self.x.label, "middle")
         yield Text(left + 11, area_top + area_height / 2, self.y.label, "middle", vertical=True)
+
+    def _with_notes_in_labels(self) -> Panel:
+        """Return a copy in which each note ends its row's label, with one line per clause."""
+        names = dict(self.y.names or {})
+        for _, y, text in self.notes:
+            names[round(y)] = "\n".join([names[round(y)], *text.split(", ")])
+        return replace(self, y=replace(self.y, names=names), notes=[])
 
     def _axes_for(self, width: float, height: float) -> tuple[Axis, Axis]:
         """Return the axes for a plot area, widened to an equal scale if `is_map` is set."""
@@ -261,6 +282,11 @@ class Panel:
         y_scale = ((self.y.high or 1.0) - self.y.low) / height
         scale = max(x_scale, y_scale)
         return self.x.with_span(scale * width), self.y.with_span(scale * height)
+
+
+def _text_width(text: str) -> float:
+    """Estimate the width of a phrase in pixels. Its letters are narrower than digits."""
+    return 0.9 * CHARACTER_WIDTH_PX * len(text)
 
 
 def _finite_maximum(arrays: Iterable[Floats]) -> float:

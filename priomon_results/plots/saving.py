@@ -45,4 +45,4 @@ def saving_chart(saving: Saving, caption: str) -> Chart:
     title = f"Bandwidth saving: {format_less_or_more(saving.total)} traffic than the baseline"
     if (within_bound := saving.steps[-1].within_bound) is not None:
         title += f", with {format_percent(within_bound)} of the values within their bound"
-    return Chart(title, caption, [panel], height=60 + 45 * len(traffic))
+    return Chart(title, caption, [panel], height=60 + 60 * len(traffic))

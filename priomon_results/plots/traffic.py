@@ -51,7 +51,8 @@ MAX_PANELS = 8  # more panels would be too small to read
 
 def bar_panel(names: Sequence[str], x: Axis) -> Panel:
     """Return a panel for horizontal bars, with one row per name from top to bottom."""
-    return Panel(x, Axis(low=len(names) - 0.5, high=-0.5, names=dict(enumerate(names))))
+    rows = Axis(low=len(names) - 0.5, high=-0.5, names=dict(enumerate(names)))
+    return Panel(x, rows, has_bars=True)
 
 
 def draw_bar(

@@ -12,6 +12,7 @@ from priomon_results.plots.chart import GRID, PALETTE, Axis, Chart, Panel, Shape
 from priomon_results.plots.delivery import plot_delivery
 from priomon_results.plots.render import render_svg, save_chart_as
 from priomon_results.plots.run import PLOTS, available_plots
+from priomon_results.plots.traffic import bar_panel, draw_bar
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_measure
@@ -76,6 +77,23 @@ def test_everything_lies_inside_the_chart_and_panels_do_not_overlap(charts, widt
         for a, b in combinations(boxes, 2):
             apart = [a[i] + a[i + 2] <= b[i] or b[i] + b[i + 2] <= a[i] for i in (0, 1)]
             assert any(apart), (name, a, b)
+
+
+@pytest.mark.parametrize("width", [320, 900])
+def test_notes_do_not_cover_bars_and_the_axis_label_is_not_clipped(width):
+    axis = Axis("sent per node and second (logarithmic)", 10, 1e6, log=True)
+    panel = bar_panel(["baseline: all state as JSON", "+ binary encoding"], axis)
+    for row, (end, note) in enumerate([(1e5, "100 kB/s"), (2e3, "2 kB/s, 50 times less")]):
+        draw_bar(panel, row, 10, end, PALETTE[0])
+        panel.notes.append((end, row + 0.15, note))
+    _, marks = Chart("", "", [panel], width=width).marks()
+    texts = labels(marks).values()
+    for (bar, _), ending in zip(drawn(marks, PALETTE[0]), ["100 kB/s", "times less"], strict=True):
+        (note,) = [text for text in texts if text.text.endswith(ending)]
+        start, end = extent(note)
+        assert end < bar.x.min() or bar.x.max() < start
+        assert bar.y.min() < note.y < bar.y.max()
+    assert all(extent(text)[0] >= 0 and extent(text)[1] <= width for text in texts)
 
 
 def test_shapes_grid_lines_and_labels_agree_on_their_positions():
