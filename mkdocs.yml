@@ -59,11 +59,12 @@ nav:
           - guides/upgrading.md
           - guides/troubleshooting.md
       - Simulating:
+          - guides/scenarios.md
           - guides/python.md
           - Your own protocol: guides/your-own.md
           - guides/sweeps.md
           - guides/tuning.md
-          - guides/orchestrator.md
+          - Compare with real agents: guides/orchestrator.md
   - Reference:
       - Agent:
           - Agent commands: reference/agent-commands.md
@@ -84,7 +85,11 @@ nav:
           - Live validation commands: reference/lab-commands.md
           - Scenario settings: reference/scenarios.md
           - Protocol settings: reference/protocol.md
+          - reference/inputs.md
+          - reference/plugins.md
+          - reference/measures.md
           - Result tables: reference/tables.md
+          - reference/orchestrator.md
       - Interfaces:
           - reference/http-api.md
           - reference/series.md

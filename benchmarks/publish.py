@@ -36,7 +36,7 @@ FOLDER = ROOT / "results/published"
 PICTURES = ROOT / "docs/pictures"
 TABLES = ROOT / "results/bandwidth.md"
 EXAMPLE = re.compile(
-    r"^```(yaml|python) run\n(?:# (\S+\.yaml)\n)?(.*?)^```$", re.MULTILINE | re.DOTALL
+    r"^```(yaml|python) run\n(?:# (\S+\.(?:yaml|py))\n)?(.*?)^```$", re.MULTILINE | re.DOTALL
 )
 NEZHA = "scenarios/traces/nezha.yaml"
 LARGE_CLUSTER_SWEEP = (
@@ -59,14 +59,15 @@ def simulate(*arguments: str | Path, folder: Path = ROOT) -> None:
 
 
 def examples() -> None:
-    """Draw the pictures in docs/getting-started/simulator.md from that page's examples."""
+    """Draw the pictures of the simulator's introductory pages from their examples."""
     folder = FOLDER / "examples"
     folder.mkdir(parents=True, exist_ok=True)
     if not (folder / "scenarios").exists():
         (folder / "scenarios").symlink_to(ROOT / "scenarios")
-    blocks = EXAMPLE.findall((ROOT / "docs/getting-started/simulator.md").read_text("utf-8"))
-    for _, name, text in blocks:
-        (folder / (name or "mine.py")).write_text(text, "utf-8")
+    for page in ("docs/getting-started/simulator.md", "docs/guides/your-own.md"):
+        for _, name, text in EXAMPLE.findall((ROOT / page).read_text("utf-8")):
+            if name:
+                (folder / name).write_text(text, "utf-8")
     for scenario in ("scenarios/quick.yaml", "site.yaml", "bad-day.yaml"):
         simulate(scenario, folder=folder)
     (folder / "results/both/quick.db").unlink(missing_ok=True)
@@ -86,7 +87,7 @@ def examples() -> None:
         cwd=folder,
         stdout=subprocess.DEVNULL,
     )
-    subprocess.run([sys.executable, "mine.py"], cwd=folder, check=True)
+    subprocess.run([sys.executable, "compare.py"], cwd=folder, check=True)
     for name, plot in {
         "quick-spread": "results/quick/plots/spread.svg",
         "site-alarms": "results/site/plots/alarms.svg",

@@ -1,6 +1,6 @@
 """The base classes and types for your own strategy, detector, filter or notification channel.
 
-docs/reference/api.md lists them, and docs/guides/your-own.md shows how to use them.
+docs/reference/api.md lists them, and docs/reference/plugins.md shows how to use them.
 """
 
 from priomon_core.config import NEVER, SECOND, DetectionSettings, GossipSettings

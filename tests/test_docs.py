@@ -1,8 +1,8 @@
 """The docs match the product: generated pages are current, links resolve, and examples work.
 
 Every `$ command` in a ```console block must parse. The commands in a ```console run block are also
-run, in a folder that holds the scenarios and the page's ```yaml run blocks, each under the file
-name in its first line. ```python run blocks are run in the same way.
+run, in a folder that holds the scenarios and the page's ```yaml run and ```python run blocks that
+name a file in their first line. All ```python run blocks are run in the same way.
 """
 
 import importlib
@@ -51,6 +51,7 @@ SOURCE = re.compile(
     r"`((?:tests|docs|tools|benchmarks|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)"
     r"(?:::(\w+))?`"
 )
+FILE_NAME = re.compile(r"# (\S+\.(?:yaml|py))\n")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 
 
@@ -244,8 +245,10 @@ def programs(words: list[str]) -> list[int]:
 def prepare_folder(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Fill `folder` with the files that the page's examples need, and change into it."""
     (folder / "scenarios").symlink_to(ROOT / "scenarios")
-    for text in examples(page, "yaml", only_run=True):
-        (folder / text.splitlines()[0].removeprefix("# ")).write_text(text, "utf-8")
+    for text in examples(page, "yaml", only_run=True) + examples(page, "python", only_run=True):
+        if name := FILE_NAME.match(text):
+            (folder / name[1]).write_text(text, "utf-8")
+    monkeypatch.syspath_prepend(folder)  # as `python -m` does
     monkeypatch.chdir(folder)
 
 

@@ -1,6 +1,6 @@
 """Computes coverage, lag, age and error from one snapshot of all nodes.
 
-See docs/design/validation.md.
+See docs/reference/measures.md.
 
 All four follow from one count: how many observers have each version of each origin. The lag, age
 and error of an (observer, origin) pair depend only on the origin and the version, so they are
