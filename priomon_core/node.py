@@ -280,6 +280,7 @@ class GossipNode(Receiver):
                 detection.probe(key, now)
             strategy.silent.clear()
         if self._notes is not None and self.stores.is_active:
+            self.stores.replicator.is_lossy = strategy.sees_loss(now)
             self.stores.round(now)
             self.notes.round(partners, now)
 

@@ -24,4 +24,5 @@ cdef class Strategy(Receiver):
     cpdef flush(self, long long now)
     cpdef bint gathers(self) except -1
     cpdef published(self, long long now)
+    cpdef bint sees_loss(self, long long now) except -1
     cpdef assume_told(self)

@@ -106,6 +106,10 @@ class Strategy(Receiver):
     def published(self, now: int) -> None:
         """Handle the publication of new values by this node."""
 
+    def sees_loss(self, now: int) -> bool:
+        """Return whether the network loses datagrams, and has room to send urgent ones twice."""
+        return False
+
     def assume_told(self) -> None:
         """Assume that all other nodes already know everything that this node knows."""
 

@@ -1,8 +1,9 @@
 """Keeps the stores of all nodes equal, by rumor mongering and anti-entropy (Demers et al., 1987).
 
 *Pushing.* A node that writes or learns an urgent entry sends it at once to `URGENT_FANOUT` random
-peers, or to `ROUTINE_FANOUT` if a short delay does no harm. Other entries wait for the next round
-and go together to `BULK_FANOUT` peers.
+peers, or to `ROUTINE_FANOUT` if a short delay does no harm. While the network loses datagrams, it
+draws some more peers, which in a small cluster are the same ones again. Other entries wait for the
+next round and go together to `BULK_FANOUT` peers.
 
 *Comparing* repairs what the pushes missed. A node sends one peer the hash of each store: in every
 round just after a change, and then less and less often. Where hashes differ, the two nodes split
@@ -32,6 +33,7 @@ from priomon_core.strategy import Outbox, Peer
 
 URGENT_FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
 ROUTINE_FANOUT = 4  # reaches 98% without loss
+LOSSY_DRAWS = (2, 2)  # the sizes of the extra samples; no peer gets more than three copies
 BULK_FANOUT = 3  # reaches 94% without loss
 EMPTY_HASH = RangeIndex().hash(Range())
 MAX_LISTED = 32  # a range with more entries is split
@@ -101,6 +103,8 @@ class Replicator:
 
         A new agent starts with `STARTUP_COMPARISONS`.
         """
+        self.is_lossy = False
+        """Whether to send urgent entries redundantly; see `Strategy.sees_loss`."""
         self._stores = stores
         self._transient = transient
         self._optional = optional
@@ -169,6 +173,9 @@ class Replicator:
             # Nobody compares with a node that has a data budget, so it needs all of its copies.
             spared = self._peers.spared()
             peers[ROUTINE_FANOUT:] = [peer for peer in peers[ROUTINE_FANOUT:] if peer in spared]
+        elif self.is_lossy:
+            for count in LOSSY_DRAWS:
+                peers += self._peers.sample(self._peers.groups.unmetered, count, exclude=source)
         messages = pack(
             self._replica.key,
             (),

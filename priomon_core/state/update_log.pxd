@@ -9,6 +9,7 @@ from priomon_core.arrays cimport (
 from priomon_core.state.table cimport LongRow, Row, Values, varint_size, zero_row
 
 cdef int KEY_BYTES, REQUEST_FLAG
+cdef long long _NEVER
 cdef int _INTRODUCED, _PRIORITY_CLASSES, _STALE, _GAP, _SMALL_LOG, _MAX_UNACKED_PER_ORIGIN
 
 @cython.final
@@ -156,3 +157,6 @@ cpdef Row gap_slots(Entries entries, int gaps)
 
 @cython.locals(index=cython.Py_ssize_t, line=cython.Py_ssize_t)
 cpdef bint has_alarm(Entries entries, Values values) except -1
+
+@cython.locals(index=cython.Py_ssize_t, base=int, version=int)
+cpdef bint has_critical_update(Entries entries, Values values) except -1

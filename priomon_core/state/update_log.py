@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from types import SimpleNamespace
 
+from priomon_core.config import NEVER
 from priomon_core.metrics import Priority
 from priomon_core.state.identity import KEY_BYTES
 from priomon_core.state.table import REQUEST_FLAG, LongRow, Row, Values, varint_size, zero_row
@@ -42,6 +43,7 @@ INTRODUCED = -1  # the base of an entry that also carries the origin's identity
 
 # update_log.pxd declares the following names as C integers.
 _INTRODUCED = INTRODUCED
+_NEVER = NEVER
 _PRIORITY_CLASSES = len(Priority)
 _STALE = -1  # in `Entries.before`: the receiver already had this version
 _GAP = -2  # in `Entries.before`: the receiver lacks the entry's base
@@ -649,5 +651,17 @@ def has_alarm(entries: Entries, values: Values) -> bool:
     for index in range(entries.count):
         line = entries.slots[index] * values.depth + entries.versions[index] * values.step
         if values.crossed.cells[line] > max(entries.bases[index], 0):
+            return True
+    return False
+
+
+def has_critical_update(entries: Entries, values: Values) -> bool:
+    """Return whether any entry of a known origin is critical by itself, and not through ageing."""
+    if not (values.has_critical or values.has_crossed):
+        return False
+    for index in range(entries.count):
+        base = entries.bases[index]
+        version = entries.versions[index]
+        if base > 0 and values.weigh(entries.slots[index], base, version, 0, _NEVER)[0] == 0:
             return True
     return False

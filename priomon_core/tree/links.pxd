@@ -12,6 +12,7 @@ from priomon_core.state.update_log cimport Entries, PeerGroup, new_entries
 cdef int PUSH_HEADER_BYTES, MAX_OUT_OF_ORDER, PARENT_TIMEOUT_PERIODS, NEW_ROOT_PERIODS
 cdef int MAX_ADDED_HOPS, SLACK_DIVISOR, MAX_SLACK_DIVISOR
 cdef int _MAX_MISSING, _IDLE_PULSE_PERIODS, _ROOT_TIMEOUT_PERIODS, _NO_FREE_LINK_HOPS
+cdef long long LOSS_MEMORY_NS
 cdef Entries _NO_ENTRIES
 cdef object _IN_SYNC
 
@@ -33,7 +34,7 @@ cdef class Flow:
     cpdef list build_pushes(self, list parts, int link, long long since)
     cpdef Push empty_push(self, long long number, long long since)
     @cython.locals(push=Push)
-    cdef Push _new_push(self, Entries updates, long long number, long long since)
+    cpdef Push new_push(self, Entries updates, long long number, long long since)
     cpdef mark_sent(self, list parts, PeerGroup group)
     cpdef PeerGroup start_child_log(self)
     cpdef stop_child_log(self)
@@ -45,11 +46,13 @@ cdef class Link:
     cdef readonly int index
     cdef readonly object peer
     cdef readonly long long key
-    cdef public long long roster_checksum, created_at, round_trip, lossy_until
+    cdef public long long roster_checksum, created_at, round_trip, ack_timeout, lossy_until
+    cdef public int copies_left
+    cdef long long _loss_expires, _earlier_loss_expires
     cdef public long long expected, highest, received_at, gap_at, gap_reported_at
     cdef public long long sent, sent_at, acked
     cdef public long long interval, flushed_at, probed_at, must_ack
-    cdef public bint has_gap, owes_ack, wants_ack
+    cdef public bint is_timed, has_gap, owes_ack, wants_ack
     cdef readonly object sync
     cdef readonly dict out_of_order
     cdef public object throttle
@@ -57,6 +60,8 @@ cdef class Link:
     cdef readonly TokenBucket alarms
     cdef readonly Backoff backoff
     cpdef bint is_open(self) except -1
+    cpdef note_loss(self, long long now)
+    cpdef int recent_losses(self, long long now) except -1
     cpdef bint needs_sync(self) except -1
     cpdef bint note_push(self, Push push, long long now) except -1
     @cython.locals(complete=cython.longlong, received=cython.longlong, last_gap_end=cython.longlong, one=cython.longlong, since=cython.longlong, number=cython.longlong, first_bit=cython.longlong, end_bit=cython.longlong)

@@ -41,6 +41,7 @@ PUSH_NUMBERS_BYTES = 4 * 5  # the four sequence numbers of a push, at their larg
 MAX_COUNT_BYTES = 2  # the number of entries in a push
 BYTES_PER_ORIGIN = 12  # byte allowance for one round's pushes, unless `burst` is set
 MAX_OUT_OF_ORDER = 64  # the most out-of-order pushes that a link remembers
+LOSS_MEMORY_NS = 120 * SECOND  # for this long, a loss makes a link send critical updates once more
 MAX_MISSING = 35  # the most pushes that one ack can list as missing, in a 5-byte varint
 
 IDLE_PULSE_PERIODS = 4  # the interval between pulses while there are no updates
@@ -167,19 +168,20 @@ class Flow:
             if not rest.count:
                 continue
             if previous is not None:
-                pushes.append(self._new_push(previous, previous.number, since))
+                pushes.append(self.new_push(previous, previous.number, since))
                 since = previous.number
             previous = rest
         if previous is not None:
             # The last push also covers the numbers of any later parts that were left out entirely.
-            pushes.append(self._new_push(previous, part.number, since))
+            pushes.append(self.new_push(previous, part.number, since))
         return pushes
 
     def empty_push(self, number: int, since: int) -> Push:
         """Return a `Push` message without updates."""
-        return self._new_push(_NO_ENTRIES, number, since)
+        return self.new_push(_NO_ENTRIES, number, since)
 
-    def _new_push(self, updates: Entries, number: int, since: int) -> Push:
+    def new_push(self, updates: Entries, number: int, since: int) -> Push:
+        """Return a `Push` message with updates. Its size does not include an ack yet."""
         push = new_push(self.replica.key, self.replica.roster_checksum, updates)
         push.number = number
         push.since = since
@@ -278,8 +280,12 @@ class Link:
         self.key = key
         self.roster_checksum = -1  # hash of the peer's known origins; -1 until a push arrives
         self.created_at = now
-        self.round_trip = 0  # 0 before the first answer
+        self.round_trip = 0  # 0 before the first answer; an upper bound unless `is_timed`
+        self.is_timed = False
+        self.ack_timeout = 0  # how long a push may stay unacknowledged; set by `Shape`
         self.lossy_until = 0
+        self.copies_left = 0  # of critical pushes in this round, on a link without other limits
+        self._loss_expires = self._earlier_loss_expires = 0
         self.sync = SyncState.NEEDS_DIGEST
 
         # Receiving
@@ -312,6 +318,15 @@ class Link:
     def is_open(self) -> bool:
         """Return whether the peer's first push has arrived."""
         return self.expected > 0
+
+    def note_loss(self, now: int) -> None:
+        """Record that a datagram was lost in either direction."""
+        self._earlier_loss_expires = self._loss_expires
+        self._loss_expires = now + LOSS_MEMORY_NS
+
+    def recent_losses(self, now: int) -> int:
+        """Return how many of the last two losses are recent."""
+        return (now < self._loss_expires) + (now < self._earlier_loss_expires)
 
     # Anti-entropy; see `SyncState`
 
@@ -499,8 +514,10 @@ class Heartbeat:
 
     def follow(self, pulse: Pulse, round_trip: int, now: int) -> None:
         """Adopt the root's heartbeat (pulse) from the parent, which is `round_trip` ns away."""
-        margin = max(round_trip * 2, self._gossip_period // SLACK_DIVISOR)
-        self._lead = decode_age(pulse.lead) + margin
+        margin = round_trip + min(round_trip, self._gossip_period // 4)  # with room for jitter
+        margin = max(margin, self._gossip_period // SLACK_DIVISOR)
+        # If the way up takes more than a period, the push travels with a later pulse.
+        self._lead = (decode_age(pulse.lead) + margin) % self.period
         hops = pulse.hops + 1
         if self.adds_hops:
             hops += hash_version(self._replica.key, pulse.number) % MAX_ADDED_HOPS
@@ -572,5 +589,5 @@ class Heartbeat:
         That is shortly before the root's next heartbeat is due, and earlier for nodes that are
         further from the root.
         """
-        first = self.pulse_at - min(self._lead, self.period * 3 // 4)
+        first = self.pulse_at - self._lead
         return first + ((after - first) // self.period + 1) * self.period

@@ -24,3 +24,4 @@ cdef class MeteredSender(Sender):
     cdef bint maintain(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, flow=Flow, group=PeerGroup, may_alarm=bint, keyed=bint, critical=list, parts=list, turn=cython.longlong, pushes=list, last=Push)
     cdef _push_updates(self, Link link, bint is_due, bint always, long long now)
+    cdef bint _try_copy(self, Link link, long long now) except -1

@@ -69,6 +69,11 @@ class MeteredSender(Sender):
             link.probed_at = now
         return True
 
+    def _try_copy(self, link: Link, now: int) -> bool:
+        """Pay for a copy as for an alarm, but keep half of the tokens for the alarms themselves."""
+        alarms = link.alarms
+        return alarms.is_half_full(link.interval, now) and alarms.take(link.interval, now)
+
     def _push_updates(self, link: Link, is_due: bool, always: bool, now: int) -> None:
         """Push all updates if the regular push `is_due`, and otherwise the critical ones.
 

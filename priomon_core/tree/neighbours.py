@@ -17,7 +17,7 @@ class Neighbours:
     Attributes:
         links: The links to the parent and the children, by peer. Only `Shape` changes them.
         parent: The link to the parent, or None.
-        ack_timeout: How long a push may stay unacknowledged.
+        ack_timeout: The lower limit of `Link.ack_timeout`.
         grew_at: When many new origins last arrived at once.
         is_blocked: `Congestion.is_blocked` at the start of the round.
     """

@@ -7,9 +7,9 @@ from priomon_core.strategy cimport Strategy
 from priomon_core.state.table cimport varint_size
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.state.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport PeerGroup, has_critical_update
 
-cdef int LOSSY_PERIODS, MAX_MISSING
+cdef int LOSSY_PERIODS, MAX_COPY_BYTES, MAX_MISSING
 
 cdef class Sender:
     cdef Strategy _strategy
@@ -20,18 +20,22 @@ cdef class Sender:
     cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
     cdef acknowledge(self, Push push, Link link, long long now)
     cdef bint maintain(self, Link link, long long now) except -1
+    cdef bint _try_copy(self, Link link, long long now) except -1
 
     @cython.locals(push=Push)
     cdef begin(self, Link link, long long now)
     cdef retransmit(self, Link link, long long after, long long upto, long long now)
     @cython.locals(wants_ack=bint, sends_ack=bint, acked=cython.longlong)
     cdef _answer(self, Push push, Link link, bint is_push_due, long long now)
-    @cython.locals(ack_timeout=cython.longlong, is_lossy=bint, round_trip=cython.longlong, missing=cython.longlong, retry_pause=cython.longlong, needs_ack=bint, push=Push, is_last=bint)
+    @cython.locals(ack_timeout=cython.longlong, is_lossy=bint, round_trip=cython.longlong, reorder_window=cython.longlong, missing=cython.longlong, retry_pause=cython.longlong, needs_ack=bint, push=Push, is_last=bint)
     cdef _push(self, Link link, list pushes, bint always, long long now)
+    @cython.locals(copies=int, copy=Push)
+    cdef _send_copies(self, Push push, Link link, long long now)
     @cython.locals(is_child=bint, pulse=Pulse)
     cdef _send(self, Push push, Link link, bint with_pulse)
     cdef Pulse _pulse(self)
     @cython.locals(run_start=int, bit=int)
     cdef _retransmit_missing(self, Link link, long long acked, long long missing, long long now)
+    cdef _note_loss(self, Link link, long long now)
     @cython.locals(neighbours=Neighbours, group=PeerGroup, keyed=bint, parts=list, pushes=list, push=Push)
     cdef _resend(self, Link link, long long after, long long upto, long long now)

@@ -4,6 +4,10 @@ Pushes are numbered. Each one acknowledges the peer's pushes and lists the missi
 then retransmitted. After a loss, a shared link counts as *lossy* for a while: its nodes flush four
 times per round, and ask for an acknowledgement if none is due soon. Anti-entropy (repair.py) finds
 anything else.
+
+A retransmission takes at least a round trip, and an update crosses about ten links. So a link that
+has recently lost datagrams sends a push with a critical update two or three times in a row. At 20%
+loss, all three are lost on fewer than 1% of the hops.
 """
 
 from __future__ import annotations
@@ -11,13 +15,14 @@ from __future__ import annotations
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Pulse, Push
 from priomon_core.state.table import varint_size
-from priomon_core.state.update_log import Entries
+from priomon_core.state.update_log import Entries, has_critical_update
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, MAX_MISSING, ROOT_TIMEOUT_PERIODS, Link
 from priomon_core.tree.neighbours import Neighbours
 
 LINK_TIMEOUT_PERIODS = IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS  # then a silent link is dropped
 LOSSY_PERIODS = 30  # how long a link counts as lossy after a loss
+MAX_COPY_BYTES = 256  # a larger push has mostly ordinary updates, or critical ones are not rare
 
 
 class Sender:
@@ -52,6 +57,10 @@ class Sender:
         """
         raise NotImplementedError
 
+    def _try_copy(self, link: Link, now: int) -> bool:
+        """Return whether the link can afford a copy of a critical push, and if so, count it."""
+        raise NotImplementedError
+
     # The methods that all kinds share
 
     def begin(self, link: Link, now: int) -> None:
@@ -80,7 +89,7 @@ class Sender:
             link.acked = max(link.acked, acked)
             if push.missing:
                 self._retransmit_missing(link, acked, push.missing, now)
-            elif acked < link.sent and now - link.sent_at > self._neighbours.ack_timeout:
+            elif acked < link.sent and now - link.sent_at > link.ack_timeout:
                 self.retransmit(link, acked, link.sent, now)
 
     def _push(self, link: Link, pushes: list[Push], always: bool, now: int) -> None:
@@ -88,15 +97,18 @@ class Sender:
 
         With `always`, an empty push is sent if `pushes` is empty.
         """
-        ack_timeout = self._neighbours.ack_timeout
+        ack_timeout = link.ack_timeout
         is_lossy = now < link.lossy_until
         round_trip = link.round_trip or ack_timeout
+        reorder_window = min(2 * round_trip, self._neighbours.ack_timeout)
         missing = 0
         # A recent gap on a link that is not lossy may be reordering.
-        if link.has_gap and (is_lossy or now - link.gap_at > 2 * round_trip):
+        if link.has_gap and (is_lossy or now - link.gap_at > reorder_window):
             retry_pause = min(ack_timeout, ack_timeout // 4 + round_trip)
             if now - link.gap_reported_at >= retry_pause:
                 missing = link.missing()
+                if not is_lossy:
+                    self._note_loss(link, now)
         if not pushes and (missing or always):
             pushes = [self._flow.empty_push(link.sent, link.sent)]
         if missing:
@@ -112,6 +124,22 @@ class Sender:
             link.wants_ack = needs_ack and is_last and link.acked < link.sent
             push.asks = link.wants_ack
             self._send(push, link, is_last)
+            self._send_copies(push, link, now)
+
+    def _send_copies(self, push: Push, link: Link, now: int) -> None:
+        """Repeat a push with a critical update, once for each recent loss on the link."""
+        copies = link.recent_losses(now)
+        if not copies or push.entries.size > MAX_COPY_BYTES or self._neighbours.is_blocked:
+            return
+        if not has_critical_update(push.entries, self._neighbours.replica.values):
+            return
+        # A copy asks for nothing, because the peer would answer each one.
+        copy = self._flow.new_push(push.entries, push.number, push.since)
+        copy.got = push.got
+        copy.size += varint_size(copy.got)
+        while copies and self._try_copy(link, now):
+            self._strategy.outbox.append((link.peer, copy))
+            copies -= 1
 
     def _send(self, push: Push, link: Link, with_pulse: bool) -> None:
         """Send a `Push` with an ack added, and with the root's heartbeat if it goes to a child."""
@@ -144,11 +172,18 @@ class Sender:
                 self.retransmit(link, acked + run_start, acked + bit, now)
                 run_start = -1
 
+    def _note_loss(self, link: Link, now: int) -> None:
+        """Record a loss in either direction of a link."""
+        link.note_loss(now)
+        link.lossy_until = (
+            now + LOSSY_PERIODS * self._neighbours.period if link.group is None else 0
+        )
+
     def _resend(self, link: Link, after: int, upto: int, now: int) -> None:
         """Send the current state of the origins in pushes (after, upto], up to one burst."""
         neighbours = self._neighbours
         link.sent_at = now
-        link.lossy_until = now + LOSSY_PERIODS * neighbours.period if link.group is None else 0
+        self._note_loss(link, now)
         neighbours.note_loss(now)
         group = neighbours.private_group(link) or self._flow.start_child_log()
         keyed = not neighbours.shares_roster(link)
@@ -159,3 +194,4 @@ class Sender:
         for push in pushes:
             push.asks = link.acked < link.must_ack
             self._send(push, link, True)
+            self._send_copies(push, link, now)

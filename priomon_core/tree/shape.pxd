@@ -65,6 +65,8 @@ cdef class Shape:
     # The number of links
     @cython.locals(neighbours=Neighbours, link=Link)
     cdef maintain_links(self, long long now)
+    @cython.locals(is_new=bint)
+    cdef bint _needs_timing(self, Link link, long long now) except -1
     @cython.locals(neighbours=Neighbours, link=Link, children=list)
     cdef _prune_surplus(self)
     cdef bint _counts_toward_degree(self, Link link) except -1

@@ -26,7 +26,7 @@ from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders import Senders
 from priomon_core.tree.sites import Sites
 
-EXPLORE_PERIODS = 10  # after a parent change, look for a better parent each round for this long
+EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
 PRUNE_COPIES = 3  # prunes sent on a metered link, where noticing a lost one takes minutes
 MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
@@ -164,9 +164,11 @@ class Shape:
             self._congestion.note_reply(message.sender, round_trip, now)
         if round_trip and link is not None:
             link.round_trip = round_trip
+            link.is_timed = True
+            link.ack_timeout = max(self._neighbours.ack_timeout, round_trip * 3 // 2)
         is_better = self._is_better(offered, message.sender, now)
         if is_better and self._is_shortcut(offered, now):
-            is_better = round_trip > 0 and not self._sites.is_far(round_trip)
+            is_better = self._sites.is_near(round_trip)
         if is_better and link is not None and link.interval:
             self.receive_pulse(offered, link, now)  # the link's next pulse may be minutes away
         elif is_better and link is None:
@@ -256,7 +258,17 @@ class Shape:
                 self._prune(link)
             elif not self._senders.of(link).maintain(link, now):
                 self.drop(link)
+            elif self._needs_timing(link, now):
+                self.offer_to((link.peer,), now, compares=False)
         self._prune_surplus()
+
+    def _needs_timing(self, link: Link, now: int) -> bool:
+        """Return whether a new link's round trip may be too long for its ack timeout."""
+        if link.is_timed or link.group is not None or link.round_trip * 3 // 2 <= link.ack_timeout:
+            return False
+        # Releases before 0.4.0 do not answer, so stop asking after a while.
+        is_new = now - link.created_at < EXPLORE_PERIODS * self._neighbours.period
+        return is_new and not self._sites.awaits(link.peer)
 
     def _prune_surplus(self) -> None:
         """Prune one child if there are too many, as happens when two trees merge at this node."""
@@ -355,6 +367,7 @@ class Shape:
         if peer in links:
             self._intervals.remove_link(links[peer])
         link = Link(self._next_link_index, peer, key, self._neighbours.flow.number, now, expected)
+        link.ack_timeout = self._neighbours.ack_timeout
         links[peer] = link
         self._next_link_index += 1
         self._intervals.add_link(link)

@@ -9,7 +9,7 @@ from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.sender cimport Sender
 from priomon_core.state.update_log cimport PeerGroup
 
-cdef int KEEPALIVE_PERIODS, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS
+cdef int KEEPALIVE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS
 cdef long long NO_LIMIT
 
 cdef class SharedSender(Sender):
@@ -21,3 +21,4 @@ cdef class SharedSender(Sender):
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong, usual_periods=int)
     cdef bint maintain(self, Link link, long long now) except -1
+    cdef bint _try_copy(self, Link link, long long now) except -1

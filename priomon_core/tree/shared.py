@@ -14,6 +14,7 @@ from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
 from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
 
 KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
+MAX_COPIES_PER_ROUND = 32  # of critical pushes, on each link
 
 
 class SharedSender(Sender):
@@ -64,6 +65,7 @@ class SharedSender(Sender):
         neighbours = self._neighbours
         repair = neighbours.repair
         is_parent = link is neighbours.parent
+        link.copies_left = MAX_COPIES_PER_ROUND
         if link.is_open() and repair.is_stable() and not neighbours.shares_roster(link):
             repair.exchange(link.peer)  # one side lacks origins
         elif link.needs_sync() or (is_parent and not neighbours.shares_roster(link)):  # noqa: SIM102
@@ -80,5 +82,13 @@ class SharedSender(Sender):
         if not link.is_open():  # the first push or its answer was lost
             self.begin(link, now)
         elif 2 * silence > (2 * usual_periods + 1) * neighbours.period:
+            link.note_loss(now)
             self._strategy.silent.append(link.key)
+        return True
+
+    def _try_copy(self, link: Link, now: int) -> bool:
+        """Allow a fixed number of copies per round."""
+        if not link.copies_left:
+            return False
+        link.copies_left -= 1
         return True

@@ -13,16 +13,18 @@ cdef class Sites:
     cdef Neighbours _neighbours
     cdef dict _asked_at, _near
     cdef set _asked_twice
-    cdef long long _period, _max_near_round_trip, _attempt_at, _pause
+    cdef long long _period, _max_near_round_trip, _longest_round_trip, _attempt_at, _pause
 
     # Measuring
     cpdef note_offer(self, object peer, long long now)
+    cpdef bint awaits(self, object peer) except -1
     @cython.locals(round_trip=cython.longlong, near=dict)
     cpdef long long time_answer(self, object peer, long long now) except -1
     @cython.locals(asked_at=cython.longlong)
     cpdef forget_unanswered(self, long long now)
     cdef _update_site(self)
     cpdef bint is_far(self, long long round_trip) except -1
+    cpdef bint is_near(self, long long round_trip) except -1
 
     # Gateways
     cpdef restart(self)

@@ -20,7 +20,7 @@ from priomon_core.tree.neighbours import Neighbours
 FAR_FACTOR = 4  # a far peer's round trip exceeds the shortest one by this factor, plus the margin
 FAR_MARGIN_NS = 5 * SECOND // 1000  # smaller differences may come from a busy processor
 MAX_NEAR_PEERS = 8  # the nearest peers that a node remembers
-ANSWER_TIMEOUT_PERIODS = 2  # after this long, an offer counts as lost
+ANSWER_TIMEOUT_PERIODS = 3  # after this long, an offer counts as lost
 ATTEMPT_PERIODS = 12  # how long a gateway looks for a parent in its own site
 CONFIRM_PERIODS = 2  # it first measures the parent again, because one round trip may be an outlier
 MAX_PAUSE_PERIODS = 1024  # between two attempts
@@ -36,6 +36,7 @@ class Sites:
         self._asked_twice: set[Peer] = set()  # an answer may belong to either offer (Karn's rule)
         self._near: dict[Peer, int] = {}  # the latest round trip to each of the nearest peers
         self._max_near_round_trip = 0  # 0 until a peer has answered
+        self._longest_round_trip = 0
         self.restart()
 
     # Measuring
@@ -46,11 +47,16 @@ class Sites:
             self._asked_twice.add(peer)
         self._asked_at[peer] = now
 
+    def awaits(self, peer: Peer) -> bool:
+        """Return whether an offer to the peer is unanswered, so that another could not be timed."""
+        return peer in self._asked_at
+
     def time_answer(self, peer: Peer, now: int) -> int:
         """Record a peer's answer to an offer. Return the round trip, or 0 if it is unknown."""
         if peer not in self._asked_at or peer in self._asked_twice:
             return 0
         round_trip = max(1, now - self._asked_at.pop(peer))
+        self._longest_round_trip = max(self._longest_round_trip, round_trip)
         near = self._near
         near[peer] = round_trip
         if len(near) > MAX_NEAR_PEERS:
@@ -63,6 +69,8 @@ class Sites:
 
         A silent peer counts as twice as far as before, so a dead peer soon leaves the site.
         """
+        if not self._asked_at:
+            return
         for peer, asked_at in list(self._asked_at.items()):
             if now - asked_at >= ANSWER_TIMEOUT_PERIODS * self._period:
                 del self._asked_at[peer]
@@ -79,6 +87,13 @@ class Sites:
     def is_far(self, round_trip: int) -> bool:
         """Return whether a peer with this round trip is in another site."""
         return 0 < self._max_near_round_trip < round_trip
+
+    def is_near(self, round_trip: int) -> bool:
+        """Return whether a peer with this round trip is in this node's site.
+
+        A peer whose round trip is unknown (0) counts as near until the node has met a far one.
+        """
+        return not self.is_far(round_trip or self._longest_round_trip)
 
     # Gateways
 
@@ -107,4 +122,4 @@ class Sites:
         for peer, round_trip in self._near.items():
             if peer not in neighbours.links and not self.is_far(round_trip):
                 peers.append(peer)
-        return [peer for peer in peers if peer not in self._asked_at]
+        return [peer for peer in peers if not self.awaits(peer)]

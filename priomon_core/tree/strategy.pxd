@@ -38,6 +38,8 @@ cdef class Tree(Strategy):
     cpdef long long step(self, long long due) except -1
     @cython.locals(neighbours=Neighbours, senders=Senders)
     cpdef flush(self, long long now)
+    @cython.locals(link=Link)
+    cpdef bint sees_loss(self, long long now) except -1
     @cython.locals(link=Link, known=int, new_origins=int)
     cpdef receive(self, Message message, object source, long long now)
 
@@ -45,7 +47,7 @@ cdef class Tree(Strategy):
     cdef _adapt_to_slow_lines(self, long long now)
     @cython.locals(parts=list, changes=cython.longlong)
     cdef _pulse_if_due(self, long long now)
-    @cython.locals(neighbours=Neighbours, parent=Link, min_pause=cython.longlong, turn=cython.longlong, needs_repair=bint)
+    @cython.locals(neighbours=Neighbours, parent=Link, min_pause=cython.longlong, turn=cython.longlong, needs_repair=bint, pause=cython.longlong)
     cdef _schedule(self, long long now)
     @cython.locals(parent=Link, link=Link, is_leaf=bint)
     cdef bint _has_lossy_link(self, long long now) except -1

@@ -148,6 +148,15 @@ class Tree(Strategy):
         if self._has_critical_metric() or self._intervals.is_alarm(now):
             self._push_critical(now)
 
+    def sees_loss(self, now: int) -> bool:
+        """Return whether a link has lost datagrams recently, and nothing limits the rate."""
+        if self._intervals.own or self._is_near_slow_line:
+            return False
+        for link in self.links.values():  # noqa: SIM110 (a generator is slow when compiled)
+            if link.recent_losses(now):
+                return True
+        return False
+
     def assume_told(self) -> None:
         """Assume that all neighbours already have every known update."""
         self._neighbours.flow.mark_all_sent()
@@ -225,7 +234,8 @@ class Tree(Strategy):
         self.deadline = min(self.deadline, self._shape.schedule_search(now))
         needs_repair = must_sync_with_parent(neighbours) or self._has_lossy_link(now)
         if needs_repair and not neighbours.is_blocked:
-            self.deadline = min(self.deadline, now + neighbours.ack_timeout)
+            pause = neighbours.ack_timeout if parent is None else parent.ack_timeout
+            self.deadline = min(self.deadline, now + pause)
         self._flush_at = self.deadline
         if self._senders.throttled.has_links:
             self.deadline = min(self.deadline, self._senders.throttled.next_tick(now))

@@ -23,6 +23,7 @@ cdef class ThrottledSender(Sender):
     cdef acknowledge(self, Push push, Link link, long long now)
     @cython.locals(neighbours=Neighbours)
     cdef bint maintain(self, Link link, long long now) except -1
+    cdef bint _try_copy(self, Link link, long long now) except -1
     cdef retransmit(self, Link link, long long after, long long upto, long long now)
     @cython.locals(pulse=Pulse)
     cdef Pulse _pulse(self)

@@ -123,6 +123,11 @@ class ThrottledSender(Sender):
         """Resend the pushes (after, upto]. The throttle has already allowed that."""
         self._resend(link, after, upto, now)
 
+    def _try_copy(self, link: Link, now: int) -> bool:
+        """Allow a copy only from rate that no update is waiting for. The caller charges for it."""
+        assert link.throttle is not None
+        return link.throttle.has_spare() and not self._congestion.backlog_of(link.key)
+
     def _pulse(self) -> Pulse:
         """Return the root's heartbeat, without the promise that the next one follows soon."""
         pulse = self._neighbours.heartbeat.pulse

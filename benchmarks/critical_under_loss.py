@@ -1,0 +1,38 @@
+"""Measure how long rare critical updates take to reach 99% of 1,000 nodes, with and without loss.
+
+python benchmarks/critical_under_loss.py
+"""
+
+import priomon_sim as sim
+from priomon_results.stats.quantiles import median
+
+SEEDS = (2, 3, 4)
+
+
+def measure(loss: str, seed: int) -> tuple[float, float, float]:
+    """Return the seconds for critical and for high-priority updates, and the traffic in B/s."""
+    run = sim.run(
+        nodes=1000,
+        duration="40 s",
+        start="known",
+        seed=seed,
+        detection={"detector": "swim"},
+        topology={"kind": "random-regular", "degree": 16},
+        network={"latency": {"kind": "uniform", "low": "10 ms", "high": "100 ms"}, "loss": loss},
+        metrics={"memory": {"bound": 1, "priority": "critical", "silence": "1 h"}},
+        workload={"kind": "synthetic", "memory": {"model": "random-walk", "deviation": 0.1}},
+        measure={"after": "20 s", "spread_origins": 200},
+        quiet=True,
+    )
+    times = run.dissemination_seconds_by_class
+    return times["critical"]["t99"], times["high"]["t99"], run.bytes_per_node_per_second
+
+
+if __name__ == "__main__":
+    print("| Packet loss | Critical updates reach 99% | High-priority updates | Traffic per node |")
+    print("| --- | --- | --- | --- |")
+    for loss in ("0%", "20%"):
+        critical, high, traffic = map(median, zip(*(measure(loss, s) for s in SEEDS), strict=True))
+        print(
+            f"| {loss} | {critical:.2f} s | {high:.2f} s | {traffic / 1000:.1f} kB/s |", flush=True
+        )

@@ -1,0 +1,117 @@
+"""Lossy links repeat critical updates, and long links do not resend what is still in flight."""
+
+import pytest
+
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.messages import Push
+from priomon_core.tree import Tree
+from tests.support.core_cluster import CoreCluster
+from tests.support.lossy_network import CRITICAL, LossyNetwork
+
+
+def pair(losses, metrics=None):
+    """Return a network of two nodes whose link has just lost datagrams, and one of the nodes."""
+    network = LossyNetwork(0, Tree, GossipSettings())
+    options = {} if metrics is None else {"metrics": metrics}
+    member = network.start("n0", **options)
+    network.start("n1", **options)
+    network.run(20)
+    (link,) = member.node.strategy.links.values()
+    for _ in range(losses):
+        link.note_loss(network.now)
+    return network, member
+
+
+def pushes_for(network, member, metric):
+    network.sent.clear()
+    network.publish(member, [metric])
+    return len(network.sent)
+
+
+@pytest.mark.parametrize(("losses", "pushes"), [(0, 1), (1, 2), (2, 3), (9, 3)])
+def test_critical_update_is_repeated_once_per_recent_loss(losses, pushes):
+    network, member = pair(losses)
+    assert pushes_for(network, member, CRITICAL) == pushes
+
+
+def test_alarm_is_repeated_and_an_ordinary_update_of_the_same_metric_is_not():
+    network, member = pair(2, [Metric("cpu", "%", 5.0, alarm=90.0), *BUILT_IN[1:]])
+
+    def pushes_with_updates(level):
+        outbox = member.node.outbox
+        member.replica.publish([(0, level)], network.now)
+        member.node.strategy.published(network.now)
+        member.node.strategy.flush(network.now)
+        count = sum(isinstance(push, Push) and push.entries.count > 0 for _, push in outbox)
+        outbox.clear()
+        return count
+
+    is_above = member.replica.values.changes(member.replica.own, 0, 1)[0][1] > 180
+    assert pushes_with_updates(250 if is_above else 20) == 1
+    assert pushes_with_updates(20 if is_above else 250) == 3
+
+
+def test_link_stops_repeating_when_the_loss_has_ended():
+    network, member = pair(2)
+    network.run(120)
+    assert pushes_for(network, member, CRITICAL) == 1
+
+
+def test_copies_are_limited_when_critical_updates_are_frequent():
+    network, member = pair(2)
+    assert sum(pushes_for(network, member, CRITICAL) for _ in range(100)) == (100 + 32)
+
+
+def test_critical_updates_rarely_wait_for_a_retransmission_at_20_percent_loss():
+    network = LossyNetwork(12, Tree, GossipSettings(), seed=1, loss=0.2)
+    for _ in range(30):
+        network.publish_some()
+        network.run(1)
+    arrivals = []
+    for member in network.living() * 2:
+        network.publish(member, [CRITICAL])
+        network.run(0.2)  # ten hops
+        version = member.replica.versions[member.replica.own]
+        for other in network.living():
+            arrivals.append(
+                other.replica.versions[other.replica.known(member.replica.key)] == version
+            )
+        network.run(0.8)
+    assert sum(arrivals) > 0.9 * len(arrivals)
+
+
+@pytest.mark.parametrize(("loss", "copies"), [(0.0, 1), (0.3, 3)])
+def test_incident_is_repeated_in_a_small_cluster_with_packet_loss(loss, copies):
+    cluster = CoreCluster(2, loss=loss, strategy=Tree)
+    cluster.run(90)
+    node = cluster.members["n0"].node
+    node.stores.incidents.put({"down n1": "firing"}, cluster.now, 60)
+    assert len(node.outbox) == copies
+
+
+def test_pushes_in_flight_over_a_long_link_are_not_resent():
+    network = LossyNetwork(6, Tree, GossipSettings(repair=1000))
+    network.delay = lambda source, target: 4 * SECOND // 10
+
+    def count_duplicates(rounds):
+        for _ in range(rounds):
+            for member in network.living():
+                network.publish(member, [0])
+            network.run(1)
+        return sum(member.replica.delivered - member.replica.useful for member in network.living())
+
+    while_starting = count_duplicates(40)
+    assert count_duplicates(20) == while_starting
+
+
+def test_hub_of_a_star_answers_each_node_a_few_times_per_round():
+    network = LossyNetwork(12, Tree, GossipSettings())
+    hub, *rim = network.living()
+    for member in rim:
+        member.node.peers = [hub.identity.address]
+    network.run(20)
+    network.sent.clear()
+    network.run(10)
+    assert network.converged()
+    assert len(network.sent) < 4 * 10 * len(rim)
