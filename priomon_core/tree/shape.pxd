@@ -14,7 +14,7 @@ from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders cimport Senders
 from priomon_core.tree.sites cimport Sites
 
-cdef int EXPLORE_PERIODS, FIRST_SEARCH_DIVISOR, PRUNE_COPIES, MIN_LINKS, NO_FREE_LINK_HOPS
+cdef int EXPLORE_PERIODS, MEASURE_PERIODS, FIRST_SEARCH_DIVISOR, PRUNE_COPIES, MIN_LINKS, NO_FREE_LINK_HOPS
 cdef long long NEVER
 
 cdef class Shape:
@@ -39,7 +39,7 @@ cdef class Shape:
     # Searching for a parent
     @cython.locals(may_be_root=bint)
     cdef bint needs_parent(self, long long now) except -1
-    @cython.locals(nearby=list, is_exploring=bint)
+    @cython.locals(nearby=list, periods=int, is_exploring=bint)
     cdef search(self, object partners, long long now)
     cdef search_if_due(self, long long now)
     @cython.locals(is_soon=bint)

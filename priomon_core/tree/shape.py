@@ -27,6 +27,7 @@ from priomon_core.tree.senders import Senders
 from priomon_core.tree.sites import Sites
 
 EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long
+MEASURE_PERIODS = 30  # limits the offers that only measure; releases before 0.4.0 do not answer
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
 PRUNE_COPIES = 3  # prunes sent on a metered link, where noticing a lost one takes minutes
 MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
@@ -92,13 +93,18 @@ class Shape:
         self._sites.forget_unanswered(now)
         self.offer_to(partners, now)
         nearby = self._sites.peers_to_ask(now)
+        if not nearby and not self._intervals.own and self.needs_parent(now):
+            nearby = self._sites.near_candidates()  # they answer before the partners do
         if nearby and self._may_search(now):
             self.offer_to(nearby, now, compares=False)
         if not partners:
-            is_exploring = now - self._parent_changed_at < EXPLORE_PERIODS * self._neighbours.period
+            periods = MEASURE_PERIODS if self._sites.needs_samples() else EXPLORE_PERIODS
+            is_exploring = now - self._parent_changed_at < periods * self._neighbours.period
             if (is_exploring or nearby) and self._may_search(now):
                 # This offer is not a probe, because every probe risks a false suspicion.
-                self.offer_to(self._strategy.choose(), now)
+                for peer in self._strategy.choose():
+                    if not self._sites.awaits(peer):
+                        self.offer_to((peer,), now)
         elif self._intervals.own and self.needs_parent(now):
             # The next search is far off, so try several peers at once.
             self.offer_to([*self._strategy.choose(), *self._strategy.choose()], now, compares=False)
@@ -266,8 +272,7 @@ class Shape:
         """Return whether a new link's round trip may be too long for its ack timeout."""
         if link.is_timed or link.group is not None or link.round_trip * 3 // 2 <= link.ack_timeout:
             return False
-        # Releases before 0.4.0 do not answer, so stop asking after a while.
-        is_new = now - link.created_at < EXPLORE_PERIODS * self._neighbours.period
+        is_new = now - link.created_at < MEASURE_PERIODS * self._neighbours.period
         return is_new and not self._sites.awaits(link.peer)
 
     def _prune_surplus(self) -> None:

@@ -5,7 +5,7 @@ cimport cython
 from priomon_core.tree.links cimport Link
 from priomon_core.tree.neighbours cimport Neighbours
 
-cdef int FAR_FACTOR, MAX_NEAR_PEERS, ANSWER_TIMEOUT_PERIODS
+cdef int FAR_FACTOR, MAX_NEAR_PEERS, MIN_SAMPLES, ANSWER_TIMEOUT_PERIODS
 cdef int ATTEMPT_PERIODS, CONFIRM_PERIODS, MAX_PAUSE_PERIODS
 cdef long long FAR_MARGIN_NS
 
@@ -13,20 +13,24 @@ cdef class Sites:
     cdef Neighbours _neighbours
     cdef dict _asked_at, _near
     cdef set _asked_twice
-    cdef long long _period, _max_near_round_trip, _longest_round_trip, _attempt_at, _pause
+    cdef long long _period, _max_near_round_trip, _longest_round_trip, _samples, _attempt_at, _pause
 
     # Measuring
     cpdef note_offer(self, object peer, long long now)
     cpdef bint awaits(self, object peer) except -1
     @cython.locals(round_trip=cython.longlong, near=dict)
     cpdef long long time_answer(self, object peer, long long now) except -1
+    @cython.locals(parent=Link)
+    cpdef bint needs_samples(self) except -1
     @cython.locals(asked_at=cython.longlong)
     cpdef forget_unanswered(self, long long now)
     cdef _update_site(self)
     cpdef bint is_far(self, long long round_trip) except -1
     cpdef bint is_near(self, long long round_trip) except -1
+    @cython.locals(candidates=list, round_trip=cython.longlong, is_busy=bint)
+    cpdef list near_candidates(self)
 
     # Gateways
     cpdef restart(self)
-    @cython.locals(neighbours=Neighbours, parent=Link, duration=cython.longlong, elapsed=cython.longlong, peers=list, round_trip=cython.longlong)
+    @cython.locals(neighbours=Neighbours, parent=Link, duration=cython.longlong, elapsed=cython.longlong)
     cpdef list peers_to_ask(self, long long now)

@@ -20,6 +20,7 @@ from priomon_core.tree.neighbours import Neighbours
 FAR_FACTOR = 4  # a far peer's round trip exceeds the shortest one by this factor, plus the margin
 FAR_MARGIN_NS = 5 * SECOND // 1000  # smaller differences may come from a busy processor
 MAX_NEAR_PEERS = 8  # the nearest peers that a node remembers
+MIN_SAMPLES = 8  # round trips; in two equal sites, 99.6% of the nodes then know a near peer
 ANSWER_TIMEOUT_PERIODS = 3  # after this long, an offer counts as lost
 ATTEMPT_PERIODS = 12  # how long a gateway looks for a parent in its own site
 CONFIRM_PERIODS = 2  # it first measures the parent again, because one round trip may be an outlier
@@ -37,6 +38,7 @@ class Sites:
         self._near: dict[Peer, int] = {}  # the latest round trip to each of the nearest peers
         self._max_near_round_trip = 0  # 0 until a peer has answered
         self._longest_round_trip = 0
+        self._samples = 0
         self.restart()
 
     # Measuring
@@ -57,12 +59,20 @@ class Sites:
             return 0
         round_trip = max(1, now - self._asked_at.pop(peer))
         self._longest_round_trip = max(self._longest_round_trip, round_trip)
+        self._samples += 1
         near = self._near
         near[peer] = round_trip
         if len(near) > MAX_NEAR_PEERS:
             del near[max(near, key=near.__getitem__)]
         self._update_site()
         return round_trip
+
+    def needs_samples(self) -> bool:
+        """Return whether the node has measured too few peers to know if its parent is far."""
+        parent = self._neighbours.parent
+        if parent is None or parent.round_trip <= FAR_MARGIN_NS:
+            return False
+        return self._samples < MIN_SAMPLES
 
     def forget_unanswered(self, now: int) -> None:
         """Stop waiting for late answers. Call once per round.
@@ -95,13 +105,23 @@ class Sites:
         """
         return not self.is_far(round_trip or self._longest_round_trip)
 
+    def near_candidates(self) -> list[Peer]:
+        """Return the near peers to ask for a link, or none if the cluster is a single site."""
+        candidates: list[Peer] = []
+        if self.is_far(max(self._longest_round_trip, self._neighbours.round_trip())):
+            for peer, round_trip in self._near.items():
+                is_busy = peer in self._neighbours.links or self.awaits(peer)
+                if not is_busy and not self.is_far(round_trip):
+                    candidates.append(peer)
+        return candidates
+
     # Gateways
 
     def restart(self) -> None:
         """Allow an attempt at once. Call this before following a new parent."""
         self._neighbours.heartbeat.adds_hops = False
         self._attempt_at = -1  # the start of the latest attempt
-        self._pause = ATTEMPT_PERIODS * self._period
+        self._pause = self._period  # doubles with each attempt
 
     def peers_to_ask(self, now: int) -> list[Peer]:
         """Return the parent and the near peers while a gateway searches. Call once per round."""
@@ -118,8 +138,4 @@ class Sites:
         if elapsed >= duration:
             return []
         neighbours.heartbeat.adds_hops = elapsed >= CONFIRM_PERIODS * self._period
-        peers = [parent.peer]
-        for peer, round_trip in self._near.items():
-            if peer not in neighbours.links and not self.is_far(round_trip):
-                peers.append(peer)
-        return [peer for peer in peers if not self.awaits(peer)]
+        return self.near_candidates() + ([] if self.awaits(parent.peer) else [parent.peer])

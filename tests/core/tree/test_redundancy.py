@@ -81,12 +81,15 @@ def test_critical_updates_rarely_wait_for_a_retransmission_at_20_percent_loss():
     assert sum(arrivals) > 0.9 * len(arrivals)
 
 
-@pytest.mark.parametrize(("loss", "copies"), [(0.0, 1), (0.3, 3)])
+@pytest.mark.parametrize(("loss", "copies"), [(0.0, 1), (0.2, 3)])
 def test_incident_is_repeated_in_a_small_cluster_with_packet_loss(loss, copies):
     cluster = CoreCluster(2, loss=loss, strategy=Tree)
-    cluster.run(90)
     node = cluster.members["n0"].node
-    node.stores.incidents.put({"down n1": "firing"}, cluster.now, 60)
+    node.stores.config.put({"rule": "on"}, cluster.now, None)
+    for _ in range(40):
+        cluster.sample(cluster.members["n0"])
+        cluster.run(1)
+    node.stores.incidents.put({"down n1": "firing"}, cluster.now, 60 * SECOND)
     assert len(node.outbox) == copies
 
 
