@@ -72,6 +72,10 @@ def check_machine(visitor):
     until(lambda: visitor.evaluate(has_red))
     assert "nas is down" in visitor.read("#incidents")
 
+    visitor.open("/#machine=web-3")  # what a dead machine last reported is not shown as fine
+    visitor.until("#health", "Health last known")
+    assert set(tones(visitor, "#health .mark")) == {"gone"}
+
 
 CHECKS = {
     "overview": check_overview,

@@ -5,7 +5,7 @@ import { Mark } from "./icon.js";
 
 /**
  * The heading of a view. `lead` is the line below it, and `children` are the view's buttons.
- * @param {{ title: string, tone?: Tone, lead?: Children, children?: Children }} props
+ * @param {{ title: Children, tone?: Tone, lead?: Children, children?: Children }} props
  */
 export function ViewHeader({ title, tone, lead, children }) {
   return html`

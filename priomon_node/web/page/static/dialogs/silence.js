@@ -56,6 +56,7 @@ export function SilenceDialog({ name, part: initialPart = "" }) {
     <${ErrorLine} error=${error} />
     <div class="actions" role="group" aria-label="Silence for">
       <${Button} kind="quiet" onClick=${() => showDialog(MaintenanceDialog, { nodes })}>Plan for later<//>
+      <span>Silence for</span>
       ${Object.entries(DURATION_SECONDS).map(
         ([label, seconds]) =>
           html`<${Button} kind="primary" onClick=${() => silence(seconds)}>${label}<//>`,

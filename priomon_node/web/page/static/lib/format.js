@@ -90,6 +90,18 @@ export function formatReading(value, metric, compact = false) {
 }
 
 /**
+ * Format the latest reading of a metric. On a logarithmic scale, 0 stands for any small amount.
+ * @param {Reading} reading
+ * @param {Metric} metric
+ */
+export function formatLatest([value, , high], metric, compact = false) {
+  const isSmall = value === 0 && metric.scale === "log" && high !== null;
+  return isSmall
+    ? `<${formatQuantity(high, metric, compact)}`
+    : formatReading(value, metric, compact);
+}
+
+/**
  * Format the error bound of a reading, such as "between 1.2 and 1.8 MB/s", or "" if it has none.
  * @param {Reading} reading
  * @param {Metric} metric

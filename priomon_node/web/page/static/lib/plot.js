@@ -122,12 +122,13 @@ export function createPlot(element, content) {
         ...axis,
         grid: { show: false },
         size: 2 * fontSize,
-        space: 6.5 * fontSize,
-        // A label at the right edge would be cut off.
+        space: 5 * fontSize,
+        // A label at an edge would be cut off, or touch the other axis.
         values: (plot, times, _axis, _space, step) =>
           times.map((time) => {
-            const room = plot.bbox.width / devicePixelRatio - plot.valToPos(time, "x");
-            return room < 2.2 * fontSize ? "" : formatAxisTime(time, step);
+            const position = plot.valToPos(time, "x");
+            const room = Math.min(position, plot.bbox.width / devicePixelRatio - position);
+            return room < (step < 60 ? 2.2 : 1.5) * fontSize ? "" : formatAxisTime(time, step);
           }),
       },
       {

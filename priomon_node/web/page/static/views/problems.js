@@ -103,7 +103,8 @@ function ProblemLine({ notice, effects }) {
       <div class="text">
         <a class="row-link" href=${hash} title=${notice.text}><${Message} text=${title} /></a>
         ${" "}
-        ${effects.length ? html`<${Effects} effects=${effects} />` : html`<span class="details"><${Message} text=${details} /></span>`}
+        ${effects.length > 0 && html`<${Effects} effects=${effects} />`}
+        <span class="details"><${Message} text=${details} /></span>
       </div>
       ${notice.rule !== "agent" && html`<time title=${since}>${formatDuration(seconds)}</time>`}
       <div class="action">${action}</div>
@@ -127,7 +128,9 @@ export function Problems({ notices, about }) {
   const [shown, foldButton] = useFold(lines, innerWidth < PHONE_PIXELS ? PHONE_LINES : LINES);
   if (!lines.length) return null;
 
-  const isBrief = about === undefined && !(foldButton && shown.length === lines.length);
+  // A problem of the agent itself ends with advice, which is worth the room in a short list.
+  const hasAdvice = notices.some(({ rule }) => rule === "agent");
+  const isBrief = about === undefined && (foldButton ? shown.length < lines.length : !hasAdvice);
   const list = html`<ul id="notices" class=${isBrief ? "brief" : ""} aria-label="Problems">${shown}</ul>`;
   if (!foldButton) return html`<div class="card problems">${list}</div>`;
   const counts = [

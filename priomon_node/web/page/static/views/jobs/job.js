@@ -66,7 +66,7 @@ function RunTable({ runs, path }) {
       class: "number",
       cell: (run) => html`
         <div class="duration">
-          ${run.duration_seconds ? html`<${Bar} percent=${(100 * run.duration_seconds) / longest} />` : ""}
+          ${run.duration_seconds ? html`<${Bar} percent=${(100 * run.duration_seconds) / longest} tone=${RUN_TONES[run.result]} />` : ""}
           <span>${describeRunTime(run)}</span>
         </div>`,
     },

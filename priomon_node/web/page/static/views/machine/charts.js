@@ -5,7 +5,7 @@ import { Bar } from "../../components/meter.js";
 import { ErrorLine } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
 import { isOff, useCluster } from "../../lib/cluster.js";
-import { formatPercent, formatReading, formatUsage, metricTitle } from "../../lib/format.js";
+import { formatLatest, formatPercent, formatUsage, metricTitle } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { metricTones } from "../../lib/states.js";
 import { useHistory } from "../../lib/use_history.js";
@@ -46,7 +46,7 @@ export function MachineCharts({ machine, filesystems = [] }) {
     const tone = isOff(machine) ? "gone" : toneOf(machine.name, name);
 
     let title = metricTitle(name);
-    let value = reading ? formatReading(reading[0], metric) : "not measured";
+    let value = reading ? formatLatest(reading, metric) : "not measured";
     let note = describeCapacity(name, summaries.get(machine.name));
     // The exact usage agrees with the list of file systems, unlike the metric's rounded value.
     const filesystem = filesystemOf(name, filesystems);
@@ -60,7 +60,7 @@ export function MachineCharts({ machine, filesystems = [] }) {
       <${ChartCard} key="${name} ${unit}" title=${title} metric=${metric} value=${value} tone=${tone}
         note=${isOff(machine) ? "last known" : note} times=${history?.times} series=${series}
         outages=${outages} colour=${COLOURS.get(name) ?? 4}>
-        ${reading && unit === "%" && html`<${Bar} percent=${reading[0]} tone=${tone ?? "fine"} />`}
+        ${reading && unit === "%" && html`<${Bar} percent=${reading[0]} tone=${tone} />`}
       <//>`;
   });
   return html`

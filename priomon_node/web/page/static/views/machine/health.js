@@ -25,9 +25,9 @@ const KIND_TITLES = new Map(
 
 /**
  * A line such as "Disks: 1 warning, 2 ok".
- * @param {{ kind: string, counts: Record<HealthState, number>, containers: Json | null }} props
+ * @param {{ kind: string, counts: Record<HealthState, number>, containers: Json | null, isStale: boolean }} props
  */
-function KindLine({ kind, counts, containers }) {
+function KindLine({ kind, counts, containers, isStale }) {
   const states = /** @type {HealthState[]} */ (Object.keys(HEALTH_STATES)).filter(
     (state) => counts[state],
   );
@@ -40,10 +40,13 @@ function KindLine({ kind, counts, containers }) {
     ];
     if (containers.stopped) parts.push(`${containers.stopped} stopped`);
   }
-  const isIdle = kind === "container" && containers?.running === 0 && states[0] === "ok";
+  /** @type {Tone} */
+  let tone = HEALTH_STATES[states[0]].tone;
+  if (tone === "fine" && isStale) tone = "gone";
+  if (tone === "fine" && kind === "container" && containers?.running === 0) tone = "paused";
   return html`
     <li>
-      <${Mark} tone=${isIdle ? "paused" : HEALTH_STATES[states[0]].tone} />
+      <${Mark} tone=${tone} />
       <span class="text">${KIND_TITLES.get(kind) ?? kind}</span>
       <span class="counts">${parts.join(", ")}</span>
     </li>`;
@@ -52,10 +55,11 @@ function KindLine({ kind, counts, containers }) {
 /**
  * @param {{
  *   machine: string,
+ *   isStale: boolean,
  *   health: { counts: Json, containers: Json | null, items: Item[], omitted: number },
  * }} props
  */
-export function Health({ machine, health: { counts, containers, items, omitted } }) {
+export function Health({ machine, isStale, health: { counts, containers, items, omitted } }) {
   const isAdmin = useIsAdmin();
   const [error, setError] = useState("");
   async function toggle(/** @type {Item} */ { kind, name, accepted }) {
@@ -85,11 +89,11 @@ export function Health({ machine, health: { counts, containers, items, omitted }
     ? "Accept a known problem to stop its alert until it gets worse."
     : html`<${LoginLink} /> to accept a known problem.`;
   return html`
-    <${Card} id="health" title="Health">
+    <${Card} id="health" title=${html`Health ${isStale && html`<small>last known</small>`}`}>
       <ul class="entries">
         ${Object.entries(counts).map(
           ([kind, each]) =>
-            html`<${KindLine} key=${kind} kind=${kind} counts=${each} containers=${containers} />`,
+            html`<${KindLine} key=${kind} kind=${kind} counts=${each} containers=${containers} isStale=${isStale} />`,
         )}
       </ul>
       ${items.length > 0 && html`<ul class="findings">${problems}</ul><p class="note">${help}</p>`}

@@ -11,7 +11,7 @@ import { pathSegment } from "../../lib/api.js";
 import { hostOf, isOff, useCluster } from "../../lib/cluster.js";
 import { formatBytes, formatPercent, formatTags, formatUsage } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
-import { describeMachineState, machineProblems, machineTone, worstTone } from "../../lib/states.js";
+import { describeMachineState, machineProblems, machineTone } from "../../lib/states.js";
 import { useApi } from "../../lib/use_api.js";
 import { RecentIncidents } from "../history/incidents.js";
 import { Problems } from "../problems.js";
@@ -29,7 +29,7 @@ function FileSystems({ machine, filesystems, notices }) {
     const alerts = notices.filter(
       ({ subject }) => subject?.kind === "filesystem" && subject.name === path,
     );
-    const tone = isOff(machine) ? "gone" : worstTone(alerts.map(({ severity }) => severity));
+    const tone = isOff(machine) ? "gone" : alerts[0]?.severity; // the worst comes first
     return html`
       <li key=${path}>
         <b>${path}</b><span>${formatPercent(percent)}</span>
@@ -87,7 +87,7 @@ export function MachineView({ machine }) {
         <${RecentIncidents} about=${name} />
       </div>
       <div class="stack">
-        ${health?.summary && html`<${Health} machine=${name} health=${health} />`}
+        ${health?.summary && html`<${Health} machine=${name} isStale=${isOff(machine)} health=${health} />`}
         <${FileSystems} machine=${machine} filesystems=${filesystems} notices=${notices} />
         <${Facts} machine=${machine} facts=${facts?.rows} />
         <${Details} machine=${machine} />

@@ -7,7 +7,7 @@ import { agentTime, hostOf, isOff } from "../../lib/cluster.js";
 import {
   formatDuration,
   formatInterval,
-  formatReading,
+  formatLatest,
   formatTags,
   metricTitle,
 } from "../../lib/format.js";
@@ -87,13 +87,12 @@ export function MachineRow({
     const tone = isRunning ? toneOf(name, metric.name) : "gone";
     const isMeter = metric.unit === "%";
     const capacity = describeCapacity(metric.name, summary);
-    const label = (metric.name === "storage" && capacity) || metricTitle(metric.name); // on phones
     return html`
       <td role="cell" class=${isMeter ? "meter" : "plain"} data-rank=${rank} data-tone=${tone}
-        data-label=${label} title=${reading && formatInterval(reading, metric)}>
-        <span>${reading ? formatReading(reading[0], metric, true) : "–"}</span>
-        ${isMeter && html`<small>${capacity}</small>`}
-        ${isMeter && html`<${Bar} percent=${reading?.[0] ?? 0} tone=${tone ?? "fine"} />`}
+        data-label=${metricTitle(metric.name)} title=${reading && formatInterval(reading, metric)}>
+        <span>${reading ? formatLatest(reading, metric, true) : "–"}</span>
+        ${isMeter && capacity && html`<small class=${metric.name === "storage" ? "free" : ""}>${capacity}</small>`}
+        ${isMeter && html`<${Bar} percent=${reading?.[0] ?? 0} tone=${tone} />`}
       </td>`;
   });
 

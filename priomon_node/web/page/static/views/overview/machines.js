@@ -16,6 +16,7 @@ const RESORT_MS = 5000; // while the table is sorted by a changing value
 const BUILT_IN_METRICS = 4;
 const MAX_COLUMNS = 6; // of metrics; the view of one machine shows all
 const MAX_MACHINES_WITHOUT_TOOLBAR = 5;
+const MAX_LARGE_TILES = 24;
 const SEVERITIES = ["bad", "warn", "fine", "gone"];
 /** @type {[string, string][]} */
 const ORDERS = [
@@ -147,7 +148,7 @@ export function MachineList() {
     <${Choice} label="View" options=${LAYOUTS} value=${layout} onChange=${setLayout} />`;
   const found = machines.length ? `${machines.length} found` : "No name, address or tag matches";
   return html`
-    <section class="card machines ${layout}">
+    <section class="card machines ${layout} ${machines.length <= MAX_LARGE_TILES ? "few" : ""}">
       <div class="toolbar">
         <h2>Machines</h2>
         <p id="found" class="note" role="status">${search && found}</p>

@@ -3,8 +3,9 @@
 import { Figures, ViewHeader } from "../../components/layout.js";
 import { NextSteps } from "../../lib/admin.js";
 import { isOff, useCluster } from "../../lib/cluster.js";
+import { formatCount } from "../../lib/format.js";
 import { html, useMemo } from "../../lib/preact.js";
-import { clusterTone, splitChecks } from "../../lib/states.js";
+import { clusterTone, splitChecks, tallyChecks } from "../../lib/states.js";
 import { MachineCharts } from "../machine/charts.js";
 import { Problems } from "../problems.js";
 import { CheckGlance, JobGlance } from "./glances.js";
@@ -29,14 +30,30 @@ function clusterFigures({ machines, metrics, summaries }) {
   return containers ? [...figures, { label: "Containers", value: `${containers}` }] : figures;
 }
 
+/**
+ * Return a text such as "9 checks up · 4 jobs on schedule".
+ * @param {Check[]} checks
+ * @param {Check[]} jobs
+ */
+function describeHealthy(checks, jobs) {
+  const [up, onSchedule] = [tallyChecks(checks).fine, tallyChecks(jobs).fine];
+  const parts = [
+    up && `${formatCount(up, "check")} up`,
+    onSchedule && `${formatCount(onSchedule, "job")} on schedule`,
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
+
 export function Overview() {
   const cluster = useCluster();
   const { checks, jobs } = useMemo(() => splitChecks(cluster.checks), [cluster.checks]);
   const [onlyMachine] = cluster.machines.size === 1 ? cluster.machines.values() : [];
   const tone = clusterTone(cluster);
+  // A narrow screen breaks the headline between its clauses.
+  const headline = cluster.headline.split(/(?<=;) /).map((clause) => html`<span>${clause}</span> `);
   return html`
     <div class="summary" data-tone=${tone}>
-      <${ViewHeader} title=${cluster.headline} tone=${tone} />
+      <${ViewHeader} title=${headline} tone=${tone} lead=${tone === "fine" && describeHealthy(checks, jobs)} />
       ${!onlyMachine && html`<${Figures} figures=${clusterFigures(cluster)} />`}
     </div>
     <${Problems} notices=${cluster.notices} />
