@@ -42,9 +42,14 @@ def check_checks(visitor):
     groups = visitor.driver.find_elements(By.CSS_SELECTOR, "#checks h2")
     assert [group.text for group in groups] == ["Services", "Websites", "Network"]
     assert "6 days" in row_of(visitor, "docs")
-    shop, blog = (tones(visitor, f"tr:has([href='#check={name}']) i") for name in ("shop", "blog"))
-    assert (shop[0], shop[-1], blog[-1]) == ("fine", "bad", "fine")
-    assert "bad" in blog
+
+    def strip(name):
+        return tones(visitor, f"tr:has([href='#check={name}']) i")
+
+    # The last bar is empty until the agent has recorded some of its time.
+    until(lambda: (strip("shop")[-1], strip("blog")[-1]) == ("bad", "fine"))
+    assert strip("shop")[0] == "fine"
+    assert "bad" in strip("blog")
 
 
 def check_jobs(visitor):

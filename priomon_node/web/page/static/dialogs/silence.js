@@ -54,14 +54,14 @@ export function SilenceDialog({ name, part: initialPart = "" }) {
     <${Field} label="Reason (optional)" name="reason" value=${reason}
       onInput=${(/** @type {Json} */ { target }) => setReason(target.value)} />
     <${ErrorLine} error=${error} />
-    <div class="actions" role="group" aria-label="Silence for">
-      <${Button} kind="quiet" onClick=${() => showDialog(MaintenanceDialog, { nodes })}>Plan for later<//>
-      <span>Silence for</span>
+    <fieldset class="options">
+      <legend>Silence for</legend>
       ${Object.entries(DURATION_SECONDS).map(
         ([label, seconds]) =>
           html`<${Button} kind="primary" onClick=${() => silence(seconds)}>${label}<//>`,
       )}
-    </div>`;
+    </fieldset>
+    <${Button} kind="quiet" onClick=${() => showDialog(MaintenanceDialog, { nodes })}>Plan maintenance for later<//>`;
   const patterns = [nodes, subject].filter(Boolean).map(shellQuote).join(" ");
   return html`
     <${Dialog} title="Silence ${name}">
