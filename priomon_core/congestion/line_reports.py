@@ -141,6 +141,10 @@ class LineReports:
         """Return whether any node is thought to be slow but has not confirmed it yet."""
         return any(report.number == HEARSAY for report in self.limited.values())
 
+    def count_hearsay(self) -> int:
+        """Return the number of nodes for which there is only hearsay."""
+        return sum(report.number == HEARSAY for report in self.limited.values())
+
     def add(self, report: LineReport, now: int) -> bool:
         """Store a report, and return whether it is newer than the stored one.
 

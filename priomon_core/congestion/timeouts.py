@@ -11,7 +11,7 @@ from priomon_core.congestion.line_reports import HEARSAY, LineReport
 from priomon_core.state.messages import decode_age, encode_age
 
 MAX_ANSWER_TIME_NS = 4 * SECOND
-HEARSAY_SUSPICION_FACTOR = 2.0  # for all suspects, while some node is guessed to be slow
+HEARSAY_SUSPICION_FACTOR = 2.0  # for all suspects, per node that is guessed to be slow
 MAX_SUSPICION_FACTOR = 6.0  # for a suspect whose response time is known
 MAX_BLOCKED_SUSPICION_FACTOR = 15.0  # if the refutation may be in a queue of unknown length
 
@@ -59,10 +59,10 @@ def suspicion_factor(congestion: Congestion, key: int, period: int, now: int) ->
         return MAX_BLOCKED_SUSPICION_FACTOR
     answer_time = max(estimate_answer_time(congestion, key, now), congestion.paths.longest_delay)
     factor = min(2 * answer_time / period, MAX_SUSPICION_FACTOR)
-    if congestion.reports.has_hearsay():
-        # Slow nodes are still being discovered, and this suspect's report may be in transit.
-        return max(factor, HEARSAY_SUSPICION_FACTOR)
-    return factor
+    # Slow nodes are still being discovered. This suspect may share a line with them, or the guess
+    # about it may be in transit.
+    guessed = HEARSAY_SUSPICION_FACTOR * congestion.reports.count_hearsay()
+    return max(factor, min(guessed, MAX_SUSPICION_FACTOR))
 
 
 def note_slow_suspect(congestion: Congestion, key: int, now: int) -> None:

@@ -10,7 +10,7 @@ import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.events import Died
 from priomon_results.stats.quantiles import median
-from priomon_sim.invariants.fuzz import parse_scenario
+from priomon_sim.invariants.fuzz import parse_scenario, wide_area_scenario
 from priomon_sim.runner.build import build_simulation
 
 AGENTS = {"start": "known", "gossip": {"sealed": True}, "detection": {"detector": "swim"}}
@@ -129,6 +129,18 @@ def test_leaf_keeps_its_rate_limit_while_it_uses_much_of_its_line():
     for second in range(60, 240, 5):
         run_to(driver, second)
         assert leaf.congestion.rate > 0
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    "seed",
+    [
+        6,  # one node has seen only one slow path
+        161,  # one node knows of the queues only by hearsay
+    ],
+)
+def test_no_node_is_declared_dead_while_the_lines_of_five_sites_fill_up(seed):
+    run_to(build_simulation(parse_scenario(wide_area_scenario(seed))).driver, 25)
 
 
 @pytest.mark.parametrize(
