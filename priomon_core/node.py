@@ -110,7 +110,7 @@ class GossipNode(Receiver):
         self.monitor = LineMonitor(
             replica, self.congestion, self.outbox, directory, self._random_peers, self._locate_live
         )
-        self.congestion.note_late_peer = self.monitor.note_late_peer
+        self.congestion.measure_late_peer = self.monitor.measure_late_peer
         self._is_counting = False  # `Congestion.needs_counting` at the start of the round
 
         self.reads: Reads | None = None

@@ -94,8 +94,8 @@ class State(Enum):
     LIMITED = "limited"
 
 
-def _measure_nothing(key: int, now: int) -> None:
-    """Do nothing. This is `Congestion.note_late_peer` until the node replaces it."""
+def _measure_nothing(key: int, now: int) -> bool:
+    return False
 
 
 class Congestion(Activity):
@@ -105,7 +105,7 @@ class Congestion(Activity):
         reports: The latest reports from rate-limited nodes.
         paths: The round trips to individual peers.
         capacity: The estimated capacity of the node's network link.
-        note_late_peer: Measures the path to a node that has not answered. `GossipNode` sets it.
+        measure_late_peer: `LineMonitor.measure_late_peer`, once `GossipNode` has set it.
         sharing: Divides the rate limits among the node's messages.
         is_active: False while there is no limit, check, report or slow path, so callers can skip
             the object.
@@ -117,7 +117,7 @@ class Congestion(Activity):
         self.is_enabled = False
         self.reports = LineReports()
         self.paths = Paths()
-        self.note_late_peer: Callable[[int, int], None] = _measure_nothing
+        self.measure_late_peer: Callable[[int, int], bool] = _measure_nothing
         self.capacity = Capacity()
         self.sharing = RateSharing(replica, self.reports, self.paths)
         self._replica = replica

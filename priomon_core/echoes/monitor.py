@@ -192,12 +192,15 @@ class LineMonitor(Receiver):
 
     # Measuring paths
 
-    def note_late_peer(self, key: int, now: int) -> None:
-        """Measure the path to a node whose answer is late, unless a known queue explains that."""
+    def measure_late_peer(self, key: int, now: int) -> bool:
+        """Send an echo to a node whose answer is late, unless a known queue explains that.
+
+        Returns whether the echo was sent.
+        """
         is_explained = self._congestion.rate > 0 or not self._paths.is_clear(key)
         if is_explained or self._sender.count_pending(now - MAX_ECHO_INTERVAL_NS) >= BLOCKED_ECHOES:
-            return
-        self._measure_path(key, now)
+            return False
+        return self._measure_path(key, now)
 
     def _measure_back(self, key: int, now: int) -> None:
         """Measure the path to a tree neighbour that has done so, and may have found a queue.
@@ -233,9 +236,10 @@ class LineMonitor(Receiver):
             self._path_measured_at = now
             self._measure_path(max(self._paths.slow, key=self._paths.own_delay), now)
 
-    def _measure_path(self, key: int, now: int) -> None:
-        """Send an echo to the node `key`, unless either node cannot afford or answer echoes."""
-        if not self._congestion.is_enabled or self._replica.pace(self._replica.key):
-            return
-        if (peer := self._sender.peer_if_echoing(key)) is not None:
-            self._sender.request(peer, key, now, tests_line=False)
+    def _measure_path(self, key: int, now: int) -> bool:
+        """Send an echo to the node `key`. Return False if either node cannot take part."""
+        peer = self._sender.peer_if_echoing(key)
+        if peer is None or not self._congestion.is_enabled or self._replica.pace(self._replica.key):
+            return False
+        self._sender.request(peer, key, now, tests_line=False)
+        return True

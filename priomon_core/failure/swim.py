@@ -209,13 +209,14 @@ class Swim:
 
     def _retry(self, key: int, probe: Probe, now: int) -> None:
         """Ping a node again and, after the timeout, ask helpers to do the same."""
-        self._means.ping(key)
+        # After the timeout, an echo takes the place of one ping, to show whether the path is slow.
+        congestion = self.congestion if now >= probe.ask_at and not probe.rounds else None
+        if congestion is None or not congestion.measure_late_peer(key, now):
+            self._means.ping(key)
         probe.pings += 1
         if now < probe.ask_at:
             probe.ping_at = probe.ask_at
             return
-        if not probe.rounds and self.congestion is not None:
-            self.congestion.note_late_peer(key, now)
         probe.rounds += 1
         if probe.rounds < INDIRECT_ROUNDS:
             # Space the rounds evenly, and leave two intervals for the replies to the last one.
