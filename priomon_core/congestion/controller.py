@@ -43,7 +43,7 @@ from priomon_core.congestion.line_reports import (
     LineStatus,
 )
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
-from priomon_core.congestion.paths import BURST_DELAY_NS, TARGET_DELAY_NS, Paths
+from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS, TARGET_DELAY_NS, Paths
 from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
 from priomon_core.state.replica import Replica
 
@@ -51,7 +51,6 @@ TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of co
 
 # Detecting a queue
 MAX_JITTER_NS = SECOND * 6 // 5  # the longest delay that varying latency can explain
-LONG_DELAY_NS = 2 * SECOND  # a node drains a longer queue by sending almost nothing
 LATE_ECHOES = 3  # this many late echoes in a row prove a queue at the node's own network link
 STEADY_ECHOES = 4  # this many late echoes with similar round trips prove a short queue
 BLOCKED_ECHOES = 4  # after this many unanswered echoes in a row, a node sends only essentials

@@ -9,7 +9,8 @@ Copa (Arun and Balakrishnan, 2018), and they end as soon as the queue does:
 - A node starts one exchange across the queue per `CONTACT_SPACING` queueing delays. In between, it
   gossips with the peers on its own side.
 - Its other messages that can be repeated, such as pings and acks, together keep at most another
-  `QUEUED_BYTES` in the queue. The rest is dropped.
+  `QUEUED_BYTES` in the queue, and less as a long queue grows, since many senders could keep it
+  full otherwise. The rest is dropped.
 
 Rates are in bytes per second, and times in ns.
 """
@@ -20,7 +21,7 @@ from collections.abc import Container
 
 from priomon_core.config import NEVER, SECOND
 from priomon_core.congestion.line_reports import MAX_RATE
-from priomon_core.congestion.paths import BURST_DELAY_NS, Paths
+from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS, Paths
 
 QUEUED_BYTES = 1000
 CONTACT_SPACING = 16
@@ -99,7 +100,8 @@ class PathLimits:
 
     def admit(self, size: int, delay: int, now: int) -> bool:
         """Return whether a repeatable message may enter a queue with this delay, and count it."""
-        earned = QUEUED_BYTES * (now - self._filled_at) / delay
+        queued = QUEUED_BYTES * min(LONG_DELAY_NS / delay, 1)
+        earned = queued * (now - self._filled_at) / delay
         self._tokens = min(self._tokens + earned, BURST_BYTES)
         self._filled_at = now
         if self._tokens <= 0:

@@ -24,6 +24,7 @@ from priomon_core.config import NEVER, SECOND
 
 TARGET_DELAY_NS = SECOND // 4  # more queueing delay than this means congestion
 BURST_DELAY_NS = SECOND  # a shorter queue beyond the node's own link may be one round's burst
+LONG_DELAY_NS = 2 * SECOND  # a node drains a longer queue by sending almost nothing
 USUAL_BASE_NS = SECOND * 2 // 5  # the longest base that needs no confirmation
 MAX_BASE_NS = SECOND * 5 // 2  # four geostationary satellite hops
 STEADY_SAMPLES = 3  # consecutive samples near a path's minimum that confirm it

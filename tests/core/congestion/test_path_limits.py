@@ -66,7 +66,8 @@ def test_exchanges_across_a_shared_queue_are_spaced_and_others_are_not(paths):
     assert admitted == [0, 2 * CONTACT_SPACING]
 
 
-def test_repeatable_messages_keep_a_fixed_amount_in_the_queue(paths):
-    limits, delay = PathLimits(paths), 10 * SECOND
-    sent = sum(100 * limits.admit(100, delay, now) for now in range(0, delay, SECOND // 100))
-    assert sent == QUEUED_BYTES + BURST_BYTES
+@pytest.mark.parametrize(("seconds", "share"), [(1, 1), (2, 1), (10, 0.2)])
+def test_repeatable_messages_keep_little_in_the_queue_and_less_in_a_long_one(paths, seconds, share):
+    limits, delay = PathLimits(paths), seconds * SECOND
+    sent = sum(10 * limits.admit(10, delay, now) for now in range(0, delay, SECOND // 1000))
+    assert sent == pytest.approx(share * QUEUED_BYTES + BURST_BYTES, abs=10)
