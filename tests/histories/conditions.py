@@ -67,7 +67,7 @@ def find_conditions(truth):
         Incident("check_down", "", "shop"): _check_down(truth, majority),
         Incident("check_unknown", "", "shop"): _check_in_doubt(truth),
         Incident("dns_failing", "", "local"): Condition(bool(truth.without_dns), True, lag=90),
-        Incident("heartbeat_failed", "", "backup"): _job_failed(truth),
+        Incident("heartbeat_failed", "", "backup"): _job_failed(truth, majority),
         Incident("heartbeat_late", "", "cron"): _job_late(truth, majority),
         Incident("dns_failing", "", "a"): _dns_failing(truth),
         Incident("dns_failing", "", "b"): _dns_failing(truth),
@@ -187,10 +187,14 @@ def _memory_full(truth, machine):
     return condition
 
 
-def _job_failed(truth):
+def _job_failed(truth, majority):
     outcome, ping = truth.backup
     holds = outcome == "failure"
     observers = ping.holders & truth.configured
+    if not holds:
+        # The job may since have reported a new failure to its usual machine. A side that has
+        # neither that machine nor a majority cannot know, so it may keep the alert open.
+        observers &= set().union(*majority.certain, truth.backup_receiver.contacts)
     witnesses = {each for each in observers if each in truth.in_sync(each)}
     return Condition(holds, not holds, holds, observers, witnesses, lag=20)
 

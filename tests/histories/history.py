@@ -144,7 +144,8 @@ class _Generator:
         positions = sorted(self.random.randint(0, len(steps)) for _ in scenes)
         for position, scene in reversed(list(zip(positions, scenes, strict=True))):
             steps[position:position] = scene
-        steps.insert(0, ("depend", "a1", host))
+        # Without the pause, only the clocks could tell whether a removal of the check came later.
+        steps[:0] = [("depend", "a1", host), ("wait", 10)]
 
     def pick(self, *options):
         return self.random.choice(options)

@@ -124,6 +124,7 @@ class Truth:
         self.cron_hangs = False
         self.cron_pinged = now, everyone[0]  # when, and which machine
         self.backup = "success", setup
+        self.backup_receiver = everyone[0]
         self.last_fault = -math.inf
         """When there last was a crash, a suspend, or a fault of the network or of a channel."""
         self._update()
@@ -211,6 +212,7 @@ class Truth:
                 machines[name].last_cron_ping = self.now
             case "backup", name, outcome:
                 self.backup = outcome, self.new_fact([machines[name]])
+                self.backup_receiver = machines[name]
             case "crash", name:
                 self._crash(machines[name])
             case "stop", name:
