@@ -102,8 +102,11 @@ nav:
   - Design:
       - Protocol:
           - design/algorithm.md
+          - design/congestion.md
+          - design/failure-detection.md
           - design/shared-state.md
           - design/addresses.md
+          - design/invariants.md
       - Agent:
           - design/alerting.md
           - design/verdicts.md

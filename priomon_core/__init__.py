@@ -1,6 +1,6 @@
 """The PrioMon protocol as a pure state machine, without clocks, sockets, files or numpy.
 
-Start reading at `node.GossipNode`. docs/design/algorithm.md explains the theory and lists the
+Start reading at `node.GossipNode`. The pages in docs/design explain the theory and list the
 invariants. Each group of modules below imports only from itself and the groups under it:
 
     cluster/, conflicts         members, outages and notifications; identity conflicts

@@ -182,7 +182,7 @@ def periods_to_first_suspicion(strategy: Any, seed: int, is_busy: bool) -> float
 def test_time_to_first_suspicion_with_the_tree_strategy_matches_the_docs(is_busy, documented):
     """`tree` probes only silent neighbours, so it is slower than SWIM.
 
-    See docs/design/algorithm.md.
+    See docs/design/failure-detection.md.
     """
     mean = np.mean([periods_to_first_suspicion(Tree, seed, is_busy) for seed in range(40)])
     print(f"\ntree, {'busy' if is_busy else 'idle'}: {mean:.2f} periods", end="")
