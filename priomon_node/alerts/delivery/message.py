@@ -75,22 +75,29 @@ def _subject_url(page_url: str, part: Part) -> str:
 
 
 def _title(parts: Sequence[Part]) -> str:
-    worst = parts[0]
-    count = len(parts)
-    title = _headline(worst)
-    if count == 1:
-        return title
+    """Return the title for sorted alerts. Resolutions are counted apart from firing alerts."""
+    leading = [part for part in parts if part["state"] == parts[0]["state"]]
+    summary = _summarize(leading) if len(leading) > 1 else ""
+    counts = {"more": 0 if summary else len(leading) - 1, "resolved": len(parts) - len(leading)}
+    others = ", ".join(f"{count} {word}" for word, count in counts.items() if count)
+    title = summary or _headline(parts[0])
+    return f"{title} (and {others})" if others else title
+
+
+def _summarize(parts: Sequence[Part]) -> str:
+    """Return a title that covers several alerts of the same state, or "" if there is none."""
+    worst, count = parts[0], len(parts)
     if worst.get("was_missed"):
         return f"Missed: {count} alerts began and ended while notifications could not be sent"
     if worst.get("is_reminder"):
         return f"Reminder: {count} alerts are still firing"
-    if all(part["rule"] == DOWN and part["state"] == worst["state"] for part in parts):
+    if all(part["rule"] == DOWN for part in parts):
         reason = worst.get("reason", "")
         if reason in GROUP_TITLES and all(part.get("reason") == reason for part in parts):
             return GROUP_TITLES[reason].format(count=count)
         if worst["state"] == "firing":
             return f"{count} machines are down"
-    return f"{title} (and {count - 1} more)"
+    return ""
 
 
 def _headline(part: Part) -> str:

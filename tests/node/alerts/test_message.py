@@ -30,6 +30,24 @@ def test_message_title_for_several_down_machines_depends_on_the_failure_reason(r
 
 
 @pytest.mark.parametrize(
+    ("rule", "firing", "resolved", "title"),
+    [
+        ("memory_full", "ab", "", "a fails (and 1 more)"),
+        ("memory_full", "a", "bc", "a fails (and 2 resolved)"),
+        ("memory_full", "ab", "c", "a fails (and 1 more, 1 resolved)"),
+        ("down", "ab", "c", "2 machines are down (and 1 resolved)"),
+    ],
+)
+def test_title_does_not_count_resolutions_as_problems(rule, firing, resolved, title):
+    parts = [
+        {"rule": rule, "node": name, "severity": "warning", "state": state, "text": f"{name} fails"}
+        for state, names in (("resolved", resolved), ("firing", firing))
+        for name in names
+    ]
+    assert compose_message(parts, "lab", "web-1", "")["title"] == title
+
+
+@pytest.mark.parametrize(
     ("subject", "title", "reason", "body"),
     [
         ("shop", "shop is down", ": HTTP 502. Since 10:00.", "HTTP 502. Since 10:00."),
