@@ -129,9 +129,10 @@ def _parse_length(text: str) -> float:
 
 def _require_gaps(plan: Plan, unix_now: float) -> None:
     """Raise `SettingError` if a recurring plan is invalid, or would mute its target for ever."""
-    start = next_run(plan.cron, plan.timezone, unix_now)
+    # In UTC, because the hour that daylight saving time adds once a year is no real gap.
+    start = next_run(plan.cron, "UTC", unix_now)
     for _ in range(MAX_DAYS):
-        end, start = start + plan.silence.seconds, next_run(plan.cron, plan.timezone, start)
+        end, start = start + plan.silence.seconds, next_run(plan.cron, "UTC", start)
         # An expression such as "* 2 * * *" has its first gap only after many windows.
         if start > end:
             return
