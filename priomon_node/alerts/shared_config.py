@@ -215,8 +215,11 @@ class SharedConfig:
         outdated = [
             copy for key in channels.keys() & previous for copy in self._copies[previous[key]]
         ]
+        taken = {each.receipt_name for each in previous.values()}
         for key, channel in channels.items():
-            receipts = previous[key].receipt_name if key in previous else ""
+            receipts = "" if channel.receipts in taken else channel.receipts
+            if key in previous:
+                receipts = previous[key].receipt_name
             self._write(key, _channel_entry(replace(channel, receipts=receipts)))
         self._remove(key for key in outdated if key not in channels)
 

@@ -103,7 +103,9 @@ class ChannelSection(Section[NamedChannel]):
         if kind not in SHAREABLE_CHANNELS or not destination:  # the message must not repeat it
             kinds = ", ".join(f"{each}:" for each in SHAREABLE_CHANNELS)
             raise SettingError(f"expected an address that starts with one of {kinds}")
-        return self._components.shared.check_address(address)
+        channel = self._components.shared.check_address(address)
+        # A channel that gets a new name keeps its receipts.
+        return next((each for _, each in self.read() if each == channel), channel)
 
     def find_conflicts(self, item: NamedChannel, cluster: Items) -> Iterator[str]:
         for other in cluster[self.key].values():

@@ -182,6 +182,9 @@ def test_channel_keeps_its_receipts_under_a_new_name_and_a_new_address(cluster):
         "phone": {"address": "ntfy:one"},
         "spare": {"address": "ntfy:two"},
     }
+    before = shared.find_channel("spare").receipt_name  # no longer the hash of its address
+    cluster.apply({"channels": {"tablet": "ntfy:two"}})
+    assert shared.find_channel("tablet").receipt_name == before
 
 
 def test_heartbeat_without_a_token_or_grace_is_the_same_at_any_time(cluster):
