@@ -18,11 +18,17 @@ Declarations = Mapping[Subject, Sequence[str]]  # the names that each check or j
 
 
 class Dependencies:
-    """One agent's view of the graph. Call `update` once a second."""
+    """One agent's view of the graph. Call `update` once a second.
 
-    def __init__(self) -> None:
+    A source that raises an error loses only its own edges. The error is passed to `on_error`.
+    """
+
+    def __init__(self, on_error: Callable[[Exception], None]) -> None:
         self.sources: list[Callable[[], Declarations]] = []
         """Callbacks that return what a feature's subjects depend on."""
+        self.is_complete = True
+        """Whether all sources worked when they were last read."""
+        self._on_error = on_error
         self._machines: Collection[str] = ()
         self._inputs: object = None
         self._direct: dict[Subject, list[Subject]] = {}
@@ -52,7 +58,15 @@ class Dependencies:
                 self._dependants.setdefault(cause, []).append(subject)
 
     def _declarations(self) -> Declarations:
-        return {subject: names for source in self.sources for subject, names in source().items()}
+        declared: dict[Subject, Sequence[str]] = {}
+        self.is_complete = True
+        for source in self.sources:
+            try:
+                declared |= source()
+            except Exception as error:
+                self.is_complete = False
+                self._on_error(error)
+        return declared
 
     def _reachable_from(self, subject: Subject) -> dict[Subject, None]:
         found: dict[Subject, None] = {}

@@ -14,11 +14,12 @@ from priomon_node.cluster.machines import Machine
 
 
 class MemberHosts:
-    """The members by their names and addresses. One that several members share names none."""
+    """Maps host names and addresses to members. An address that members share maps to none."""
 
     def __init__(self) -> None:
         self._addresses: list[tuple[str, Address]] = []
         self._members: dict[str, str] = {}
+        self._last_found: dict[tuple[str, str], str] = {}  # by a check's name and host
 
     def update(self, machines: Mapping[str, Machine]) -> None:
         """Use the current members."""
@@ -42,10 +43,24 @@ class MemberHosts:
         members = {self._members.get(address, "") for address in relevant}
         return members.pop() if len(members) == 1 else ""
 
-    def members_of(self, check: CheckDefinition, verdict: Verdict | None) -> list[str]:
-        """Return the member that is a check's target, as a list that is empty if there is none."""
-        if member := self._members.get(check.target.host.lower()):
-            return [member]
-        votes = verdict.votes(*Outcome).values() if verdict else ()
-        members = {vote.member for vote in votes if vote.member}
-        return list(members) if len(members) == 1 else []
+    def locate(
+        self, checks: Mapping[str, CheckDefinition], verdicts: Mapping[str, Verdict]
+    ) -> dict[str, str]:
+        """Return the member on which each check's target runs, or "" if it runs on none.
+
+        A check has no votes while it is paused, and right after a change or a restart. It then
+        keeps its last result, and is left out if there is none.
+        """
+        found = {}
+        for name, check in checks.items():
+            key = name, check.target.host
+            votes = verdicts[name].votes(*Outcome).values() if name in verdicts else ()
+            if member := self._members.get(check.target.host.lower()):
+                found[key] = member
+            elif votes:
+                members = {vote.member for vote in votes if vote.member}
+                found[key] = members.pop() if len(members) == 1 else ""
+            elif key in self._last_found:
+                found[key] = self._last_found[key]
+        self._last_found = found
+        return {name: member for (name, _), member in found.items()}

@@ -168,13 +168,17 @@ class CheckService:
         checks, verdicts = self.catalog.definitions, self._table.verdicts
         if checks:
             self._hosts.update(self._evaluator.machines)
-        return {
-            Subject.of_cluster(CHECK, name): [
-                *self._hosts.members_of(check, verdicts.get(name)),
-                *check.depends,
-            ]
-            for name, check in checks.items()
-        }
+        members = self._hosts.locate(checks, verdicts)
+        declared = {}
+        for name, check in checks.items():
+            member = members[name] if name in members else self._recorded_member(name)
+            declared[Subject.of_cluster(CHECK, name)] = [*filter(None, [member]), *check.depends]
+        return declared
+
+    def _recorded_member(self, name: str) -> str:
+        """Return the machine that a check's open outage names as its cause, or ""."""
+        episode = self._evaluator.ledger.firing.get(down_incident(name))
+        return Incident.parse(episode.cause).subject.node if episode and episode.cause else ""
 
     async def _probe(self, check: CheckDefinition) -> ProbeResult:
         result = await self._run_probe(check, self._policy)

@@ -26,7 +26,7 @@ class HostingCluster(CheckingCluster):
 
     def start(self, *names, **options):
         self._generation += 1
-        super().start(*names, generation=self._generation, **options)
+        super().start(*names, **options | {"generation": self._generation})
         for name in names:
             agent, evaluator = self.agents[name], self.evaluators[name]
             jobs = self.jobs[name] = HeartbeatService(

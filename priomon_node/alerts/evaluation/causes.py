@@ -3,6 +3,10 @@
 The outage of a machine, check or job is the *cause* of the problems of all that depends on it. The
 cause is then reported at once, with their highest severity, and its notification names them.
 delivery/inhibition.py leaves out their own notifications.
+
+An episode can stay open long after its outage: while it flaps, while its state is unknown, or while
+its machine is back without an agent. So a cause explains others only for as long as this agent
+observes the outage, and then for `RECOVERY_TIME_NS`.
 """
 
 from __future__ import annotations
@@ -11,9 +15,10 @@ from collections.abc import Mapping
 
 from priomon_core.cluster.incidents import DOWN, MACHINE, Incident
 from priomon_core.cluster.ledger import Ledger
+from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
 from priomon_node.alerts.dependencies import Dependencies
-from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation
+from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, View
 from priomon_node.alerts.wording import Reason
 
 OUTAGE_RULES = {  # by kind of subject
@@ -22,6 +27,9 @@ OUTAGE_RULES = {  # by kind of subject
     "heartbeat": ("heartbeat_failed", "heartbeat_late"),
 }
 RULES_WITHOUT_CAUSE = ("certificate_expiring",)
+# The time that dependants get to recover. It is longer than the usual delay of a resolution, so
+# those that are still broken share its message.
+RECOVERY_TIME_NS = 90 * SECOND
 MAX_NAMES = 15  # in each sentence about a cause's dependants
 
 
@@ -32,12 +40,20 @@ class Causes:
         self._dependencies = dependencies
         self._ledger = ledger
         self._observations: Mapping[str, Observation] = {}
+        self._now = 0
+        self._unconfirmed_since: dict[str, int] = {}  # of open episodes, in ns
         self.effects: dict[str, list[str]] = {}
         """For each cause, the incidents that it explains. The conditions of both hold."""
 
-    def update(self, observations: Mapping[str, Observation]) -> None:
+    def update(self, observations: Mapping[str, Observation], view: View) -> None:
         """Use the observations of a new evaluation."""
-        self._observations = observations
+        self._observations, self._now = observations, view.now
+        # An agent without a majority cannot confirm any outage, and relies on the episodes.
+        self._unconfirmed_since = {
+            key: self._unconfirmed_since.get(key, view.now)
+            for key in view.reported
+            if view.has_majority and not _is_outage(observations.get(key))
+        }
         self.effects = {}
         for key, seen in observations.items():
             for cause in self.suspected(key) if isinstance(seen, Holds) else ():
@@ -53,14 +69,15 @@ class Causes:
             for cause in self._dependencies.causes(subject)
             for outage in OUTAGE_RULES[cause.kind]
         )
-        # A machine that responds explains nothing, even if its agent is dead.
-        return [outage for outage in outages if self._reason(outage) != Reason.AGENT_DEAD]
+        return list(filter(self._may_explain, outages))
 
-    def _reason(self, key: str) -> str:
-        if episode := self._ledger.firing.get(key):
-            return episode.reason
-        seen = self._observations.get(key)
-        return seen.reason if isinstance(seen, Holds) else ""
+    def _may_explain(self, key: str) -> bool:
+        """Return False if an incident is known to be no outage, or has not been one for a while."""
+        episode, seen = self._ledger.firing.get(key), self._observations.get(key)
+        if episode is None:
+            return _is_outage(seen) or not isinstance(seen, Holds)
+        unconfirmed_for = self._now - self._unconfirmed_since.get(key, self._now)
+        return episode.reason != Reason.AGENT_DEAD and unconfirmed_for < RECOVERY_TIME_NS
 
     def open(self, key: str) -> list[str]:
         """Return the causes of an incident whose episodes are open, starting with the root."""
@@ -83,7 +100,7 @@ class Causes:
     def describe_dependants(self, key: str) -> str:
         """Return the sentences that name what depends on a cause, or "" for any other incident."""
         rule, subject = Incident.parse(key)
-        if rule not in OUTAGE_RULES.get(subject.kind, ()) or self._reason(key) == Reason.AGENT_DEAD:
+        if rule not in OUTAGE_RULES.get(subject.kind, ()) or not self._may_explain(key):
             return ""
         affected = {Incident.parse(each).subject.name for each in self.effects.get(key, ())}
         at_risk = {each.name for each in self._dependencies.dependants(subject)} - affected
@@ -92,3 +109,8 @@ class Causes:
             for label, names in (("Affected", affected), ("At risk", at_risk))
             if names
         )
+
+
+def _is_outage(seen: Observation | None) -> bool:
+    """Return whether a condition holds, unless it is a dead agent on a machine that responds."""
+    return isinstance(seen, Holds) and seen.reason != Reason.AGENT_DEAD

@@ -66,7 +66,7 @@ class AlertEvaluator:
         self.ledger = Ledger(stores.incidents)
         self.freshness = Freshness(agent.node, agent.started_ns)
         self.rulebook = Rulebook(stores.status, rules)
-        self.dependencies = Dependencies()
+        self.dependencies = Dependencies(lambda error: agent.on_error("dependencies", error))
         self.causes = Causes(self.dependencies, self.ledger)
         self._agent = agent
         self._report = report
@@ -135,7 +135,7 @@ class AlertEvaluator:
         }
         ends = {key: seen.reason for key, seen in observations.items() if isinstance(seen, Clear)}
         self._observations = observations
-        self.causes.update(observations)
+        self.causes.update(observations, view)
         self.alerts = advance_alerts(previous, findings, ends, view.reported, now)
         self.exempt = {
             name
@@ -153,10 +153,10 @@ class AlertEvaluator:
         agent = self._agent
         self._machines_by_key = collect_machines(agent, self._machines_by_key)
         self.machines = {machine.name: machine for machine in self._machines_by_key.values()}
-        self.dependencies.update(self.machines)
         self.rulebook.set_metrics(cluster_metrics(agent))
         self.rulebook.publish(now)
         self.ledger.refresh(now)
+        self.dependencies.update(self.machines)
         self._absences.update(self._machines_by_key, now)
         has_majority = self._absences.is_cut_off is False
         own_name = agent.identity.name
@@ -181,6 +181,8 @@ class AlertEvaluator:
 
     def _problems(self) -> Iterator[str]:
         yield from self.observer.failures()
+        if not self.dependencies.is_complete:
+            yield "Some dependencies cannot be read, and have no effect; see the log."
         if self._writer.error:
             yield self._writer.error
         if count := count_unreadable_plans(self._agent.node.stores.config, self._agent.now_ns()):

@@ -5,9 +5,11 @@ from contextlib import closing
 
 import pytest
 
+from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import Subject
 from priomon_core.errors import FieldError
 from priomon_node.alerts.dependencies import Dependencies
+from priomon_node.checks.alerts import down_incident
 from priomon_node.checks.uptime import availability_of
 from priomon_node.probes.result import Cause
 from priomon_node.settings.filters import AlertFilter
@@ -42,7 +44,7 @@ def received(channel):
 
 
 def graph(**depends):
-    dependencies = Dependencies()
+    dependencies = Dependencies(on_error=pytest.fail)
     dependencies.sources.append(
         lambda: {
             Subject.of_cluster("check", name): names.split() for name, names in depends.items()
@@ -118,6 +120,64 @@ def test_what_outlasts_its_cause_is_sent_with_the_resolution(cluster):
     cluster.sites[1].failure = Cause.STATUS
     cluster.wait(110)
     assert received(cluster.channel) == [("firing", HOST), ("firing", HOST, "site1")]
+    assert cluster.channel.messages[1]["title"] == "site1 is down (and 1 resolved)"
+
+
+def test_machine_that_comes_back_without_its_agent_stops_explaining_its_sites(cluster):
+    cluster.set_up(site_count=2)
+    cluster.crash_host()
+    cluster.wait(50)
+    cluster.closed.add(cluster.address_of(HOST))
+    cluster.sites[0].failure = None
+    cluster.wait(150)
+    assert received(cluster.channel) == [("firing", HOST), ("firing", "site1")]
+
+
+def test_flapping_cause_that_has_recovered_does_not_hide_a_new_failure(cluster):
+    cluster.set_up(site_count=0)
+    ledger, now = cluster.evaluators["n0"].ledger, cluster.agents["n0"].now_ns()
+    flapping = Episode(phase=10, times=5, ended=int(time.time()))
+    cluster.call(ledger.put_episodes, {down_incident("sql"): flapping}, now)
+    sql, shop = cluster.add_check("sql"), cluster.add_check("shop", depends=["sql"])
+    sql.failure = Cause.REFUSED
+    cluster.wait(40)
+    sql.failure = None
+    cluster.wait(90)
+    shop.failure = Cause.STATUS
+    cluster.wait(45)
+    assert received(cluster.channel) == [("firing", "sql"), ("firing", "shop")]
+
+
+@pytest.mark.parametrize("why", ["edited", "restarted"])
+def test_site_keeps_its_machine_while_it_has_no_votes(cluster, why):
+    cluster.set_up(site_count=1)
+    cluster.silence(HOST, 600)
+    if why == "edited":
+        cluster.set_sites(Cause.TIMEOUT)
+        cluster.wait(50)
+        catalog = cluster.any_service.catalog
+        cluster.call(catalog.put, catalog.with_changes("site0", {"timeout": "20s"}))
+    else:
+        cluster.crash_host()
+        cluster.wait(50)
+        cluster.power_cycle("n0", "n1")
+    cluster.wait(40)
+    assert down_incident("site0") in cluster.evaluators["n0"].ledger.firing
+    assert not cluster.channel.messages
+
+
+def test_failing_source_of_dependencies_stops_no_alert(cluster):
+    cluster.set_up(site_count=1)
+    errors = set()
+    for name, evaluator in cluster.evaluators.items():
+        cluster.agents[name].on_error = lambda task, error: errors.add(task)
+        evaluator.dependencies.sources.insert(0, lambda: 1 / 0)
+    cluster.crash_host()
+    cluster.wait(45)
+    assert received(cluster.channel) == [("firing", HOST)]
+    assert errors == {"dependencies"}
+    texts = [notice["text"] for notice in cluster.evaluators["n0"].notices()]
+    assert any("Some dependencies cannot be read" in text for text in texts)
 
 
 def test_stopped_machine_is_reported_as_soon_and_as_urgently_as_its_site(cluster):
