@@ -135,6 +135,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
         os.kill(os.getpid(), signal.SIGTERM)
 
     monkeypatch.setattr("priomon_node.state.directory.SAVE_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(running, "FINAL_SAVE_TIMEOUT_SECONDS", WAIT_SECONDS)
     monkeypatch.setattr(running.Program, "save", final_save)
     inside.run(scenario)
     assert saving.is_set()
@@ -142,6 +143,28 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
     assert {"generation", "members.json", "history.db"} <= {
         file.name for file in tmp_path.iterdir()
     }
+
+
+def test_final_save_also_writes_unchanged_files(monkeypatch, tmp_path):
+    """A file records when it was saved, from which the next start computes the downtime."""
+    inside, save, saved_before = Inside(monkeypatch, state_dir=tmp_path), running.Program.save, []
+
+    async def final_save(program):
+        await program.state.save(program.saved_files())
+        saved_before.extend(tmp_path.glob("*.json"))
+        for file in saved_before:
+            file.unlink()
+        await save(program)
+
+    async def scenario():
+        await inside.until_said("started")
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    monkeypatch.setattr(running, "FINAL_SAVE_TIMEOUT_SECONDS", WAIT_SECONDS)
+    monkeypatch.setattr(running.Program, "save", final_save)
+    inside.run(scenario)
+    assert tmp_path / "members.json" in saved_before
+    assert [file.name for file in saved_before if not file.exists()] == []
 
 
 def test_agent_exits_when_it_loses_its_socket(monkeypatch: pytest.MonkeyPatch) -> None:

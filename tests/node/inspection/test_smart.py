@@ -107,6 +107,22 @@ def test_increase_in_pending_sectors_is_a_warning_only_after_it_has_lasted_a_day
     assert host.inspect(after=600)["sda"] == ("warning", "sda has 4 pending sectors (up from 2).")
 
 
+@pytest.mark.parametrize(
+    ("response", "reason"),
+    [
+        (smart(passed=None), "sda reports no SMART health status."),
+        (ata(197, "Current_Pending_Sector", "?"), "sda reports no value for Current_Pending"),
+    ],
+)
+def test_inconclusive_query_is_shown_and_keeps_the_baselines(host, response, reason):
+    add_disk(host, rotational=0)
+    two, three = (ata(197, "Current_Pending_Sector", count) for count in (2, 3))
+    respond(host, two, three, response, three)
+    results = [host.inspect(after=DAY)["sda"] for _ in range(4)]
+    assert [state for state, _ in results] == ["ok", "ok", "unknown", "warning"]
+    assert results[2][1].startswith(reason)
+
+
 def test_idle_sata_disk_keeps_its_last_verdict_and_is_queried_once_a_day(host):
     add_disk(host)
     respond(host, smart(8, passed=False), smart(3))
