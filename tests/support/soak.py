@@ -4,9 +4,12 @@ Thirty agents run on this machine with 20% packet loss. Processes are killed, pa
 the state disk fills up, and malformed datagrams arrive with and without the key. Each agent's
 /healthz is compared with how its peers see it. The run fails if:
 
-- an agent exits by itself,
+- an agent exits by itself, or stops answering requests,
 - an agent reports itself healthy while most peers have not heard from it, or vice versa, or
 - an agent that was never restarted uses over 5% more memory at the end than after five minutes.
+
+Disagreement is measured in polls, and each poll waits for the answers of all running agents. A busy
+machine therefore slows down the test along with the agents.
 
 It uses its own network and mount namespaces, so it needs Linux with `unshare`, `ip` and `nft`, but
 not root.
@@ -25,7 +28,7 @@ import sys
 import time
 from collections import defaultdict
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address
 from pathlib import Path
@@ -47,9 +50,12 @@ from priomon_node.network.seal import Seal
 
 GOSSIP, HTTP = 7946, 7947
 INSIDE = "SOAK_INSIDE"
-# How long an agent's own health may disagree with its peers' view of it. This allows for the
-# maximum silence interval of the cpu metric, and for failure detection at 20% packet loss.
-MAX_DISAGREEMENT_SECONDS = 45.0
+POLL_INTERVAL_SECONDS = 1.0
+# For how many polls an agent's own health may disagree with its peers' view of it. This allows for
+# the maximum silence interval of the cpu metric, and for failure detection at 20% packet loss.
+MAX_DISAGREEING_POLLS = 45
+HTTP_TIMEOUT_SECONDS = 45.0  # a running agent that takes longer to answer counts as hung
+JOIN_TIMEOUT_SECONDS = 300.0
 WARM = 300.0  # seconds after which memory must not grow any more
 WITNESSES = 5  # nodes that are asked what they see of the others
 DISK = 256  # KiB for the state of half of the agents
@@ -57,15 +63,15 @@ DISK = 256  # KiB for the state of half of the agents
 
 @dataclass
 class Agent:
-    """One agent process. `since` is the monotonic time of its last start, pause or resume."""
+    """One agent process. `started` is the monotonic time of its last start."""
 
     number: int
     process: subprocess.Popen[bytes]
-    since: float
+    started: float
     paused: bool = False
     restarts: int = 0
     healthy: bool | None = None
-    agrees_since: float = 0.0
+    disagreeing_polls: int = 0
     memory: list[tuple[float, float]] = field(default_factory=list)
 
     @property
@@ -81,9 +87,9 @@ class Soak:
     """Runs the agents, injects faults, and collects violations in `faults`."""
 
     def __init__(self, agents: int, minutes: float, seed: int, folder: Path) -> None:
-        self.random = Random(seed)
+        self.seed = seed
         self.folder = folder
-        self.until = time.monotonic() + 60 * minutes
+        self.seconds = 60 * minutes
         self.began = time.monotonic()
         self.faults: list[str] = []
         self.deeds: dict[str, int] = defaultdict(int)
@@ -128,17 +134,32 @@ class Soak:
         print("FAULT", self.faults[-1], flush=True)
 
     async def run(self) -> None:
-        """Run for the configured duration."""
+        """Wait until the cluster has formed, and then run for the configured duration."""
+        async with asyncio.timeout(JOIN_TIMEOUT_SECONDS):
+            while not await self._has_formed():
+                await asyncio.sleep(POLL_INTERVAL_SECONDS)
         parts = (self._harm(), self._fill_disk(), self._attack(), self._judge(), self._report())
         tasks = [asyncio.create_task(part) for part in parts]
         done, _ = await asyncio.wait(
-            tasks, timeout=self.until - time.monotonic(), return_when=asyncio.FIRST_EXCEPTION
+            tasks, timeout=self.seconds, return_when=asyncio.FIRST_EXCEPTION
         )
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
         for task in done:
             task.result()
+
+    async def _has_formed(self) -> bool:
+        views = await asyncio.gather(*(self._get(agent, "/v1/nodes") for agent in self.agents))
+        return all(
+            view and "nodes" in view and self._sees(view, agent.name)
+            for view in views
+            for agent in self.agents
+        )
+
+    def _make_random(self, purpose: str) -> Random:
+        """Return a generator for one task, so that the faults do not depend on the tasks' speed."""
+        return Random(f"{self.seed} {purpose}")
 
     # Fault injection
 
@@ -147,50 +168,51 @@ class Soak:
 
         A third of the agents are never restarted, so that their memory growth can be measured.
         """
-        await asyncio.sleep(20)
+        random = self._make_random("harm")
         while True:
-            await asyncio.sleep(self.random.uniform(2, 12))
-            agent = self.random.choice([agent for agent in self.agents if not agent.paused])
-            deed = self.random.choice(
+            await asyncio.sleep(random.uniform(2, 12))
+            agent = random.choice([agent for agent in self.agents if not agent.paused])
+            deed = random.choice(
                 ["pause"] if agent.number % 3 == 0 else ["pause", "kill", "restart"]
             )
             self.deeds[deed] += 1
             if deed == "pause":
                 asyncio.get_running_loop().create_task(
-                    self._pause(agent, self.random.choice([1, 5, 20, 90]))
+                    self._pause(agent, random.choice([1, 5, 20, 90]))
                 )
             else:
                 agent.paused = True  # nobody else touches it meanwhile
+                number = signal.SIGKILL if deed == "kill" else signal.SIGTERM
                 asyncio.get_running_loop().create_task(
-                    self._restart(agent, signal.SIGKILL if deed == "kill" else signal.SIGTERM)
+                    self._restart(agent, number, random.choice([0, 3, 30]))
                 )
 
     async def _pause(self, agent: Agent, seconds: float) -> None:
-        agent.paused, agent.since = True, time.monotonic()
+        agent.paused, agent.disagreeing_polls = True, 0
         agent.process.send_signal(signal.SIGSTOP)
         await asyncio.sleep(seconds)
         agent.process.send_signal(signal.SIGCONT)
-        agent.paused, agent.since = False, time.monotonic()
+        agent.paused, agent.disagreeing_polls = False, 0
 
-    async def _restart(self, agent: Agent, number: signal.Signals) -> None:
+    async def _restart(self, agent: Agent, number: signal.Signals, seconds: float) -> None:
         agent.process.send_signal(number)
         await asyncio.to_thread(agent.process.wait)
-        await asyncio.sleep(self.random.choice([0, 3, 30]))
-        agent.process = self._start(agent.number)
+        await asyncio.sleep(seconds)
+        agent.process, agent.started = self._start(agent.number), time.monotonic()
         agent.restarts += 1
         agent.memory.clear()
-        agent.paused, agent.since = False, time.monotonic()
+        agent.paused, agent.disagreeing_polls = False, 0
 
     async def _fill_disk(self) -> None:
         """Repeatedly fill and free the disk that holds the state of half of the agents."""
-        blob = self.disk / "blob"
+        blob, random = self.disk / "blob", self._make_random("disk")
         while True:
-            await asyncio.sleep(self.random.uniform(20, 60))
+            await asyncio.sleep(random.uniform(20, 60))
             self.deeds["full disk"] += 1
             with suppress(OSError), blob.open("wb", buffering=0) as file:
                 while file.write(bytes(4096)):
                     pass
-            await asyncio.sleep(self.random.uniform(20, 60))
+            await asyncio.sleep(random.uniform(20, 60))
             blob.unlink()
 
     async def _attack(self) -> None:
@@ -201,11 +223,12 @@ class Soak:
         )
         insider = Seal(Keyring.load(self.key, {}) or Keyring(()), "priomon")
         stranger = Seal(Keyring((Key.generate(),)), "priomon")
-        for payload in self._hostile():
+        random = self._make_random("datagrams")
+        for payload in self._hostile(random):
             await asyncio.sleep(0.05)
-            target = (self.random.choice(self.agents).host, GOSSIP)
+            target = (random.choice(self.agents).host, GOSSIP)
             sealed = insider.close(payload)
-            cut = self.random.randrange(len(sealed))
+            cut = random.randrange(len(sealed))
             for datagram in (
                 sealed,
                 stranger.close(payload),
@@ -214,9 +237,9 @@ class Soak:
                 transport.sendto(datagram, target)
                 self.deeds["hostile datagram"] += 1
 
-    def _hostile(self) -> Iterator[bytes]:
+    def _hostile(self, random: Random) -> Iterator[bytes]:
         """Generate payloads that no honest agent sends, such as corrupted messages."""
-        codec, random = Codec("priomon"), self.random
+        codec = Codec("priomon")
         while True:
             me, victim = random.getrandbits(32), self.keys.get(random.choice(self.agents).name, 0)
             ghost = Identity(
@@ -250,18 +273,19 @@ class Soak:
 
     async def _judge(self) -> None:
         """Compare each agent's own health with its peers' view of it, about once a second."""
+        random = self._make_random("witnesses")
         while True:
-            await asyncio.sleep(1)
+            await asyncio.sleep(POLL_INTERVAL_SECONDS)
             for agent in self.agents:
                 if not agent.paused and agent.process.poll() is not None:
                     self.fault(
                         f"{agent.name} ended by itself with code {agent.process.returncode}; "
                         "see its log"
                     )
-                    agent.process, agent.since = self._start(agent.number), time.monotonic()
+                    agent.process, agent.started = self._start(agent.number), time.monotonic()
             awake = [agent for agent in self.agents if not agent.paused]
             answers = await asyncio.gather(*(self._get(agent, "/healthz") for agent in self.agents))
-            witnesses = self.random.sample(awake, min(WITNESSES, len(awake)))
+            witnesses = random.sample(awake, min(WITNESSES, len(awake)))
             views = [
                 view
                 for view in await asyncio.gather(*(self._get(w, "/v1/nodes") for w in witnesses))
@@ -279,16 +303,15 @@ class Soak:
     def _compare(self, agent: Agent, views: list[dict[str, Any]]) -> None:
         """Record a violation if an agent and its peers disagree for longer than detection takes."""
         seen = [self._sees(view, agent.name) for view in views]
-        now = time.monotonic()
-        if not seen or agent.healthy == (2 * sum(seen) > len(seen)):
-            agent.agrees_since = now
-        elif now - max(agent.agrees_since, agent.since) > MAX_DISAGREEMENT_SECONDS:
+        agrees = not seen or agent.healthy == (2 * sum(seen) > len(seen))
+        agent.disagreeing_polls = 0 if agrees else agent.disagreeing_polls + 1
+        if agent.disagreeing_polls > MAX_DISAGREEING_POLLS:
             own = "healthy" if agent.healthy else "not healthy"
             self.fault(
                 f"{agent.name} is {own} by its own account, and {sum(seen)} of {len(seen)} others "
                 "see it alive"
             )
-            agent.agrees_since = now
+            agent.disagreeing_polls = 0
 
     @staticmethod
     def _sees(view: dict[str, Any], name: str) -> bool:
@@ -297,36 +320,37 @@ class Soak:
         )
 
     async def _get(self, agent: Agent, path: str) -> dict[str, Any] | None:
-        with suppress(OSError, ValueError, TimeoutError):
-            async with asyncio.timeout(2):
-                reader, writer = await asyncio.open_connection(agent.host, HTTP)
-                try:
-                    writer.write(
-                        (
-                            f"GET {path} HTTP/1.1\r\nHost: {agent.host}\r\nConnection: close\r\n"
-                            "\r\n"
-                        ).encode()
-                    )
-                    head, _, body = (await reader.read()).partition(b"\r\n\r\n")
-                    found = json.loads(body)
-                    return found if isinstance(found, dict) and head else None
-                finally:
-                    writer.close()
+        """Return an agent's answer, or None if the agent is paused, not listening, or hung."""
+        if agent.paused:
+            return None
+        request = asyncio.create_task(self._request(agent.host, path))
+        deadline = time.monotonic() + HTTP_TIMEOUT_SECONDS
+        while not request.done() and not agent.paused:
+            if time.monotonic() > deadline:
+                self.fault(f"{agent.name} did not answer {path} in {HTTP_TIMEOUT_SECONDS:g} s")
+                break
+            await asyncio.wait([request], timeout=POLL_INTERVAL_SECONDS)
+        return None if request.cancel() else request.result()
+
+    @staticmethod
+    async def _request(host: str, path: str) -> dict[str, Any] | None:
+        with suppress(OSError, ValueError):
+            reader, writer = await asyncio.open_connection(host, HTTP)
+            with closing(writer):
+                head = f"GET {path} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n"
+                writer.write(head.encode())
+                found = json.loads((await reader.read()).partition(b"\r\n\r\n")[2])
+                return found if isinstance(found, dict) else None
         return None
 
     async def _report(self) -> None:
         """Print one line per minute, and record memory usage."""
         while True:
-            await asyncio.sleep(min(60, max(5, (self.until - self.began) / 10)))
+            await asyncio.sleep(min(60, max(5, self.seconds / 10)))
             now = time.monotonic()
             for agent in self.agents:
                 with suppress(psutil.Error):
-                    agent.memory.append(
-                        (
-                            now - agent.since if agent.restarts else now - self.began,
-                            self._resident(agent),
-                        )
-                    )
+                    agent.memory.append((now - agent.started, self._resident(agent)))
             deeds = ", ".join(f"{count} x {deed}" for deed, count in sorted(self.deeds.items()))
             healthy = sum(bool(agent.healthy) for agent in self.agents)
             resident = median(agent.memory[-1][1] for agent in self.agents if agent.memory)
