@@ -11,7 +11,7 @@ from priomon_core.repair import Scuttlebutt
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Delta, Digest, Update
 from priomon_core.state.replica import AgentReplica
-from priomon_core.state.table import Row
+from priomon_core.state.table import AGE_BYTES, Row
 from tests.support.lossy_network import CODEC, METRICS, LossyNetwork
 
 SETTINGS = st.builds(
@@ -183,3 +183,20 @@ def test_exchange_takes_three_messages() -> None:
         source.node.strategy.outbox.clear()
     assert sent == [Digest, Delta, Delta]
     assert network.converged() and not b.node.strategy.outbox
+
+
+@pytest.mark.parametrize("theirs", [[0, 0, 0], [1, 1, 1], [3, 3, 3], [0, 1, 3]])
+def test_size_of_uniform_updates_equals_their_encoding(theirs: list[int]) -> None:
+    """The peer needs introductions (0) or updates (1), or has newer versions (3)."""
+    strategy, keys = node_with_updates(3, GossipSettings(), 0)
+    replica = strategy.replica
+    row = Row(len(replica.versions))
+    for i, (key, version) in enumerate(zip(keys, theirs, strict=True)):
+        slot = replica.values.find(key)
+        replica.values.store(slot, Update(2, 0, ((i, 6),)), 0)
+        replica.versions[slot], row[slot] = 2, version
+    replica.survey()
+    replica.values.uniform = AGE_BYTES + 2, replica.values.introduction[slot]  # a mask and a value
+    strategy.receive(Digest(1, 0, len(row), row, None, 0), "peer", 0)
+    ((_, delta),) = strategy.outbox
+    assert delta.size == len(CODEC.encode(delta, replica, 0))
