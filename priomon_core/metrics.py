@@ -158,7 +158,11 @@ class Metric:
         return min(MAX_LEVEL, int(exponent / self._divisor * STEPS_PER_BOUND))
 
     def position(self, value: float) -> float:
-        """Convert a finite value to multiples of the tolerated error, on the metric's scale."""
+        """Return a finite value in units of the error bound.
+
+        For example, 40% CPU with a bound of 5 points is at position 8. Two values are within the
+        bound of each other if their positions differ by at most 1, also on a log scale.
+        """
         if self.scale != "log":
             return value / self._divisor
         if value > self.floor:

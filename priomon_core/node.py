@@ -180,7 +180,7 @@ class GossipNode(Receiver):
             if self._nominal_sample_at <= now:  # the machine was suspended; do not catch up
                 self._nominal_sample_at = now + self._sample_every
             self.sample_due = self._next_sample_time()
-        changes = self.publisher.select(values, now, self.strategy.gathers())
+        changes = self.publisher.select(values, now, self.strategy.batches_updates())
         if changes:
             self.replica.publish(changes, now)
             start = len(self.outbox)
@@ -265,7 +265,7 @@ class GossipNode(Receiver):
         if detection is not None and detection.relays.any_behind_nat:
             strategy.guests = detection.relays.client_groups()
 
-        needs_partners = strategy.seeks(now)
+        needs_partners = strategy.needs_peers(now)
         partners: Sequence[Peer] = ()
         if needs_partners or (detection is not None and detection.needs_to_gossip(now)):
             partners = self._choose_partners()

@@ -40,7 +40,7 @@ cdef class Scuttlebutt(Strategy):
 cdef int _delta_header(int introductions, int updates, int requests)
 
 cdef class Repair(Scuttlebutt):
-    cdef public bint firm
+    cdef public bint forced
     cdef public long long every
     cdef bint _is_fetching
     cdef long long _quiet_rounds, _rounds_since_forced, _changes_last_round
@@ -49,7 +49,7 @@ cdef class Repair(Scuttlebutt):
     cpdef bint due(self, bint alone) except -1
     @cython.locals(published=int)
     cpdef long long changes(self) except -1
-    cpdef compare(self, object peer, bint firm, Pulse pulse=*, bint asks=*)
+    cpdef compare(self, object peer, bint forced, Pulse pulse=*, bint asks=*)
     cpdef exchange(self, object peer)
     cpdef fetch(self, int came, long long now)
     cdef _answer_summary(self, Summary summary, object source)

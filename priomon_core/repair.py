@@ -26,7 +26,7 @@ replaces the buckets if there are few origins, or if most buckets differ.
 
 Recent updates are still in flight, and would show up as differences that need no repair. So nodes
 normally compare in a *lull*, when neither side has seen a change for two rounds. If there is no
-lull, each node periodically starts a forced (`firm`) exchange. It does so more often while new
+lull, each node periodically starts a forced exchange. It does so more often while new
 origins are arriving, but limits the explicit digests to an average of one datagram per round.
 
 `Transfer` fetches origins in batches from a peer that knows many more. It requests a batch as soon
@@ -98,7 +98,7 @@ class Scuttlebutt(Strategy):
         self._partners: Sequence[Peer] = ()  # of the current round
         self._skipped_rounds = 0
 
-    def seeks(self, now: int) -> bool:
+    def needs_peers(self, now: int) -> bool:
         """Return whether to start an exchange. A node on a saturated link skips a few rounds."""
         congestion = self.congestion_control
         is_full = congestion.is_active and not congestion.has_room(None, now)
@@ -383,13 +383,13 @@ LULL_ROUNDS = 2  # rounds without a change; about the time that an update needs 
 class Repair(Scuttlebutt):
     """Anti-entropy with hashes, for strategies that spread updates by pushing them.
 
-    Call `due` once per round, and `compare` when it returns True. `firm` then says whether the
+    Call `due` once per round, and `compare` when it returns True. `forced` then says whether the
     exchange is forced, which happens at least once in `every` rounds.
     """
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
-        self.firm = True
+        self.forced = True
         self.every = settings.repair
         self._transfer = Transfer(replica, settings.burst, settings.period)
         self._is_fetching = False
@@ -412,10 +412,10 @@ class Repair(Scuttlebutt):
             # The cluster is growing. Wait one round for each datagram of an explicit digest.
             interval = 1 + self.replica.roster_size * DIGEST_ENTRY_BYTES // self._limit
         self._rounds_since_forced += 1
-        self.firm = alone or self._rounds_since_forced >= interval
-        if self.firm:
+        self.forced = alone or self._rounds_since_forced >= interval
+        if self.forced:
             self._rounds_since_forced = 0
-        return self.firm or self._quiet_rounds >= LULL_ROUNDS
+        return self.forced or self._quiet_rounds >= LULL_ROUNDS
 
     def changes(self) -> int:
         """Return how many updates the node has applied or published."""
@@ -423,10 +423,10 @@ class Repair(Scuttlebutt):
         return self.replica.useful + published
 
     def compare(
-        self, peer: Peer, firm: bool, pulse: Pulse | None = None, asks: bool = False
+        self, peer: Peer, forced: bool, pulse: Pulse | None = None, asks: bool = False
     ) -> None:
         """Start an anti-entropy exchange by sending the hash of all known versions."""
-        summary = Summary(self.replica.key, self.replica.checksum(), pulse, asks, firm)
+        summary = Summary(self.replica.key, self.replica.checksum(), pulse, asks, forced)
         self.outbox.append((peer, summary))
 
     def exchange(self, peer: Peer) -> None:
@@ -470,13 +470,13 @@ class Repair(Scuttlebutt):
             self.request(slots, self._transfer.peer, self._transfer.key, now)
 
     def _answer_summary(self, summary: Summary, source: Peer) -> None:
-        """Send bucket hashes if the peer's hash differs, or confirm a match if `firm` is set."""
+        """Send bucket hashes if the peer's hash differs, or confirm a match if `forced` is set."""
         if summary.checksum is None:
             return
         if self.replica.checksum() == summary.checksum:
-            if summary.firm:
-                self.compare(source, firm=False)
-        elif summary.firm or self._is_lull():
+            if summary.forced:
+                self.compare(source, forced=False)
+        elif summary.forced or self._is_lull():
             self._send_buckets(source)
 
     def _is_lull(self) -> bool:

@@ -14,15 +14,15 @@ cdef class Strategy(Receiver):
     cdef public Activity congestion_control
     cdef readonly list silent
     cdef public long long deadline
-    cdef public int guests, thrift
+    cdef public int guests, throttle_factor
 
-    cpdef bint seeks(self, long long now) except -1
+    cpdef bint needs_peers(self, long long now) except -1
     cpdef long long step(self, long long due) except -1
     cpdef round(self, object peers, long long now)
     cpdef greet(self, object peer, long long now)
     cpdef request(self, object slots, object peer, long long key, long long now)
     cpdef flush(self, long long now)
-    cpdef bint gathers(self) except -1
+    cpdef bint batches_updates(self) except -1
     cpdef published(self, long long now)
     cpdef bint sees_loss(self, long long now) except -1
-    cpdef assume_told(self)
+    cpdef assume_synchronized(self)

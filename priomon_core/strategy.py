@@ -7,6 +7,7 @@ from operator import attrgetter
 from typing import Any
 
 from priomon_core.compat.shadowable import shadowable
+from priomon_core.compat.strategy_methods import adopt_old_overrides, old_method
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.state.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
@@ -51,13 +52,19 @@ class Strategy(Receiver):
         departed: The keys of the nodes that are dead or have left.
         guests: The number of NATs whose nodes have contacted this node recently. Those nodes may
             have no other way into the cluster.
-        thrift: A node that is overspending its data budget sends updates only with every n-th
-            pulse. This is n; see `data_budget.throttle_factor`.
+        throttle_factor: A node that is overspending its data budget sends updates only with every
+            n-th pulse. This is n; see `data_budget.throttle_factor`.
     """
 
     streams = False
     adapts_rate = False
-    congestion = shadowable(attrgetter("congestion_control"))  # its name in 0.3.0
+
+    # The names of 0.3.0.
+    congestion = shadowable(attrgetter("congestion_control"))
+    thrift = shadowable(attrgetter("throttle_factor"))
+    assume_told = old_method("assume_told")
+    gathers = old_method("gathers")
+    seeks = old_method("seeks")
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
@@ -69,7 +76,7 @@ class Strategy(Receiver):
         self.choose: Callable[[], Sequence[Peer]] = no_peers
         self.departed: Container[int] = ()
         self.guests = 0
-        self.thrift = 1
+        self.throttle_factor = 1
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Start a round with these peers.
@@ -78,7 +85,7 @@ class Strategy(Receiver):
         """
         raise NotImplementedError
 
-    def seeks(self, now: int) -> bool:
+    def needs_peers(self, now: int) -> bool:
         """Return whether the strategy needs gossip partners in this round."""
         return True
 
@@ -99,7 +106,7 @@ class Strategy(Receiver):
     def flush(self, now: int) -> None:
         """Do the work that is due between rounds. The node calls this at `deadline`."""
 
-    def gathers(self) -> bool:
+    def batches_updates(self) -> bool:
         """Return whether to republish values early, to batch them with updates in flight."""
         return False
 
@@ -110,13 +117,14 @@ class Strategy(Receiver):
         """Return whether the network loses datagrams, and has room to send urgent ones twice."""
         return False
 
-    def assume_told(self) -> None:
+    def assume_synchronized(self) -> None:
         """Assume that all other nodes already know everything that this node knows."""
 
 
 def create_strategy(replica: Replica, settings: GossipSettings) -> Strategy:
     """Create the strategy that the settings name. Raises `SettingError` if it cannot be loaded."""
     strategy: Strategy = STRATEGIES.load(settings.strategy)(replica, settings)
+    adopt_old_overrides(type(strategy))
     return strategy
 
 

@@ -124,7 +124,7 @@ def live_keys(node: GossipNode) -> list[int]:
         for key, version in zip(replica.values.keys, replica.present(), strict=True)
         if version or key == replica.key
     ]
-    if node.detection is None or not node.detection.membership.has_unhealthy:
+    if node.detection is None or not node.detection.membership.has_suspected_or_departed:
         return keys
     membership = node.detection.membership
     return [key for key in keys if membership.state(key) == State.ALIVE]

@@ -254,7 +254,7 @@ class FailureDetection(Receiver):
         if self.membership.is_calm():
             return
         questions: tuple[Claim, ...] = ()
-        if self.membership.has_unhealthy:
+        if self.membership.has_suspected_or_departed:
             self.membership.repeat_unconfirmed(now)
             self._ping_expiring_suspects(now)
             questions = self._ping_departed(now)

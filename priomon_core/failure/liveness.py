@@ -159,7 +159,7 @@ class Membership:
         return len(self._suspects)
 
     @property
-    def has_unhealthy(self) -> bool:
+    def has_suspected_or_departed(self) -> bool:
         """Whether any node is suspect, dead or has left."""
         return bool(self._suspects or self.departed)
 
@@ -395,10 +395,10 @@ class Membership:
         self._update_deadline()
 
     def expire(self, now: int) -> None:
-        """Time out suspicions, tombstones and refusals.
+        """Declare suspects dead when their time is up, and forget nodes that departed long ago.
 
-        No other method forgets nodes. Forgetting may move the replica's slots, so the outbox must
-        be empty: unsent messages refer to those slots.
+        Call this only while the outbox is empty. Unsent messages refer to nodes by their slot in
+        the replica, and forgetting a node may move the slots. No other method forgets nodes.
         """
         if now >= self._doubts_itself_until:
             self._doubts_itself_until = 0

@@ -84,7 +84,7 @@ cdef class Feedback(Message):
 cdef class Summary(Message):
     cdef public object checksum
     cdef public Pulse pulse
-    cdef public bint asks, firm
+    cdef public bint asks, forced
 
 @cython.no_gc
 cdef class Buckets(Message):

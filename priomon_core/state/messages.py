@@ -334,8 +334,8 @@ class Summary(Message):
     The attribute `checksum` is the 32-bit hash, and `pulse` is the heartbeat.
 
     A recipient with a different checksum starts an anti-entropy exchange if it has had no recent
-    updates, or if `firm` forces one. A recipient with the same checksum replies only to a firm
-    summary. `asks` requests the recipient's heartbeat.
+    updates, or if the summary is `forced`. A recipient with the same checksum replies only to a
+    forced summary. `asks` requests the recipient's heartbeat.
     """
 
     def __init__(
@@ -344,7 +344,7 @@ class Summary(Message):
         checksum: int | None,
         pulse: Pulse | None = None,
         asks: bool = False,
-        firm: bool = False,
+        forced: bool = False,
         probe: bool = False,
         claims: tuple[Claim, ...] = (),
     ) -> None:
@@ -361,7 +361,7 @@ class Summary(Message):
         self.checksum = checksum
         self.pulse = pulse
         self.asks = asks
-        self.firm = firm
+        self.forced = forced
 
 
 class Buckets(Message):

@@ -16,7 +16,7 @@ cdef class Replica:
     cdef readonly long long roster_checksum
     cdef readonly int metered
     cdef public bint has_events
-    cdef public list companions, audiences
+    cdef public list companions, peer_groups
     cdef public object superseded, arrived, displaced
     cdef long long _checksum
 
@@ -40,7 +40,7 @@ cdef class Replica:
     @cython.locals(own=Row, group=PeerGroup, applied=int, discovered=int)
     cpdef learn(self, Delta delta, long long now)
     @cython.locals(entries=Entries, applied=int, discovered=int, gaps=int, group=PeerGroup)
-    cpdef Row take(self, Push push, int link, long long now, PeerGroup teller=*)
+    cpdef Row take(self, Push push, int link, long long now, PeerGroup sender_group=*)
     @cython.locals(index=int, previous=int, slot=int)
     cdef _store_values(self, Entries entries, dict updates, long long now)
     cdef _drop_obsolete(self)

@@ -15,7 +15,9 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from operator import attrgetter
 
+from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import SECOND
 from priomon_core.data_budget import send_interval
 from priomon_core.errors import VersionOverflowError
@@ -56,7 +58,7 @@ class Replica:
         passed_over: The node's next publication gets a version above this one.
         delivered, useful: The number of updates received, and how many of them were new.
         companions: Other rows with one cell per slot, which are kept in step with `versions`.
-        audiences: The groups of neighbours for which every update is logged until it is sent.
+        peer_groups: The groups of neighbours for which every update is logged until it is sent.
         withheld: By slot, 1 for a departed origin. None until there is one.
         barred: By slot, 1 for a forgotten or superseded origin. None until there is one.
 
@@ -65,6 +67,10 @@ class Replica:
         arrived: The identities of new nodes. Only an `AgentReplica` reports these.
         displaced: The keys of origins whose address another origin has taken. Also agents only.
     """
+
+    # The names of 0.3.0.
+    audience = shadowable(attrgetter("add_peer_group"))
+    audiences = shadowable(attrgetter("peer_groups"))
 
     def __init__(self, values: Values, versions: Row, own: int) -> None:
         self.values = values
@@ -78,7 +84,7 @@ class Replica:
         self.delivered = 0
         self.useful = 0
         self.companions: list[Row] = []
-        self.audiences: list[PeerGroup] = []
+        self.peer_groups: list[PeerGroup] = []
         self.withheld: Row | None = None
         self.barred: Row | None = None
         self.has_events = False
@@ -92,7 +98,10 @@ class Replica:
 
     @property
     def roster(self) -> tuple[int, int]:
-        """The size and checksum of the set of known origins that have not died or left."""
+        """The number of live nodes that this replica knows, and a checksum of their keys.
+
+        Suspected nodes count as live. Two replicas with the same roster know the same nodes.
+        """
         return self.roster_size, self.roster_checksum
 
     def roster_of(self, start: int, count: int) -> tuple[int, int]:
@@ -185,10 +194,10 @@ class Replica:
         self.companions.append(row)
         return row
 
-    def audience(self) -> PeerGroup:
-        """Return a new `PeerGroup`, which logs every update until removed from `audiences`."""
+    def add_peer_group(self) -> PeerGroup:
+        """Return a new `PeerGroup`, which logs every update while it is in `peer_groups`."""
         group = PeerGroup(self.versions, self.values)
-        self.audiences.append(group)
+        self.peer_groups.append(group)
         return group
 
     # Applying updates
@@ -203,7 +212,7 @@ class Replica:
         self.values.publish(self.own, version, changes, now)
         self.versions.cells[self.own] = version
         self._checksum = -1
-        for group in self.audiences:
+        for group in self.peer_groups:
             group.log_published(self.own, previous)
         if not previous:
             self.survey()
@@ -216,7 +225,7 @@ class Replica:
             for slot, update in delta.updates.items():
                 if update.version > self.versions[slot]:
                     self.values.store(slot, update, now)
-        for group in self.audiences:
+        for group in self.peer_groups:
             group.log_delta(delta.row, delta.start)
         applied, discovered = table.merge_delta(own, delta.row)
         self.delivered += delta.introductions + delta.news
@@ -227,11 +236,13 @@ class Replica:
             self._drop_obsolete()
             self.survey()
 
-    def take(self, push: Push, link: int, now: int, teller: PeerGroup | None = None) -> Row | None:
+    def take(
+        self, push: Push, link: int, now: int, sender_group: PeerGroup | None = None
+    ) -> Row | None:
         """Apply the entries of a push that are newer and whose base version this node has.
 
-        The push arrived on `link` (0 for none). `teller` is the peer group whose only member is the
-        sender, or None.
+        The push arrived on `link` (0 for none). `sender_group` is the peer group whose only member
+        is the sender, or None.
 
         Returns the slots of the entries whose base version is missing, or None if there are none.
         """
@@ -241,11 +252,11 @@ class Replica:
             self._store_values(entries, push.updates, now)
         self.delivered += entries.count
         self.useful += applied
-        if teller is not None:
-            teller.mark_known(entries)
+        if sender_group is not None:
+            sender_group.mark_known(entries)
         if applied:
-            for group in self.audiences:
-                if group is not teller:
+            for group in self.peer_groups:
+                if group is not sender_group:
                     group.log_push(entries, link)
             self._checksum = -1
         if discovered:
@@ -352,7 +363,7 @@ class Replica:
         self.versions[slot] = 0
         for row in self.companions:
             row[slot] = 0
-        for group in self.audiences:
+        for group in self.peer_groups:
             group.vacate(slot, 0)
 
     def _bar(self, slot: int) -> None:
@@ -707,7 +718,7 @@ class AgentReplica(Replica):
         self._slots_by_rank = None
         for row in (self.versions, *self.companions):
             row.resize(slot, by)
-        for group in self.audiences:
+        for group in self.peer_groups:
             group.vacate(slot, by)
 
     # Removing origins

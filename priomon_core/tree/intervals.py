@@ -46,7 +46,7 @@ class LinkIntervals:
             link.throttle = None  # the link keeps the log that it had as a throttled link
             link.invalidate_sync()
         elif link.interval and link.group is None:
-            link.group = self._replica.audience()
+            link.group = self._replica.add_peer_group()
             link.invalidate_sync()
         elif not link.interval and link.throttle is None and link.group is not None:
             self.remove_link(link)
@@ -55,7 +55,7 @@ class LinkIntervals:
     def remove_link(self, link: Link) -> None:
         """Discard a link's own update log, if it has one."""
         if link.group is not None:
-            self._replica.audiences.remove(link.group)
+            self._replica.peer_groups.remove(link.group)
             link.group = None
 
     def _interval_of(self, key: int) -> int:

@@ -68,7 +68,7 @@ cdef class Link:
     cpdef long long missing(self) except -1
     cpdef bint mark_received(self, long long since, long long number, long long now) except -1
 
-cdef class Heartbeat:
+cdef class PulseTracker:
     cdef readonly Pulse pulse
     cdef readonly long long pulse_at
     cdef public long long period, grace

@@ -7,8 +7,8 @@ update_log.py). `Flow` builds the pushes, and a `Link` tracks them in both direc
 
 The root is the known node with the smallest key. Every node starts as a root, and switches to a
 better root as soon as it learns of one. A root sends a heartbeat, called a *pulse*, in every round
-while there are updates, and every few rounds otherwise. `Heartbeat` uses this to predict the next
-pulse and to notice a late one.
+while there are updates, and every few rounds otherwise. `PulseTracker` uses this to predict the
+next pulse and to notice a late one.
 """
 
 from __future__ import annotations
@@ -196,7 +196,7 @@ class Flow:
 
     def mark_all_sent(self) -> None:
         """Record that all neighbours have every update that this node knows."""
-        for group in self.replica.audiences:
+        for group in self.replica.peer_groups:
             group.mark_all_known()
 
     def start_child_log(self) -> PeerGroup:
@@ -205,18 +205,18 @@ class Flow:
         A new log is empty, because new children fetch earlier updates through anti-entropy.
         """
         if self.children is None:
-            self.children = self.replica.audience()
+            self.children = self.replica.add_peer_group()
         return self.children
 
     def stop_child_log(self) -> None:
         """Discard the children's update log, so that leaves (most nodes) need not maintain one."""
         if self.children is not None:
-            self.replica.audiences.remove(self.children)
+            self.replica.peer_groups.remove(self.children)
             self.children = None
 
     def promote_child(self, link: int) -> None:
         """Initialize the parent's update log when the child on `link` becomes the parent."""
-        self.parent = self.parent or self.replica.audience()
+        self.parent = self.parent or self.replica.add_peer_group()
         if self.children is None:  # the link is new, and anti-entropy covers earlier updates
             self.parent.mark_all_known()
         else:
@@ -242,7 +242,7 @@ class Flow:
 
         `sender` is the peer group whose only member is the delta's sender, or None.
         """
-        for group in self.replica.audiences:
+        for group in self.replica.peer_groups:
             group.set_source(delta.row, delta.start, link, group is sender)
 
 
@@ -425,7 +425,7 @@ class Link:
         return True
 
 
-class Heartbeat:
+class PulseTracker:
     """A node's view of the tree's root and its heartbeats (pulses). All times are in ns.
 
     Attributes:

@@ -59,7 +59,7 @@ class MeteredSender(Sender):
         if not has_work or not link.backoff.try_now(link.interval, now):
             return True
         if link.needs_sync():
-            self._neighbours.repair.compare(link.peer, firm=True)
+            self._neighbours.repair.compare(link.peer, forced=True)
         if not link.is_open():
             self.begin(link, now)
         elif is_unacked:
@@ -90,8 +90,8 @@ class MeteredSender(Sender):
         critical = flow.pending(group, _CRITICAL, now, keyed, NEVER) if may_alarm else []
         parts = critical
         # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
-        turn = neighbours.heartbeat.pulse.number + (link is neighbours.parent)
-        if is_due and turn % self._strategy.thrift == 0:
+        turn = neighbours.pulses.pulse.number + (link is neighbours.parent)
+        if is_due and turn % self._strategy.throttle_factor == 0:
             parts = flow.pending(group, _LOW, now, keyed, NEVER)
         pushes = flow.build_pushes(parts, link.index, link.sent)
         self._push(link, pushes, is_due or always, now)

@@ -3,7 +3,7 @@
 from priomon_core.repair cimport Repair
 from priomon_core.state.replica cimport Replica
 from priomon_core.tree.intervals cimport LinkIntervals
-from priomon_core.tree.links cimport Flow, Heartbeat, Link
+from priomon_core.tree.links cimport Flow, Link, PulseTracker
 from priomon_core.state.update_log cimport PeerGroup
 
 cdef int COMPARISON_ROUND_TRIPS
@@ -14,7 +14,7 @@ cdef class Neighbours:
     cdef readonly Replica replica
     cdef readonly Repair repair
     cdef readonly Flow flow
-    cdef readonly Heartbeat heartbeat
+    cdef readonly PulseTracker pulses
     cdef readonly LinkIntervals intervals
     cdef readonly long long period, ack_timeout
     cdef long long grew_at, _report_loss_at

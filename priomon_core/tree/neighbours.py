@@ -6,7 +6,7 @@ from priomon_core.repair import Repair
 from priomon_core.state.update_log import PeerGroup
 from priomon_core.strategy import Peer
 from priomon_core.tree.intervals import LinkIntervals
-from priomon_core.tree.links import Flow, Heartbeat, Link
+from priomon_core.tree.links import Flow, Link, PulseTracker
 
 COMPARISON_ROUND_TRIPS = 3  # the duration of an anti-entropy exchange
 
@@ -27,7 +27,7 @@ class Neighbours:
         self.replica = replica
         self.repair = repair
         self.flow = Flow(replica, settings)
-        self.heartbeat = Heartbeat(replica, settings.period)
+        self.pulses = PulseTracker(replica, settings.period)
         self.intervals = LinkIntervals(replica, settings.period)
         self.links: dict[Peer, Link] = {}
         self.parent: Link | None = None

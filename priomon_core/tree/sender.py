@@ -156,7 +156,7 @@ class Sender:
 
     def _pulse(self) -> Pulse:
         """Return the root's heartbeat, as it is sent to a child."""
-        return self._neighbours.heartbeat.pulse
+        return self._neighbours.pulses.pulse
 
     def _retransmit_missing(self, link: Link, acked: int, missing: int, now: int) -> None:
         """Retransmit the pushes after `acked` whose bits are set in `missing`.

@@ -9,7 +9,7 @@ from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
 from priomon_core.state.table cimport varint_size
 from priomon_core.tree.intervals cimport LinkIntervals
-from priomon_core.tree.links cimport Heartbeat, Link
+from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders cimport Senders
 from priomon_core.tree.sites cimport Sites
@@ -21,7 +21,7 @@ cdef class Shape:
     cdef Strategy _strategy
     cdef Activity _congestion
     cdef Neighbours _neighbours
-    cdef Heartbeat _heartbeat
+    cdef PulseTracker _pulses
     cdef LinkIntervals _intervals
     cdef Senders _senders
     cdef Sites _sites
@@ -46,7 +46,7 @@ cdef class Shape:
     cdef long long schedule_search(self, long long now) except -1
     cdef bint _may_search(self, long long now) except -1
     cdef bint _try_search_early(self, long long now) except -1
-    @cython.locals(replica=Replica, firm=bint)
+    @cython.locals(replica=Replica, forced=bint)
     cdef offer_to(self, object peers, long long now, bint compares=*)
     @cython.locals(own=Pulse)
     cdef Pulse _offered_pulse(self, long long peer_root)

@@ -47,7 +47,7 @@ class Shape:
         self._strategy = strategy
         self._congestion = strategy.congestion_control
         self._neighbours = neighbours
-        self._heartbeat = neighbours.heartbeat
+        self._pulses = neighbours.pulses
         self._intervals = neighbours.intervals
         self._senders = senders
         self._sites = Sites(neighbours)
@@ -63,8 +63,8 @@ class Shape:
     def check_root(self, now: int) -> bool:
         """Become the root if the old root is gone, and return whether this node is the root."""
         self._set_pulse_period()
-        was_root = self._heartbeat.is_root()
-        if not self._heartbeat.check_root(self._strategy.departed, now):
+        was_root = self._pulses.is_root()
+        if not self._pulses.check_root(self._strategy.departed, now):
             return False
         self._neighbours.parent = None
         if not was_root:
@@ -75,7 +75,7 @@ class Shape:
         """Expect one root heartbeat per gossip period, or fewer if a data budget requires that."""
         parent = self._neighbours.parent
         interval = self._intervals.own if parent is None else parent.interval
-        self._heartbeat.period = max(self._neighbours.period, interval)
+        self._pulses.period = max(self._neighbours.period, interval)
 
     # Searching for a parent
 
@@ -83,10 +83,10 @@ class Shape:
         """Return whether the node is not in a tree, or the root's heartbeat is overdue."""
         if not self._neighbours.links:
             return True
-        may_be_root = self._heartbeat.is_root() and not self._intervals.is_leaf
+        may_be_root = self._pulses.is_root() and not self._intervals.is_leaf
         if self._neighbours.parent is None and not may_be_root:
             return True
-        return self._heartbeat.is_overdue(now)
+        return self._pulses.is_overdue(now)
 
     def search(self, partners: Sequence[Peer], now: int) -> None:
         """Look for a better parent among the round's partners, and among more peers if urgent."""
@@ -136,11 +136,11 @@ class Shape:
         With `compares`, the same message also starts an anti-entropy exchange if one is due.
         """
         replica = self._neighbours.replica
-        firm = compares and self._neighbours.repair.firm
+        forced = compares and self._neighbours.repair.forced
         for peer in peers:
-            checksum = replica.checksum() if firm else None
-            pulse = self._offered_pulse(self._heartbeat.pulse.root)
-            summary = Summary(replica.key, checksum, pulse, asks=True, firm=firm)
+            checksum = replica.checksum() if forced else None
+            pulse = self._offered_pulse(self._pulses.pulse.root)
+            summary = Summary(replica.key, checksum, pulse, asks=True, forced=forced)
             self._strategy.outbox.append((peer, summary))
             self._sites.note_offer(peer, now)
 
@@ -150,7 +150,7 @@ class Shape:
         A node without a free link reports `NO_FREE_LINK_HOPS`. A NAT relay always accepts a node
         from another tree, because that tree may have no other route to the rest of the cluster.
         """
-        own = self._heartbeat.pulse
+        own = self._pulses.pulse
         if self._free_links() > 0 or (self._strategy.guests and peer_root != own.root):
             return own
         return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
@@ -194,17 +194,17 @@ class Shape:
 
         A node with a data budget does not measure round trips, so it takes any shorter path.
         """
-        if self._intervals.own or offered.root != self._heartbeat.pulse.root:
+        if self._intervals.own or offered.root != self._pulses.pulse.root:
             return False
         return not self.needs_parent(now)
 
     def _answer_offer(self, offered: Pulse, sender: int, peer: Peer) -> None:
         """Send this node's pulse to a peer. Data budgets allow that only if it is news."""
         replica = self._neighbours.replica
-        own = self._heartbeat.pulse
+        own = self._pulses.pulse
         if self._intervals.own or replica.pace(sender):
             is_newer = own.root == offered.root and own.number > offered.number
-            if not (is_newer or self._heartbeat.precedes(own.root, offered.root)):
+            if not (is_newer or self._pulses.precedes(own.root, offered.root)):
                 return
         outbox = self._strategy.outbox
         checksum = None
@@ -215,16 +215,16 @@ class Shape:
 
     def receive_pulse(self, pulse: Pulse, link: Link, now: int) -> None:
         """Handle a pulse (the root's heartbeat) that arrived over a tree link."""
-        own = self._heartbeat.pulse
+        own = self._pulses.pulse
         is_parent = link is self._neighbours.parent
         is_same_root = pulse.root == own.root
         if is_parent and is_same_root:
             if pulse.number > own.number:
-                self._heartbeat.follow(pulse, link.round_trip, now)
+                self._pulses.follow(pulse, link.round_trip, now)
         elif self._is_better(pulse, link.key, now):
             if not is_parent:
                 self._set_parent(link, not is_same_root, now)
-            self._heartbeat.follow(pulse, link.round_trip, now)
+            self._pulses.follow(pulse, link.round_trip, now)
         elif is_same_root:
             self._prune(link)  # the pulse is a duplicate
 
@@ -233,7 +233,7 @@ class Shape:
         if self._neighbours.replica.is_spared(sender):
             return False
         has_parent = self._neighbours.parent is not None
-        return self._heartbeat.is_better(offered, has_parent, self._strategy.departed, now)
+        return self._pulses.is_better(offered, has_parent, self._strategy.departed, now)
 
     def _set_parent(self, link: Link, is_new_root: bool, now: int) -> None:
         """Make a neighbour the parent.
@@ -315,16 +315,16 @@ class Shape:
         """Become a leaf if this node's network link is slow and faster nodes can do its work."""
         congestion = self._congestion
         # Taking children again would reshape the tree, so wait until the rate limit ends.
-        is_minority = self._heartbeat.declines and congestion.rate > 0
+        is_minority = self._pulses.declines and congestion.rate > 0
         if not is_minority:
             sharing = congestion.sharing
             is_minority = sharing.is_slower_than_peers(now) and sharing.are_slow_lines_rare()
         self._is_slow_minority = is_minority and not self._strategy.guests
         if not self._is_slow_minority:
-            self._heartbeat.decline(False)
+            self._pulses.decline(False)
         elif self._is_too_slow_to_forward(now):
-            self._heartbeat.decline(True)
-        if self._heartbeat.declines:
+            self._pulses.decline(True)
+        if self._pulses.declines:
             for link in list(self._neighbours.links.values()):
                 # A link that is not open yet is this node's own graft to a future parent.
                 if link is not self._neighbours.parent and link.is_open():

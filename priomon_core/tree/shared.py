@@ -46,7 +46,7 @@ class SharedSender(Sender):
         assert flow.parent is not None
         flow.parent.acknowledge(link.acked)
         parts = flow.pending(flow.parent, lowest, now, not neighbours.shares_roster(link))
-        usual_periods = KEEPALIVE_PERIODS if neighbours.heartbeat.pulse.busy else IDLE_PULSE_PERIODS
+        usual_periods = KEEPALIVE_PERIODS if neighbours.pulses.pulse.busy else IDLE_PULSE_PERIODS
         needs_keepalive = 2 * (now - link.sent_at) > (2 * usual_periods - 1) * neighbours.period
         self._push(link, flow.build_pushes(parts, link.index, link.sent), needs_keepalive, now)
         flow.mark_sent(parts, flow.parent)
@@ -70,14 +70,14 @@ class SharedSender(Sender):
             repair.exchange(link.peer)  # one side lacks origins
         elif link.needs_sync() or (is_parent and not neighbours.shares_roster(link)):  # noqa: SIM102
             if not neighbours.is_learning(now):
-                repair.compare(link.peer, firm=True)
+                repair.compare(link.peer, forced=True)
 
         silence = now - link.received_at
-        timeout = LINK_TIMEOUT_PERIODS * neighbours.period + neighbours.heartbeat.grace
+        timeout = LINK_TIMEOUT_PERIODS * neighbours.period + neighbours.pulses.grace
         if link.key in self._strategy.departed or silence > timeout:
             return False
         usual_periods = IDLE_PULSE_PERIODS
-        if neighbours.heartbeat.pulse.busy:
+        if neighbours.pulses.pulse.busy:
             usual_periods = 1 if is_parent else KEEPALIVE_PERIODS
         if not link.is_open():  # the first push or its answer was lost
             self.begin(link, now)

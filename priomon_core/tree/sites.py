@@ -119,7 +119,7 @@ class Sites:
 
     def restart(self) -> None:
         """Allow an attempt at once. Call this before following a new parent."""
-        self._neighbours.heartbeat.adds_hops = False
+        self._neighbours.pulses.adds_hops = False
         self._attempt_at = -1  # the start of the latest attempt
         self._pause = self._period  # doubles with each attempt
 
@@ -127,7 +127,7 @@ class Sites:
         """Return the parent and the near peers while a gateway searches. Call once per round."""
         neighbours = self._neighbours
         parent = neighbours.parent
-        neighbours.heartbeat.adds_hops = False
+        neighbours.pulses.adds_hops = False
         if parent is None or parent.interval or not self.is_far(parent.round_trip):
             return []
         duration = ATTEMPT_PERIODS * self._period
@@ -137,5 +137,5 @@ class Sites:
         elapsed = now - self._attempt_at
         if elapsed >= duration:
             return []
-        neighbours.heartbeat.adds_hops = elapsed >= CONFIRM_PERIODS * self._period
+        neighbours.pulses.adds_hops = elapsed >= CONFIRM_PERIODS * self._period
         return self.near_candidates() + ([] if self.awaits(parent.peer) else [parent.peer])

@@ -9,7 +9,7 @@ from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Strategy
 from priomon_core.state.table cimport Row
 from priomon_core.tree.intervals cimport LinkIntervals
-from priomon_core.tree.links cimport Heartbeat, Link
+from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.senders cimport Senders
 from priomon_core.tree.shape cimport Shape
@@ -25,7 +25,7 @@ cdef class Tree(Strategy):
     cdef Senders _senders
     cdef Shape _shape
     cdef Repair _repair
-    cdef Heartbeat _heartbeat
+    cdef PulseTracker _pulses
     cdef LinkIntervals _intervals
     cdef RateLimit _early_sends, _alarm_sends
     cdef long long _period, _flush_at, _flushed_at, _changes_at_pulse, _useful_at_sample, _introduced_at

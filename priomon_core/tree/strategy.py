@@ -59,7 +59,7 @@ class Tree(Strategy):
         self._neighbours = Neighbours(self._repair)
         self._senders = Senders(self, self._neighbours)
         self._shape = Shape(self, self._neighbours, self._senders, self._early_sends)
-        self._heartbeat = self._neighbours.heartbeat
+        self._pulses = self._neighbours.pulses
         self._intervals = self._neighbours.intervals
         self.links = self._neighbours.links
 
@@ -74,13 +74,13 @@ class Tree(Strategy):
 
     # The Strategy interface
 
-    def seeks(self, now: int) -> bool:
+    def needs_peers(self, now: int) -> bool:
         """Return whether the node needs a gossip partner, to find a parent or for anti-entropy."""
         needs_parent = self._shape.needs_parent(now)
         self._repair.due(needs_parent)
-        if not (needs_parent or self._repair.firm):
+        if not (needs_parent or self._repair.forced):
             return False
-        return self._repair.seeks(now) and self._intervals.may_search(now)
+        return self._repair.needs_peers(now) and self._intervals.may_search(now)
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Send the tree's heartbeat if this node is the root, advertise it, and maintain links."""
@@ -106,7 +106,7 @@ class Tree(Strategy):
         parent = self._neighbours.parent
         if parent is None or parent.group is not None:
             return due
-        return self._heartbeat.next_turn(due - self._period // 2)
+        return self._pulses.next_turn(due - self._period // 2)
 
     def greet(self, peer: Peer, now: int) -> None:
         """Send a digest to a new peer."""
@@ -133,15 +133,15 @@ class Tree(Strategy):
         self._repair.fetch(0, now)
         if must_sync_with_parent(neighbours) and not neighbours.is_learning(now):
             assert neighbours.parent is not None
-            self._repair.compare(neighbours.parent.peer, firm=True)
+            self._repair.compare(neighbours.parent.peer, forced=True)
         senders.retransmit_overdue(now)
         self._schedule(now)
 
-    def gathers(self) -> bool:
+    def batches_updates(self) -> bool:
         """Return whether to republish early: updates have just arrived in a mostly idle cluster."""
         has_updates = self.replica.useful > self._useful_at_sample
         self._useful_at_sample = self.replica.useful
-        return has_updates and not self._heartbeat.pulse.busy and not self._is_near_slow_line
+        return has_updates and not self._pulses.pulse.busy and not self._is_near_slow_line
 
     def published(self, now: int) -> None:
         """Send the node's own update immediately if it may be critical."""
@@ -157,7 +157,7 @@ class Tree(Strategy):
                 return True
         return False
 
-    def assume_told(self) -> None:
+    def assume_synchronized(self) -> None:
         """Assume that all neighbours already have every known update."""
         self._neighbours.flow.mark_all_sent()
 
@@ -202,12 +202,10 @@ class Tree(Strategy):
             or not congestion.sharing.are_slow_lines_rare()
         )
         repair_factor = 1
-        self._heartbeat.grace = 0
+        self._pulses.grace = 0
         if self._is_near_slow_line:
             repair_factor = SLOW_REPAIR_FACTOR
-            self._heartbeat.grace = 2 * estimate_answer_time(
-                congestion, self._heartbeat.pulse.root, now
-            )
+            self._pulses.grace = 2 * estimate_answer_time(congestion, self._pulses.pulse.root, now)
         if not self._intervals.own:
             self._repair.every = self.settings.repair * repair_factor
 
@@ -215,7 +213,7 @@ class Tree(Strategy):
         """As the root, send a heartbeat (pulse) with all new updates, if one is due."""
         parts = self._senders.shared.pending_for_children(_LOW, now)
         changes = self._repair.changes()
-        if not self._heartbeat.beat(changes != self._changes_at_pulse, now):
+        if not self._pulses.beat(changes != self._changes_at_pulse, now):
             return
         self._changes_at_pulse = changes
         self._senders.push_parts(parts, True, now)
@@ -228,8 +226,8 @@ class Tree(Strategy):
         parent = neighbours.parent
         self.deadline = NEVER
         if parent is not None:
-            min_pause = self._heartbeat.period // (2 if parent.interval else 8)
-            turn = self._heartbeat.next_turn(self._flushed_at + min_pause)
+            min_pause = self._pulses.period // (2 if parent.interval else 8)
+            turn = self._pulses.next_turn(self._flushed_at + min_pause)
             self.deadline = turn if turn - now > self._period // 16 else now
         self.deadline = min(self.deadline, self._shape.schedule_search(now))
         needs_repair = must_sync_with_parent(neighbours) or self._has_lossy_link(now)
@@ -291,7 +289,7 @@ class Tree(Strategy):
             or push.checksum == self.replica.roster_checksum
         )
         useful_before = self.replica.useful
-        pulse_before = self._heartbeat.pulse
+        pulse_before = self._pulses.pulse
         gaps = None  # the slots of entries that build on a version that this node lacks
         if is_readable and push.entries.count:
             index = 0 if link is None else link.index
@@ -322,7 +320,7 @@ class Tree(Strategy):
             link.note_request()
         self._senders.of(link).acknowledge(push, link, now)
 
-        if self._heartbeat.pulse is not pulse_before:
+        if self._pulses.pulse is not pulse_before:
             self._senders.push_to_children(_LOW, True, now)
         elif self.replica.useful > useful_before:
             self._forward(push, link, is_latest, now)
@@ -333,13 +331,13 @@ class Tree(Strategy):
         if link is not self._neighbours.parent and link.group is None:
             self._neighbours.flow.start_child_log()
         if not push.grafts():
-            self._repair.compare(link.peer, firm=True)
+            self._repair.compare(link.peer, forced=True)
 
     def _forward(self, push: Push, link: Link, is_latest: bool, now: int) -> None:
         """Forward the updates of a `Push` that brought no new heartbeat from the root."""
         if link is not self._neighbours.parent:  # updates from below wait for the next push up
             if link.group is None and self._repair.is_stable():
-                self._heartbeat.note_child_update(now)
+                self._pulses.note_child_update(now)
             return
         # The last push of a batch carries the pulse. A retransmission may close the last gap.
         is_complete = push.pulse is not None if is_latest else not link.has_gap

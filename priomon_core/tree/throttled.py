@@ -56,7 +56,7 @@ class ThrottledSender(Sender):
             return
         if link.throttle is None:
             shared = self._flow.parent if link is neighbours.parent else self._flow.children
-            link.group = neighbours.replica.audience()
+            link.group = neighbours.replica.add_peer_group()
             if shared is not None and link.is_open():
                 link.group.split_from(shared, link.index)
             settings = self._strategy.settings
@@ -116,7 +116,7 @@ class ThrottledSender(Sender):
                 if throttle.try_again("comparison", now):
                     neighbours.repair.exchange(link.peer)
             elif link.needs_sync() and throttle.try_again("comparison", now):
-                neighbours.repair.compare(link.peer, firm=True)
+                neighbours.repair.compare(link.peer, forced=True)
         return True
 
     def retransmit(self, link: Link, after: int, upto: int, now: int) -> None:
@@ -130,7 +130,7 @@ class ThrottledSender(Sender):
 
     def _pulse(self) -> Pulse:
         """Return the root's heartbeat, without the promise that the next one follows soon."""
-        pulse = self._neighbours.heartbeat.pulse
+        pulse = self._neighbours.pulses.pulse
         return Pulse(pulse.root, pulse.number, pulse.hops, False, pulse.lead)
 
     def _push_if_idle(self, link: Link, now: int) -> None:
@@ -140,7 +140,7 @@ class ThrottledSender(Sender):
         group = link.group
         assert throttle is not None and group is not None
         is_parent = link is neighbours.parent
-        has_pulse = not is_parent and throttle.pulse is not neighbours.heartbeat.pulse
+        has_pulse = not is_parent and throttle.pulse is not neighbours.pulses.pulse
         is_quiet = now - link.sent_at >= MAX_PULSE_PAUSE_PERIODS * neighbours.period
         is_overdue = is_quiet and (has_pulse or is_parent)
         if not is_overdue and not throttle.is_line_idle(now):
@@ -162,7 +162,7 @@ class ThrottledSender(Sender):
             parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0)
             self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
             self._flow.mark_sent(parts, group)
-        throttle.pulse = neighbours.heartbeat.pulse
+        throttle.pulse = neighbours.pulses.pulse
         throttle.owes_ack = False
         for _, message in self._strategy.outbox[start:]:
             throttle.spend(message.size, now)

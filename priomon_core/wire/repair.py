@@ -211,17 +211,17 @@ def _fill_delta(
 def put_summary(out: bytearray, summary: Summary, replica: Replica, now: int) -> None:
     has_checksum = summary.checksum is not None
     has_pulse = summary.pulse is not None
-    put_bits(out, (has_checksum, has_pulse, summary.asks, summary.probe, summary.firm))
+    put_bits(out, (has_checksum, has_pulse, summary.asks, summary.probe, summary.forced))
     if summary.checksum is not None:
         put_integer(out, summary.checksum)
     put_pulse(out, summary.pulse)
 
 
 def read_summary(reader: Reader, sender: int, replica: AgentReplica) -> Summary:
-    has_checksum, has_pulse, asks, probe, firm = reader.bits(5, "flags of a summary")
+    has_checksum, has_pulse, asks, probe, forced = reader.bits(5, "flags of a summary")
     checksum = reader.integer("hash") if has_checksum else None
     pulse = read_pulse(reader) if has_pulse else None
-    return Summary(sender, checksum, pulse, asks, firm, probe, reader.finish())
+    return Summary(sender, checksum, pulse, asks, forced, probe, reader.finish())
 
 
 def put_buckets(out: bytearray, buckets: Buckets, replica: Replica, now: int) -> None:

@@ -405,7 +405,7 @@ class Driver:
         if local >= node.sample_due:
             self._sample(index, local)
         if local >= node.round_due and self.traffic.budgets[index]:
-            node.strategy.thrift = self.traffic.throttle_factor(index, now)
+            node.strategy.throttle_factor = self.traffic.throttle_factor(index, now)
         node.wake(local)
         self._send(index, node.outbox, now)
         due = min(node.deadline, node.sample_due)
@@ -565,7 +565,7 @@ class Driver:
         for node in self.nodes:
             node.outbox.clear()
             node.replica.survey()
-            node.strategy.assume_told()
+            node.strategy.assume_synchronized()
 
     def updates_delivered(self) -> int:
         """Return the number of updates that nodes have received, including duplicates."""

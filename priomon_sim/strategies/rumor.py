@@ -56,7 +56,7 @@ class Rumor(Strategy):
         compare = self._repair.due(False)
         for peer in peers:  # the failure detector uses this first message as its probe
             if compare:
-                self._repair.compare(peer, self._repair.firm)
+                self._repair.compare(peer, self._repair.forced)
             else:
                 self.outbox.append((peer, Summary(self.replica.key, None)))
         self._push_periodic(Priority.LOW, peers, now)
@@ -81,7 +81,7 @@ class Rumor(Strategy):
         if self.replica.values.has_critical:
             self._push(Priority.CRITICAL, self.choose(), now)
 
-    def assume_told(self) -> None:
+    def assume_synchronized(self) -> None:
         """Treat all current updates as delivered, for a warm start."""
         self._flow.mark_all_sent()
 

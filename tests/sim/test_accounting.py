@@ -114,7 +114,7 @@ def test_node_that_overspends_its_data_budget_is_throttled(scenario):
     driver = build_simulation(metered).driver
     driver.traffic.count_received(0, 5_000_000)
     driver.clock.run_to(600 * SECOND)
-    assert [node.strategy.thrift > 1 for node in driver.nodes] == [True, False, False]
+    assert [node.strategy.throttle_factor > 1 for node in driver.nodes] == [True, False, False]
 
 
 @pytest.mark.parametrize(("nodes", "count"), [("all", 8), ("25%", 2), ("1", 1), ("node3", 1)])

@@ -87,3 +87,20 @@ class ReadsCongestion(Scuttlebutt):
 @pytest.mark.parametrize("strategy", [Backoff, BackingOffScuttlebutt, ReadsCongestion])
 def test_strategy_may_use_the_name_congestion_or_replace_it(strategy):
     assert run(strategy, detection={"detector": "swim"}).coverage_final == 1
+
+
+class OverridesOldNames(Scuttlebutt):
+    calls: ClassVar[set] = set()
+
+    def seeks(self, now):
+        self.calls.add(("seeks", super().seeks(now), self.thrift))
+        return True
+
+    def gathers(self):
+        self.calls.add(("gathers", super().gathers(), len(self.replica.audiences)))
+        return False
+
+
+def test_strategy_may_override_and_call_methods_by_their_old_names():
+    assert run(OverridesOldNames).coverage_final == 1
+    assert {("seeks", True, 1), ("gathers", False, 0)} <= OverridesOldNames.calls

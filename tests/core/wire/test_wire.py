@@ -309,7 +309,7 @@ LOST = Push(1, 300, 299, 7, 0xABCD, False, entries_of([(0, 0, 3, INTRODUCED)]), 
         (PUSHED, "01 0000abcd ac02 01 07 01 01 02 03 00 01 05"),
         (LOST, "10 0000abcd ac02 01 07 05 01 00 {me} 03 00 01 05"),
         (Feedback(1, 2, row_of([1, 0, 1]), 3), "02 03 05"),
-        (Summary(1, 2, Pulse(3, 4, 5, True, 6), firm=True), "13 00000002 00000003 04 85 06"),
+        (Summary(1, 2, Pulse(3, 4, 5, True, 6), forced=True), "13 00000002 00000003 04 85 06"),
         (Buckets(1, 1, row_of([2, 3])), "01 0002 0003"),
         (Selection(1, 1, row_of([1, 1]), row_of([3]), 1, None, 0), "01 03 01 {key} 03"),
         (

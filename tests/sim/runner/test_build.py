@@ -74,8 +74,8 @@ def test_simulation_that_exceeds_available_memory_is_refused(
         logs = [
             log
             for node in built.driver.nodes
-            for audience in node.replica.audiences
-            for log in (audience.unsent, audience.unacked)
+            for group in node.replica.peer_groups
+            for log in (group.unsent, group.unacked)
         ]
         peak = max(peak, built.driver.versions.nbytes + 16 * sum(log.capacity for log in logs))
     assert peak < PAIR_BYTES * 200**2 < 3 * peak  # or runs that fit would be refused

@@ -1,0 +1,37 @@
+"""Lets strategies written for 0.3.0 or earlier override and call methods by their old names."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+RENAMED = {
+    "assume_told": "assume_synchronized",
+    "gathers": "batches_updates",
+    "seeks": "needs_peers",
+}
+
+
+def old_method(old_name: str) -> Callable[..., Any]:
+    """Return a method that calls the built-in implementation of the renamed one."""
+    name = RENAMED[old_name]
+
+    def method(self: object, *arguments: Any, **named: Any) -> Any:
+        owner = next(cls for cls in type(self).__mro__ if _is_built_in(cls) and name in vars(cls))
+        return vars(owner)[name](self, *arguments, **named)
+
+    return method
+
+
+def adopt_old_overrides(strategy: type) -> None:
+    """Install each override that has an old name under the new name too."""
+    for cls in strategy.__mro__:
+        if _is_built_in(cls):
+            continue
+        for old_name, name in RENAMED.items():
+            if old_name in vars(cls) and name not in vars(cls):
+                setattr(cls, name, vars(cls)[old_name])
+
+
+def _is_built_in(cls: type) -> bool:
+    return cls.__module__.startswith(("priomon_core.", "priomon_sim."))
