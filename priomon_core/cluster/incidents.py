@@ -5,6 +5,7 @@ episodes.py records whether an incident fires, and receipts.py what each channel
 
 from __future__ import annotations
 
+from functools import lru_cache
 from hashlib import blake2b
 from typing import NamedTuple, Protocol
 
@@ -60,6 +61,7 @@ class Subject(NamedTuple):
         return cls(node, kind, prefix + suffix)
 
     @classmethod
+    @lru_cache(maxsize=1024)  # every check and job is looked up each second
     def of_cluster(cls, kind: str, name: str) -> Subject:
         """Return a subject that belongs to no machine."""
         return cls.part("", kind, name)

@@ -20,6 +20,8 @@ class MemberHosts:
         self._addresses: list[tuple[str, Address]] = []
         self._members: dict[str, str] = {}
         self._last_found: dict[tuple[str, str], str] = {}  # by a check's name and host
+        self._inputs: object = None  # of the last call of `locate`
+        self._located: dict[str, str] = {}
 
     def update(self, machines: Mapping[str, Machine]) -> None:
         """Use the current members."""
@@ -51,6 +53,9 @@ class MemberHosts:
         A check has no votes while it is paused, and right after a change or a restart. It then
         keeps its last result, and is left out if there is none.
         """
+        if (checks, verdicts, self._members) == self._inputs:
+            return self._located
+        self._inputs = checks, verdicts, self._members
         found = {}
         for name, check in checks.items():
             key = name, check.target.host
@@ -63,4 +68,5 @@ class MemberHosts:
             elif key in self._last_found:
                 found[key] = self._last_found[key]
         self._last_found = found
-        return {name: member for (name, _), member in found.items()}
+        self._located = {name: member for (name, _), member in found.items()}
+        return self._located

@@ -118,7 +118,8 @@ class Record:
     def summarize(self, now: int) -> Summary:
         """Return the uptime of the last 1, 30 and 90 days, and that of each recent day."""
         today = now // DAY_SECONDS
-        days = [self.days.get(today - ago, Totals()) for ago in reversed(range(DAYS))]
+        unobserved = Totals()
+        days = [self.days.get(day, unobserved) for day in range(today - DAYS + 1, today + 1)]
         periods = {
             "1d": _sum(interval.totals() for interval in self.recent_intervals(now)),
             "30d": _sum(days[-SHOWN_DAYS:]),

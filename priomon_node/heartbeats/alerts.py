@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 
 from priomon_core.cluster.incidents import Incident, Subject
+from priomon_core.config import SECOND
 from priomon_core.formatting import format_exact_duration
 from priomon_node.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_node.alerts.wording import Reason, Statement
@@ -18,6 +19,7 @@ from priomon_node.heartbeats.status import JobStatus
 
 FAILED = "heartbeat_failed"
 LATE = "heartbeat_late"
+MAX_FINE_SECONDS = 10.0  # the wall clock can change, and with it when a cron job is due
 
 
 class HeartbeatAlerts:
@@ -29,13 +31,20 @@ class HeartbeatAlerts:
         self._service = service
         self._catch_up = catch_up
         self._late: set[str] = set()
+        self._revision: object = None
+        self._fine_until = 0.0  # no job can have a problem before this time (s), at `_revision`
 
     def candidates(self, view: View) -> list[Incident]:
         """Return an incident for each job that has failed or is late."""
+        revision, now = self._service.revision, view.now / SECOND
+        if revision == self._revision and now < self._fine_until:
+            return []
         incidents = []
         late = set()
+        fine_seconds = MAX_FINE_SECONDS
         for name, heartbeat in self._service.heartbeats.items():
             status = self._service.status(heartbeat)
+            fine_seconds = min(fine_seconds, status.late_in_seconds - 1)  # ages are rounded
             if status.failure:
                 incidents.append(Incident(FAILED, _subject(name)))
             if status.lateness:
@@ -44,6 +53,7 @@ class HeartbeatAlerts:
         if late - self._late:
             self._catch_up()  # the rule's wait time allows a missed ping to arrive
         self._late = late
+        self._revision, self._fine_until = revision, now if incidents else now + fine_seconds
         return incidents
 
     def observe(self, incident: Incident, view: View) -> Observation:

@@ -87,6 +87,11 @@ class HeartbeatService:
             return True
         return not stores.peers.sample(stores.peers.groups.current, 1)  # no peer to compare with
 
+    @property
+    def revision(self) -> object:
+        """A value that changes whenever a heartbeat or a ping does."""
+        return self.heartbeats, self._agent.node.stores.pings.changes
+
     def is_stored(self, name: str) -> bool:
         """Return whether a heartbeat exists, even if this agent cannot read it."""
         return self._table.has_record(name)

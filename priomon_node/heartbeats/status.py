@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import NamedTuple
 
 from priomon_core.errors import SettingError
@@ -24,6 +25,7 @@ class JobStatus(NamedTuple):
     due_in_seconds: float | None = None  # negative if overdue; None if unknown or paused
     lateness: str = ""  # why the job is late, such as "last ran 26 h ago"
     failure: str = ""  # how the latest run failed, such as "failed with exit code 3"
+    late_in_seconds: float = inf  # how long until a job without a problem is late
 
 
 def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus:
@@ -67,7 +69,8 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
         activity = f"started {_ago(running)}"
     elif pings.end_age is None:
         activity = "waiting for the first ping"
-    return JobStatus("unknown" if pings.end_age is None else "up", activity, None, due_in)
+    state: CheckState = "unknown" if pings.end_age is None else "up"
+    return JobStatus(state, activity, None, due_in, late_in_seconds=-late_seconds)
 
 
 def describe_failure(heartbeat: Heartbeat, pings: Pings, output: str | None) -> str:
