@@ -46,7 +46,8 @@ def ignore_host_usage(folder: Path) -> tuple[str, str]:
 def open_view(visitor: Visitor, name: str) -> None:
     """Open one of `VIEWS`, and wait until it has its data."""
     fragment, selector = VIEWS[name]
-    visitor.driver.get("about:blank")  # the previous view may match the selector too
+    visitor.open("/#machine=none")  # the previous view may match the selector too
+    visitor.until("#headline", "none")
     visitor.open(f"/#{fragment}")
     visitor.read(selector)
 
