@@ -38,3 +38,17 @@ def test_resolution_of_a_flapping_incident_waits_at_most_32_minutes():
     while not is_due() and cluster.now < started + 200 * SECOND:
         cluster.run(1)
     assert 120 <= (cluster.now - started) / SECOND < 130
+
+
+def test_failed_notification_is_sent_again_after_30_seconds():
+    cluster = CoreCluster(1)
+    node = cluster.members["n0"].node
+    notifier = Notifier(node, Outages(node))
+    attempts = []
+    for _ in range(4 * 100):
+        cluster.run(0.25)
+        if changes := notifier.due_changes({"memory_full n0": True}, cluster.now):
+            attempts.append(cluster.now / SECOND)
+            notifier.mark_failed(changes, cluster.now)
+    first, second, third = attempts
+    assert second - first == third - second == 30.5  # with the time for a new lease to settle
