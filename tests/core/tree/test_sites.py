@@ -1,13 +1,14 @@
 """The tree joins sites by as few links as possible."""
 
 from statistics import mode
+from unittest.mock import Mock
 
 import pytest
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.tree import Tree
 from tests.support.core_cluster import seeds
-from tests.support.lossy_network import LossyNetwork
+from tests.support.lossy_network import CODEC, LossyNetwork
 
 MILLISECOND = SECOND // 1000
 
@@ -76,3 +77,17 @@ def test_last_gateway_keeps_its_parent_and_searches_less_and_less():
         summaries.append(sum(kind == "Summary" for kind, _ in network.sent))
     assert crossings(network, site_of) == settled
     assert summaries[0] > summaries[2]
+
+
+def test_last_gateway_announces_its_true_distance_between_searches(monkeypatch):
+    network, _ = network_of_sites((4, 4), seed=1)
+    network.run(100)
+    codec = Mock(wraps=CODEC)
+    monkeypatch.setattr("tests.support.lossy_network.CODEC", codec)
+    is_true = []
+    for _ in range(60):
+        codec.reset_mock()
+        run_busy(network, 1)
+        pulses = [getattr(call.args[0], "pulse", None) for call in codec.encode.call_args_list]
+        is_true.append(max(pulse.hops for pulse in pulses if pulse) < len(network.nodes))
+    assert mode(is_true)
