@@ -129,12 +129,14 @@ export function Problems({ notices, about }) {
   if (!lines.length) return null;
 
   // A problem of the agent itself ends with advice, which is worth the room in a short list.
-  const hasAdvice = notices.some(({ rule }) => rule === "agent");
+  const ownCount = notices.filter(({ rule }) => rule === "agent").length;
+  const hasAdvice = ownCount > 0;
   const isBrief = about === undefined && (foldButton ? shown.length < lines.length : !hasAdvice);
   const list = html`<ul id="notices" class=${isBrief ? "brief" : ""} aria-label="Problems">${shown}</ul>`;
   if (!foldButton) return html`<div class="card problems">${list}</div>`;
   const counts = [
     problems.length > 0 && formatCount(problems.length, "problem"),
+    ownCount > 0 && `${ownCount} with PrioMon itself`, // a failing channel must not be folded away
     silences.length > 0 && formatCount(silences.length, "silence"),
   ];
   return html`<${Card} class="problems" title=${counts.filter(Boolean).join(", ")} aside=${foldButton}>${list}<//>`;
