@@ -234,6 +234,7 @@ class Judge:
         """Return the silences that may cover an incident, by target."""
         now = self.truth.now
         targets = "*", incident.node or incident.name, *possible_hosts(self.truth, incident)
+        targets += (self.truth.former_names.get(incident.node),)
         return {
             target: silence
             for target, silence in self.truth.silences.items()
@@ -250,7 +251,7 @@ class Judge:
             silence.start + SPREAD_SECONDS < truth.now < silence.end - SPREAD_SECONDS
             and truth.has_long_known(sender, silence.fact)
             for target, silence in self._silences(incident).items()
-            if target in targets
+            if target in targets and target not in truth.former_names.values()
         )
 
     # Messages

@@ -14,6 +14,7 @@ SYNC_SECONDS = 45  # for two agents to find each other and to compare their stor
 WARM_UP_SECONDS = 20  # for an agent to trust its own data after a start or a suspend
 SPREAD_SECONDS = 5  # for a change to reach an agent that is in sync
 SAVE_SECONDS = 10  # for an agent to save what it has learned
+RENAME_SECONDS = 60
 LONG_AGO = -1e9
 
 # What an admin sets up before the first step. "down" and "disk_full" are cluster-wide rules.
@@ -114,6 +115,7 @@ class Truth:
         self.added = dict.fromkeys(CONFIGURATION, setup)
         self.removed = {}  # the facts of removals, by name
         self.silences = {}  # by target
+        self.former_names = {}
         self.filters = {}  # the name and the fact of each version, by channel
         self.host = self.host_fact = None  # the machine on which the site and the job depend
         self.last_trouble_of_dependants = -math.inf
@@ -305,6 +307,9 @@ class Truth:
             if machine in fact.copies:
                 fact.copies[renamed] = fact.copies.pop(machine)
         self.removed[machine.name] = self.new_fact([renamed])
+        # It is silenced until its silences have followed it. Nobody is sure to know that.
+        self.silences[name] = Silence(LONG_AGO, self.now + RENAME_SECONDS, Fact({}))
+        self.former_names[name] = machine.name
         self._start(renamed)
 
     def _damage(self, machine, pattern):
