@@ -47,14 +47,14 @@ MAX_COLUMNS = 9
 LINE_WIDTH = 140
 
 
-def simulate(*arguments: str | Path, folder: Path = ROOT) -> None:
-    """Run a simulator command."""
+def simulate(*arguments: str | Path, folder: Path = ROOT, show: bool = False) -> None:
+    """Run a simulator command, and print its output only if `show` is set."""
     print("priomon sim", *arguments, flush=True)
     subprocess.run(
         [sys.executable, "-m", "priomon_sim", *arguments],
         cwd=folder,
         check=True,
-        stdout=subprocess.DEVNULL,
+        stdout=None if show else subprocess.DEVNULL,
     )
 
 
@@ -160,6 +160,16 @@ def saving() -> None:
         publish("saving", ["saving", NEZHA], findings)
 
 
+def slow_lines() -> None:
+    """Draw the picture in docs/design/bandwidth.md, and print the figures that the page quotes."""
+    simulate("scenarios/priorities.yaml", "-o", FOLDER / "priorities", show=True)
+    cases = ["1000", "32", "8", "minority", "crash-1000", "crash-8"]
+    subprocess.run([sys.executable, "benchmarks/slow_lines.py", *cases], cwd=ROOT, check=True)
+    simulate("sweep", "scenarios/line-speed.yaml", "-o", FOLDER / "line-speed")
+    database = FOLDER / "line-speed/line-speed-sweep.db"
+    subprocess.run([sys.executable, "tools/draw_line_speed.py", database], cwd=ROOT, check=True)
+
+
 def has_nezha() -> bool:
     """Return whether the Nezha data set has been downloaded."""
     return (ROOT / NEZHA).with_name("nezha-2023-01-29.csv.gz").exists()
@@ -216,7 +226,7 @@ def wrap(paragraph: str) -> str:
 
 PARTS: dict[str, Callable[[], None]] = {
     part.__name__: part
-    for part in (examples, tournament, saving, growth, sweeps, tuning, notebooks)
+    for part in (examples, tournament, saving, growth, sweeps, tuning, slow_lines, notebooks)
 }
 
 
