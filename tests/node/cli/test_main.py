@@ -155,7 +155,7 @@ def test_help_describes_what_operators_use_and_lists_the_rest_by_name():
 
 
 def test_help_marks_the_gossip_settings_as_advanced():
-    usual, _, advanced = CliRunner().invoke(priomon, ["run", "-h"]).stdout.partition("Advanced")
+    usual, _, advanced = CliRunner().invoke(priomon, ["run", "--help"]).stdout.partition("Advanced")
     assert "--notify" in usual and "--fanout" not in usual
     assert "--fanout" in advanced and "--notify" not in advanced
 
