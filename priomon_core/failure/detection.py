@@ -57,8 +57,8 @@ MAX_RECONNECTS = 8  # pings to departed nodes per round
 RECONNECTS_AFTER_ISOLATION = 32  # pings per round to departed and suspect nodes after being cut off
 CATCH_UP_PERIODS = 10  # interval between requests for the final updates of departed nodes
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
-# With this many suspects, the cause may be a queue that more requests would lengthen. A probe then
-# uses one helper at a time.
+# With this many suspects and any slow path, the cause may be a queue that more requests would
+# lengthen. A probe then uses one helper at a time.
 MANY_SUSPECTS = 3
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
@@ -654,7 +654,7 @@ class FailureDetection(Receiver):
             for key in self._sample_live_keys(count)
             if key != target and not (self.replica.is_spared(key) or self._is_unusually_slow(key))
         ]
-        if self.membership.suspect_count >= MANY_SUSPECTS:
+        if self.membership.suspect_count >= MANY_SUSPECTS and self._congestion.paths.slow:
             count = min(count, 1)
         return suitable[:count]
 
