@@ -2,23 +2,18 @@
 
 from __future__ import annotations
 
+import pytest
+
 from priomon_core.config import SECOND
 from priomon_core.congestion.controller import (
     DRAIN_NS,
+    LATE_ECHOES,
     MAX_CHECK_NS,
     MIN_HOLD_NS,
     Congestion,
     State,
 )
-from priomon_core.congestion.line_reports import (
-    FORWARD_COUNT,
-    HEARSAY,
-    REFRESH_NS,
-    REPORT_TTL_NS,
-    LineReport,
-    LineReports,
-    LineStatus,
-)
+from priomon_core.congestion.line_reports import LineStatus
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.congestion.paths import ROUTE_CHANGE_NS
 from priomon_core.metrics import BUILT_IN
@@ -184,49 +179,132 @@ def test_rate_limit_expires_when_it_is_no_longer_needed():
     assert line.congestion.status(line.now) == LineStatus()
 
 
-def report(number, rate):
-    return LineReport(7, number, rate, 1, 0, 0, rate > 0, False)
+def test_only_echoes_sent_since_the_last_decrease_change_the_rate():
+    line = limited()
+    congestion, rate = line.congestion, line.congestion.rate
+    congestion.note_round_trip(PEER, 0, line.now - 1, line.now + FAST)
+    assert congestion.rate == rate
+    congestion.note_round_trip(PEER, 0, line.now, line.now + FAST)
+    assert congestion.rate > rate
 
 
-def test_newer_congestion_report_replaces_older_and_second_hand_reports():
-    reports = LineReports()
-    assert reports.add(report(HEARSAY, 300), 0)
-    assert reports.add(report(2, 900), 0)
-    assert not reports.add(report(1, 500), 0)
-    assert reports.limited[7].rate == 900
-    reports.add(report(3, 0), 0)
-    assert not reports.limited
+def test_hold_time_counts_from_the_last_decrease():
+    line = limited()
+    line.wait(DRAIN_NS)
+    line.echo(SLOW, LATE_ECHOES)
+    line.congestion.expire(line.now + MIN_HOLD_NS)
+    assert line.congestion.state is State.LIMITED
+    line.congestion.expire(line.now + MIN_HOLD_NS + SECOND)
+    assert line.congestion.state is State.OPEN
 
 
-def test_estimate_that_a_node_is_slow_overrides_its_own_report_only_if_that_is_old():
-    reports = LineReports()
-    reports.add(report(1, 0), 0)
-    assert not reports.add(report(HEARSAY, 300), REFRESH_NS)
-    assert reports.add(report(HEARSAY, 300), REFRESH_NS + 1)
-    assert reports.has_hearsay()
+def seconds_until_next_check(line, is_serious=False):
+    for seconds in range(100):
+        line.congestion.note_trouble(line.now, is_serious)
+        if line.congestion.state is State.CHECKING:
+            return seconds
+        line.now += SECOND
+    return None
 
 
-def test_report_that_merely_ends_a_limit_does_not_rule_out_that_the_node_is_slow():
-    reports = LineReports()
-    reports.add(report(1, 0)._replace(is_bottleneck=True), 0)
-    assert not reports.limited
-    assert reports.add(report(HEARSAY, 300), SECOND)
+@pytest.mark.parametrize(("is_serious", "pauses"), [(False, [8, 64, 64]), (True, [2, 2, 2])])
+def test_checks_that_find_nothing_become_rare_unless_a_node_is_suspected(is_serious, pauses):
+    line = Line()
+    for pause in pauses:
+        line.echo(FAST)
+        assert seconds_until_next_check(line, is_serious) == pause
 
 
-def test_congestion_report_is_forwarded_a_few_times_and_not_revived_after_expiry():
-    reports = LineReports()
-    reports.add(report(1, 500), 0)
-    assert sum(len(reports.take_unforwarded(4)) for _ in range(20)) == FORWARD_COUNT
-    reports.expire(REPORT_TTL_NS + 1)
-    reports.add(report(1, 500), REPORT_TTL_NS + 1)
-    assert not reports.limited
+def test_limit_that_had_to_come_back_lasts_longer_each_time():
+    line = limited()
+    for seconds in (120, 480, 1920, 1920):
+        line.congestion.expire(line.now + seconds * SECOND)
+        assert line.congestion.rate
+        line.now += (seconds + 1) * SECOND
+        line.congestion.expire(line.now)
+        assert not line.congestion.rate
+        assert seconds_until_next_check(line) == 8
+        line.echo(3 * SECOND, 3)
 
 
-def test_tree_link_gets_the_smaller_share_of_its_two_ends():
-    sharing = Line().congestion.sharing
-    sharing.reports.add(report(1, 500), 0)
-    peers_share = sharing.link_rate(7)
-    sharing.rate = 50_000
-    assert sharing.link_rate(7) == peers_share > 0
-    sharing.rate = 50
-    assert sharing.link_rate(7) == sharing.link_rate(8) < peers_share
+@pytest.mark.parametrize(
+    ("delays", "factors"),
+    [([1.0], [0.725]), ([2.0, 2.0], [0.6, 0.6]), ([4.0], [0.5]), ([4.0, 2.0], [0.5, 1])],
+)
+def test_longer_queue_lowers_the_rate_further_unless_it_is_already_draining(delays, factors):
+    line = limited()
+    line.wait(DRAIN_NS)
+    line.echo(FAST)
+    for delay, factor in zip(delays, factors, strict=True):
+        before = line.congestion.rate
+        line.echo(int(delay * SECOND) + FAST, 3)
+        assert line.congestion.rate == pytest.approx(factor * before, abs=1)
+
+
+def test_rate_stays_while_the_queues_of_peers_may_still_be_draining():
+    line = limited()
+    line.echo(SLOW, 9)
+    assert line.congestion.rate == 700
+
+
+def test_link_that_still_queues_at_the_lowest_rate_is_overloaded():
+    line = limited()
+    line.wait(DRAIN_NS)
+    line.echo(3 * SECOND, 9)
+    assert line.congestion.status(line.now) == LineStatus(150, False, False, 0)
+    line.echo(3 * SECOND, 3)
+    assert line.congestion.status(line.now) == LineStatus(150, True, True, 0)
+
+
+def test_rate_rises_quickly_up_to_the_known_throughput_and_then_in_growing_steps():
+    line = limited()
+    line.congestion.count_received(100, line.now + 1)  # the capacity is no obstacle
+    steps = []
+    for _ in range(5):
+        before = line.congestion.rate
+        line.echo(FAST)
+        steps.append(round(100 * (line.congestion.rate / before - 1)))
+    assert steps == [25, 25, 12, 16, 20]
+
+
+@pytest.mark.parametrize(
+    ("was_clear", "lost", "is_blocked", "is_loss_likely"),
+    [
+        (False, 3, False, False),
+        (False, 4, True, False),
+        (True, 2, False, True),
+        (True, 3, False, False),
+        (True, 7, False, False),
+        (True, 8, True, False),
+    ],
+)
+def test_missing_echoes_mean_a_full_queue_later_if_the_last_check_found_none(
+    was_clear, lost, is_blocked, is_loss_likely
+):
+    line = Line()
+    if was_clear:
+        line.echo(FAST)
+        seconds_until_next_check(line)
+    line.echo(SECOND, lost, lost=True)
+    assert line.congestion.is_blocked(line.now) is is_blocked
+    assert line.congestion.has_room(None, line.now) is not is_blocked
+    assert line.congestion.is_loss_likely(line.now) is is_loss_likely
+    assert not line.congestion.is_blocked(line.now + 16 * SECOND)  # it is cut off instead
+
+
+def test_typical_round_trip_is_the_median_of_the_last_three_for_a_minute():
+    line = Line()
+    for factor in (9, 1, 5, 3):
+        line.echo(factor * FAST)
+    assert line.congestion.round_trip(line.now + 60 * SECOND) == 3 * FAST
+    assert line.congestion.round_trip(line.now + 61 * SECOND) == 0
+
+
+def test_traffic_is_counted_only_from_the_second_echo_of_a_check():
+    line = Line()
+    needs_counting = []
+    for _ in range(2):
+        line.echo(SLOW, lost=True)
+        needs_counting.append(line.congestion.needs_counting())
+    assert needs_counting == [False, True]
+    assert limited().congestion.needs_counting()

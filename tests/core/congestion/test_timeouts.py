@@ -1,0 +1,98 @@
+"""How long a node waits for a peer, given what it knows about slow links."""
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.congestion import timeouts
+from priomon_core.congestion.line_reports import HEARSAY
+from priomon_core.state.messages import encode_age
+from tests.support.lone_node import MS, LoneNode, report_of
+
+
+def reported(peer, **fields):
+    return lambda node: node.congestion.add_report(report_of(node.keys[peer], **fields), node.now)
+
+
+def guessed(*peers):
+    return lambda node: [reported(peer, number=HEARSAY)(node) for peer in peers]
+
+
+def measured(peer, *milliseconds):
+    return lambda node: [node.measure(node.keys[peer], each * MS) for each in milliseconds]
+
+
+def joined_in(milliseconds):
+    def join(node):
+        node.congestion.note_joining(node.now - milliseconds * MS)
+        node.congestion.note_joining(node.now)
+
+    return join
+
+
+# What the node has seen, and then about peer 1: the time to answer in seconds, whether a queue is
+# to blame, whether no probe waits long enough, and the factor for the suspicion timeout.
+SITUATIONS = {
+    "nothing": (lambda node: None, 0, False, False, 0),
+    "far away": (measured(1, 600, 600, 600), 0.6, False, False, 1.2),
+    "queue on its path": (measured(1, 10, 1500), 1.5, True, False, 3),
+    "long queue on its path": (measured(1, 10, 4000), 4, True, False, 6),
+    "endless queue on its path": (measured(1, 10, 4001), 4, True, True, 15),
+    "queue on another path": (measured(2, 10, 1510), 0, False, False, 3),
+    "endless queue on another path": (measured(2, 10, 4001), 0, False, False, 15),
+    "it has a limit": (reported(1, rate=600, round_trip=encode_age(SECOND)), 2, True, False, 4),
+    "it waits for long": (reported(1, round_trip=encode_age(5 * SECOND)), 4, True, True, 15),
+    "another node has a limit": (reported(2), 0, False, False, 0),
+    "guess about it": (guessed(1), 0.6, True, False, 15),
+    "guess about another": (guessed(2), 0, False, False, 2),
+    "guesses about many": (guessed(2, 3, 4, 5), 0, False, False, 6),
+    "own limit": (LoneNode.limit, 2 + 600 / 700, True, False, 2 * (2 + 600 / 700)),
+    "own echoes are stuck": (LoneNode.block, 4, True, True, 15),
+    "quick join": (joined_in(1000), 0, False, False, 0),
+    "slow join": (joined_in(1001), 0, False, False, 15),
+}
+
+
+@pytest.mark.parametrize("situation", SITUATIONS)
+def test_timeouts_allow_for_what_is_known_about_the_way_to_a_peer(situation):
+    prepare, seconds, is_congested, may_be_stuck, factor = SITUATIONS[situation]
+    node = LoneNode()
+    prepare(node)
+    about = node.congestion, node.keys[1]
+    answer_time = timeouts.estimate_answer_time(*about, node.now) / SECOND
+    assert answer_time == pytest.approx(seconds, rel=0.03)  # reports round their times
+    assert timeouts.is_congested(*about, node.now) is is_congested
+    assert timeouts.may_be_stuck(*about, node.now) is may_be_stuck
+    assert timeouts.suspicion_factor(*about, SECOND, node.now) == pytest.approx(factor, rel=0.03)
+
+
+@pytest.mark.parametrize(("seconds", "factor"), [(59, 15), (60, 0)])
+def test_slow_join_lengthens_suspicions_for_a_minute(seconds, factor):
+    node = LoneNode()
+    joined_in(2000)(node)
+    later = node.now + seconds * SECOND
+    assert timeouts.suspicion_factor(node.congestion, node.keys[1], SECOND, later) == factor
+
+
+def test_suspect_that_still_sends_is_guessed_to_be_slow_but_not_shown_as_slow():
+    node = LoneNode()
+    key = node.keys[1]
+    timeouts.note_slow_suspect(node.congestion, key, node.now)
+    guess = report_of(key, 300, HEARSAY, round_trip=encode_age(4 * SECOND))
+    assert node.congestion.reports.limited == {key: guess}
+    assert node.congestion.slow_lines(node.now) == {}
+
+
+@pytest.mark.parametrize(
+    "prepare",
+    [
+        LoneNode.limit,
+        guessed(2, 3, 4, 5),
+        lambda node: setattr(node.congestion, "is_enabled", False),
+    ],
+    ids=["own limit", "many are slow", "disabled"],
+)
+def test_no_guess_is_made_if_the_delay_may_have_another_cause(prepare):
+    node = LoneNode()
+    prepare(node)
+    timeouts.note_slow_suspect(node.congestion, node.keys[1], node.now)
+    assert node.keys[1] not in node.congestion.reports.limited

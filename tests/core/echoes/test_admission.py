@@ -1,0 +1,62 @@
+"""Which messages a node drops when a slow line or a long queue has no room for them."""
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.echoes import Echo
+from priomon_core.state.messages import Ask, Buckets, Call, Delta, Digest, Push, Summary
+from priomon_core.state.table import Row
+from priomon_core.state.update_log import new_entries
+from tests.support.lone_node import LoneNode, report_of
+
+
+def push(**flags):
+    return Push(1, 1, 0, 0, 0, False, new_entries(0), 30, **flags)
+
+
+MESSAGES = {
+    "echo": Echo(1, 1, False, 0, ()),
+    "push": push(),
+    "graft": push(begin=True),
+    "prune": push(prune=True),
+    "ping": Call(1, Ask.PING),
+    "summary": Summary(1, 0),
+    "probing digest": Digest(1, 0, 0, None, None, 30, probe=True),
+    "introductions": Delta(1, 2, 0, 0, Row(0), Row(0), 1, 0, 0, 30),
+    "delta": Delta(1, 2, 0, 0, Row(0), Row(0), 0, 1, 0, 30),
+    "digest": Digest(1, 0, 0, None, None, 30),
+    "buckets": Buckets(1, 0, Row(1)),
+}
+
+
+def admitted(node, names, answers_probe=False):
+    node.outbox[:] = [(node.peer(node.keys[0]), MESSAGES[name]) for name in names]
+    node.monitor.enforce_rate(0, node.now, answers_probe)
+    kept = [message for _, message in node.sent()]
+    return [name for name in names if MESSAGES[name] in kept]
+
+
+@pytest.fixture
+def node():
+    return LoneNode()
+
+
+def test_saturated_line_drops_only_what_anti_entropy_will_repeat(node):
+    node.congestion.add_report(report_of(node.keys[0]), node.now)
+    node.sharing.admit_bulk(node.peer(node.keys[0]), 1000, node.now)
+    assert MESSAGES.keys() - admitted(node, MESSAGES) == {"delta", "digest", "buckets"}
+    assert admitted(node, ["delta", "digest"], answers_probe=True) == ["delta"]
+
+
+def test_long_queue_drops_the_messages_that_will_be_repeated(node):
+    node.sharing.long_delay = 5 * SECOND
+    node.sharing.admit_to_queue(node.peer(node.keys[0]), 1000, node.now)
+    assert admitted(node, MESSAGES) == ["echo", "push", "probing digest"]
+
+
+def test_admitted_messages_count_against_the_rate(node):
+    node.limit()
+    node.sharing.rate = 1000
+    assert admitted(node, ["push", "digest"]) == ["push", "digest"]
+    assert node.sharing.backlog(node.now) == 2 * (30 + DATAGRAM_OVERHEAD) * SECOND // 1000

@@ -1,0 +1,279 @@
+"""What a node sends over ordinary, throttled and metered links, and how it repairs losses."""
+
+from itertools import pairwise
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.state.messages import Pulse
+from tests.support.lone_node import METRICS, MS, identity_of, introduce, report_of
+from tests.support.lone_tree import CRITICAL, LOW, ROOT, LoneTree
+
+PARENT, CHILD, PARTNER = 0, 1, 7
+BUDGET = 50_000_000  # bytes per month
+
+
+@pytest.fixture
+def node():
+    node = LoneTree()
+    node.follow(PARENT)
+    node.add_child(CHILD)
+    node.run(1)
+    node.pulses_from(PARENT)()
+    return node
+
+
+def throttle(node, peer, rate=1000, number=1):
+    """Tell the node that a neighbour has a rate limit, and let a round pass."""
+    node.congestion.add_report(report_of(node.keys[peer], rate, number), node.now)
+    node.run(1)
+    node.pulses_from(PARENT)()
+    node.push(CHILD)
+    node.run(0.5)
+
+
+def to(peer, sent):
+    return [kind for recipient, kind in sent if recipient == peer]
+
+
+# Ordinary links
+
+
+def test_push_that_asks_is_acknowledged_at_once(node):
+    assert node.push(PARENT) == []
+    assert node.push(PARENT, asks=True) == [(PARENT, "ack")]
+    assert node.last(PARENT, "ack").got == node.tree.links[PARENT].expected
+
+
+def test_first_gap_may_be_reordering_but_later_ones_are_reported_at_once(node):
+    assert node.push(PARENT, lost=2) == []
+    assert not node.tree.sees_loss(node.now)
+    assert to(PARENT, node.run(1)) == ["ack"]
+    assert node.last(PARENT, "ack").missing == 0b11
+    assert node.tree.sees_loss(node.now)
+    node.now += 250 * MS
+    assert node.push(PARENT, lost=1) == [(PARENT, "ack")]
+    assert node.last(PARENT, "ack").missing == 0b1011
+    assert node.push(PARENT) == []  # the report is on its way
+
+
+def send_update(node):
+    """Make the node push an update to its parent, and return that push."""
+    node.publish(LOW)
+    assert "updates" in to(PARENT, node.run(1))
+    return node.last(PARENT, "updates")
+
+
+def test_each_run_of_missing_pushes_is_resent_and_starts_a_congestion_check(node):
+    pushes = []
+    for _ in range(4):
+        pushes.append(send_update(node))
+        node.push(PARENT, got=1, pulse=Pulse(ROOT, node.now // SECOND, 3, True))
+    first = pushes[0].number
+    missing = sum(1 << n - first for p in pushes[::3] for n in range(p.since + 1, p.number + 1))
+    assert not node.congestion.is_active
+    assert node.push(PARENT, got=first, missing=missing) == [(PARENT, "updates")] * 2
+    resent = [(push.since, push.number) for _, _, push in node.log[-2:]]
+    assert resent == [(first - 1, first), (pushes[3].since, pushes[3].number)]
+    assert node.congestion.is_active
+
+
+@pytest.mark.parametrize(("seconds", "sent"), [(0.1, []), (0.3, [(PARENT, "updates")])])
+def test_last_push_is_resent_if_an_ack_lacks_it_after_a_quarter_period(node, seconds, sent):
+    push = send_update(node)
+    node.run(seconds)
+    assert node.push(PARENT, got=push.number) == sent
+
+
+def test_rare_push_over_a_lossy_link_asks_for_an_ack_and_is_resent_until_it_gets_one(node):
+    push = send_update(node)
+    assert not push.asks
+    node.push(PARENT, got=push.number, missing=1)
+    node.pulses_from(PARENT)()
+    node.run(0.6)
+    node.publish(LOW)
+    times = node.times_of(PARENT, "updates", 1)
+    assert len(times) == pytest.approx(4, abs=1)
+    node.pulses_from(PARENT)()
+    assert node.times_of(PARENT, "updates", 1) == []
+
+
+# Throttled links
+
+
+def test_throttled_child_is_not_promised_the_next_pulse_and_syncs_when_the_limit_ends(node):
+    throttle(node, CHILD)
+    assert not node.last(CHILD, "pulse").pulse.busy
+    assert node.last(CHILD, "pulse").pulse.number == node.now // SECOND
+    node.congestion.add_report(report_of(node.keys[CHILD], 0, 2), node.now)
+    assert "comparison" in to(CHILD, node.run(1))
+    node.pulses_from(PARENT)()
+    assert node.last(CHILD, "pulse").pulse.busy
+
+
+@pytest.mark.parametrize("peer", [PARENT, CHILD])
+def test_update_that_was_waiting_when_a_link_became_throttled_is_sent(node, peer):
+    node.run(0.98)
+    node.publish(LOW)
+    throttle(node, peer)
+    assert node.last(peer, "updates").entries.count == 1
+
+
+@pytest.mark.parametrize("rate", [200, 400])
+def test_ordinary_updates_and_pulses_stay_within_the_links_share(node, rate):
+    throttle(node, CHILD, rate)
+    known = len(node.log)
+    for _ in range(20):
+        node.pulses_from(PARENT)()
+        node.push(CHILD)
+        for _ in range(4):
+            node.publish(LOW)
+            node.run(0.25)
+    sizes = [m.size + DATAGRAM_OVERHEAD for _, peer, m in node.log[known:] if peer == CHILD]
+    assert 0.6 * rate < sum(sizes) / 20 < 0.85 * rate
+
+
+@pytest.mark.parametrize("peer", [PARENT, CHILD])
+def test_critical_update_crosses_a_throttled_link_at_once_unless_the_line_is_busy(node, peer):
+    throttle(node, peer)
+    assert to(peer, node.publish(CRITICAL)) == ["updates"]
+    node.congestion.sharing.rate = 1000
+    node.congestion.sharing.reserve_line(300 - DATAGRAM_OVERHEAD, node.now)
+    assert to(peer, node.publish(CRITICAL) + node.run(0.2)) == []
+    assert to(peer, node.run(0.2)) == ["updates"]
+
+
+def test_slowest_link_still_carries_a_pulse_every_three_seconds(node):
+    throttle(node, CHILD, rate=1)
+    times = node.times_of(CHILD, "pulse", 9, lambda: (node.pulses_from(PARENT)(), node.push(CHILD)))
+    assert [round(b - a) for a, b in pairwise(times)] == [3, 3]
+
+
+def test_throttled_link_answers_once_and_resends_at_most_every_two_seconds(node):
+    throttle(node, PARENT, rate=100_000)
+    assert node.push(PARENT, asks=True) == [(PARENT, "ack")]
+    assert to(PARENT, node.run(0.25)) == []
+    push = send_update(node)
+
+    def complain():
+        node.push(PARENT, got=push.number, missing=1, pulse=Pulse(ROOT, node.now // SECOND, 3))
+
+    times = node.times_of(PARENT, "updates", 5, complain)
+    assert [round(time) for time in times] == [0, 2, 4]
+    node.push(PARENT)
+    assert node.times_of(PARENT, "updates", 3) == []
+
+
+def test_gap_on_a_throttled_link_is_reported_without_waiting_for_updates(node):
+    throttle(node, PARENT, rate=100_000)
+    node.run(0.5)
+    node.push(PARENT, lost=1)
+    node.run(2.25)
+    assert node.last(PARENT, "ack").missing == 1
+
+
+def test_silent_throttled_link_gets_twice_the_answer_time_before_it_is_probed_and_dropped(node):
+    throttle(node, CHILD, rate=600)  # three typical datagrams take a second
+    seen = ""
+    for _ in range(13):
+        node.pulses_from(PARENT)()
+        node.run(1)
+        seen += "p" if node.tree.silent else "." if CHILD in node.tree.links else "x"
+        node.tree.silent.clear()
+    assert seen == ".......pppppx"
+
+
+def test_unanswered_graft_to_a_slow_peer_is_repeated_only_when_the_answer_is_overdue(node):
+    node.congestion.add_report(report_of(node.keys[2], 480), node.now)
+    node.offer(2, Pulse(ROOT, node.now // SECOND, 0))
+    assert node.times_of(2, "graft", 8, node.pulses_from(PARENT)) == [2, 5, 8]
+
+
+@pytest.mark.parametrize("is_throttled", [False, True])
+def test_link_to_a_departed_neighbour_is_dropped(node, is_throttled):
+    throttle(node, CHILD, rate=1000 * is_throttled)
+    node.tree.departed = {node.keys[CHILD]}
+    node.run(1)
+    assert list(node.tree.links) == [PARENT]
+
+
+@pytest.mark.parametrize(("is_throttled", "times"), [(False, [2.5, 3.5, 4.5]), (True, [2.5, 4.5])])
+def test_neighbour_that_knows_other_nodes_is_compared_with_once_the_roster_is_stable(
+    node, is_throttled, times
+):
+    throttle(node, CHILD, rate=100_000 * is_throttled)
+    node.push(CHILD)
+    introduce(node.replica, identity_of(20, METRICS))
+    assert node.times_of(CHILD, "comparison", 5, node.pulses_from(PARENT)) == times
+
+
+# Metered links
+
+
+@pytest.fixture
+def leaf():
+    """Return a node with a data budget and a parent, and the send interval of their link."""
+    node = LoneTree(budget=BUDGET)
+    node.follow(PARENT)
+    return node, node.replica.pace(node.replica.key) / SECOND
+
+
+@pytest.fixture
+def polled(node):
+    """Return a node whose peer 8 is a child with a data budget, and their link's send interval."""
+    node.keys.append(introduce(node.replica, identity_of(20, METRICS, budget=BUDGET)))
+    node.run(1)
+    assert node.add_child(8)
+    return node, node.replica.pace(node.keys[8]) / SECOND
+
+
+def test_metered_leaf_pushes_once_per_interval_and_takes_no_children(leaf):
+    node, interval = leaf
+    assert not node.add_child(CHILD)
+    for _ in range(3):
+        node.publish(LOW)
+        node.pulses_from(PARENT)()
+        assert to(PARENT, node.run(interval)) == ["updates"]
+        assert node.last(PARENT, "updates").asks
+
+
+def test_metered_leaf_resends_an_unacknowledged_alarm_with_backoff_and_probes_its_parent(leaf):
+    node, _ = leaf
+    assert node.publish(CRITICAL) == [(PARENT, "updates")]
+    times = sorted(set(node.times_of(PARENT, "updates", 12)))
+    assert times == [2, 3, 5, 8, 12]
+    assert node.tree.silent == [node.keys[PARENT]] * 5
+    node.push(PARENT)
+    assert node.times_of(PARENT, "updates", 8) == []
+
+
+def test_metered_leaf_prunes_three_times_because_a_lost_prune_would_cost_minutes(leaf):
+    node, _ = leaf
+    assert to(PARENT, node.follow(2, Pulse(ROOT, 1, 0))) == ["prune"] * 3
+
+
+@pytest.mark.parametrize(("share", "sent"), [(0.7, []), (0.8, ["updates"])])
+def test_metered_child_gets_ordinary_updates_only_when_it_polls_after_most_of_an_interval(
+    polled, share, sent
+):
+    node, interval = polled
+    node.publish(LOW)
+    assert to(8, node.pulses_from(PARENT)()) == []
+    node.now += int(share * interval * SECOND)
+    assert to(8, node.push(8)) == sent
+    assert to(8, node.publish(CRITICAL)) == ["updates"]
+    assert node.last(8, "updates").asks
+
+
+@pytest.mark.parametrize(
+    ("intervals", "probes", "is_kept"),
+    [(1.4, 0, True), (1.6, 1, True), (9.9, 6, True), (10.1, 6, False)],
+)
+def test_silent_metered_child_is_probed_and_dropped_by_its_own_interval(
+    polled, intervals, probes, is_kept
+):
+    node, interval = polled
+    node.run(intervals * interval)
+    assert node.tree.silent.count(node.keys[8]) == probes
+    assert (8 in node.tree.links) is is_kept
