@@ -1,0 +1,195 @@
+"""Which nodes one node pings, and how it treats slow and metered peers."""
+
+from collections import Counter
+from random import Random
+
+import pytest
+
+from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.events import Stalled
+from priomon_core.failure.detection import FailureDetection
+from priomon_core.repair import Scuttlebutt
+from priomon_core.state.messages import Ask, Call, Claim, Delta, State, claims_size
+from tests.support.lone_node import MS, identity_of, introduce, replica_with_peers, report_of
+
+
+class Prober:
+    """The failure detection of a node whose peers are numbered from 0."""
+
+    def __init__(self, peers=8, seed=1):
+        self.replica, self.keys = replica_with_peers(peers)
+        strategy = Scuttlebutt(self.replica, GossipSettings())
+        self.congestion = strategy.congestion_control
+        self.congestion.is_enabled = True
+        self.congestion.sharing.key_at = self.replica.key_at
+        self.detection = FailureDetection(
+            self.replica,
+            strategy,
+            self.replica,
+            GossipSettings(),
+            DetectionSettings(),
+            Random(seed),
+        )
+        self.membership = self.detection.membership
+        self.now = 100 * SECOND
+        self.partners(1)
+
+    def address(self, peer):
+        return self.replica.peer_of(self.keys[peer])
+
+    def number(self, address):
+        return self.keys.index(self.replica.key_at(address))
+
+    def partners(self, rounds):
+        peers = [self.address(peer) for peer in range(len(self.keys))]
+        chosen = (self.detection.choose_partners(peers, 1) for _ in range(rounds))
+        return Counter(self.number(address) for partners in chosen for address in partners)
+
+    def slow_down(self, peer, **fields):
+        self.congestion.add_report(report_of(self.keys[peer], **fields), self.now)
+
+    def sent(self):
+        sent = [(self.number(address), message) for address, message in self.detection.outbox]
+        self.detection.outbox.clear()
+        return sent
+
+    def receive(self, peer, kind=Ask.ACK, **fields):
+        call = Call(self.keys[peer], kind, **fields)
+        self.detection.note_sender(call.sender, self.now)
+        self.detection.receive(call, self.address(peer), self.now)
+        self.detection.after_receive(call, self.address(peer), self.now)
+        return self.sent()
+
+    def round(self):
+        """Start a round in which the last peer is the partner, and return the extra messages."""
+        self.now += SECOND
+        first = (self.address(-1), Call(self.replica.key, Ask.ACK))
+        self.detection.on_round_started([first], self.now)
+        return self.sent()
+
+
+def test_helper_passes_a_ping_request_and_its_answer_on():
+    node = Prober()
+    me, asker, target = node.replica.key, *node.keys[:2]
+
+    def react(peer, kind, requester, target):
+        sent = node.receive(peer, kind, requester=requester, target=target)
+        return [(to, call.kind) for to, call in sent]
+
+    assert react(0, Ask.PING_REQUEST, asker, target) == [(0, Ask.ACK), (1, Ask.PING_REQUEST)]
+    assert react(1, Ask.INDIRECT_ACK, asker, target) == [(0, Ask.INDIRECT_ACK)]
+    assert react(2, Ask.PING_REQUEST, asker, me) == [(2, Ask.INDIRECT_ACK), (0, Ask.ACK)]
+    for kind in (Ask.PING_REQUEST, Ask.INDIRECT_ACK):  # nothing is relayed twice
+        assert react(2, kind, asker, target) == []
+    assert react(2, Ask.INDIRECT_ACK, me, target) == []
+    assert node.detection.indirect == {target: (node.keys[2], node.now)}
+
+
+def test_slow_peer_is_rarely_a_partner_and_a_metered_or_dead_one_never():
+    node = Prober(peers=3)
+    node.keys.append(introduce(node.replica, identity_of(9, budget=50_000_000)))
+    node.slow_down(0)
+    node.detection.condemn(node.keys[1], node.now, "test")
+    counts = node.partners(1000)
+    assert counts.keys() == {0, 2}
+    assert counts[0] / counts[2] == pytest.approx(0.15, abs=0.03)
+
+
+def test_helpers_are_live_and_fast_and_few_while_a_queue_may_be_the_cause():
+    node = Prober()
+    node.slow_down(1)
+    for suspect in node.keys[2:4]:
+        node.detection.accuse(suspect, node.now, "test")
+    node.congestion.note_path(node.keys[2], node.now - 2 * SECOND, node.now)
+    assert set(node.detection.helpers(node.keys[0], 8)) == set(node.keys[4:])
+    node.detection.accuse(node.keys[4], node.now, "test")
+    assert len(node.detection.helpers(node.keys[0], 8)) == 1
+
+
+@pytest.mark.parametrize(("rate", "pings", "helpers", "seconds"), [(0, 4, 9, 1), (1200, 3, 3, 2.5)])
+def test_probe_of_a_slow_peer_lasts_five_answer_times_and_asks_one_helper_at_a_time(
+    rate, pings, helpers, seconds
+):
+    node = Prober()
+    node.slow_down(0, rate=rate)
+    node.detection.detector.contacted(node.keys[0], node.now)
+    while node.membership.state(node.keys[0]) == State.ALIVE:
+        node.detection.wake(now := node.detection.next_deadline())
+    kinds = Counter(call.kind for _, call in node.sent())
+    assert kinds == {Ask.PING: pings + 1, Ask.PING_REQUEST: helpers}  # one brings the accusation
+    assert (now - node.now) / SECOND == pytest.approx(seconds, abs=0.01)
+
+
+@pytest.mark.parametrize(("milliseconds", "is_guessed"), [(500, False), (501, True)])
+def test_suspect_that_sends_but_is_late_to_refute_is_guessed_to_be_slow(milliseconds, is_guessed):
+    node = Prober()
+    node.detection.accuse(node.keys[0], node.now, "test")
+    node.now += milliseconds * MS
+    node.receive(1)
+    node.receive(0)
+    assert list(node.congestion.reports.limited) == [node.keys[0]] * is_guessed
+    assert list(node.congestion.paths.slow) == [node.keys[0]] * is_guessed
+
+
+def test_about_five_nodes_probe_each_new_suspect():
+    probes = 0
+    for seed in range(40):
+        node = Prober(peers=9, seed=seed)
+        claims = [Claim(key, State.SUSPECT, 0, node.keys[0]) for key in node.keys[1:]]
+        probes += len(node.receive(0, claims=tuple(claims)))
+    assert probes / (40 * 8) == pytest.approx(5 / 10, abs=0.06)
+    assert node.congestion.is_active  # it also checks for a queue
+
+
+def test_accused_node_answers_with_its_refutation_and_doubts_its_own_health():
+    node = Prober()
+    ((peer, ack),) = node.receive(0, claims=(Claim(node.replica.key, State.SUSPECT, 0, 1),))
+    assert (peer, ack.claims) == (0, (Claim(node.replica.key, State.ALIVE, 1),))
+    assert node.detection.awareness.score == 1
+    assert node.congestion.is_active
+
+
+def test_stalled_node_says_so_and_doubts_its_own_health():
+    node = Prober()
+    node.detection.on_stall(node.now, 3 * SECOND)
+    assert node.detection.events == [Stalled(node.now, node.replica.key, "n0", 3 * SECOND)]
+    assert node.detection.awareness.score == 1
+
+
+@pytest.mark.parametrize(("accusers", "state"), [(0, State.SUSPECT), (1, State.DEAD)])
+def test_closed_port_means_death_only_if_another_node_agrees(accusers, state):
+    node = Prober()
+    node.receive(1, claims=(Claim(node.keys[0], State.SUSPECT, 0, node.keys[1]),) * accusers)
+    for _ in range(2):
+        node.detection.on_port_unreachable(node.address(0), node.now)
+    assert node.membership.state(node.keys[0]) == state
+    assert [call.kind for _, call in node.sent()] == [Ask.PING_REQUEST] * 5 * (1 - accusers)
+
+
+def test_dead_node_is_pinged_about_once_per_interval_and_its_last_updates_are_requested():
+    node = Prober(peers=2)
+    node.detection.condemn(node.keys[0], node.now, "test")
+    sent = [message for _ in range(1200) for _, message in node.round()]
+    interval = DetectionSettings().reconnect // SECOND
+    pings = sum(isinstance(message, Call) for message in sent)
+    assert pings == pytest.approx(1200 / interval / 2, rel=0.3)  # two live nodes share the work
+    assert sum(isinstance(message, Delta) for message in sent) == 120
+
+
+def test_metered_node_that_has_been_silent_for_long_is_probed_in_turn():
+    node = Prober(peers=1)
+    node.keys.insert(0, introduce(node.replica, identity_of(9, budget=50_000_000)))
+    node.now = 590 * SECOND
+    assert not any(node.round() for _ in range(10))
+    assert [peer for _ in range(18) for peer, _ in node.round()].count(0) == 2
+
+
+@pytest.mark.parametrize(("rate", "count"), [(0, 20), (1000, 4)])
+def test_message_to_a_slow_peer_carries_few_claims(rate, count):
+    node = Prober(peers=30)
+    node.slow_down(0, rate=rate)
+    for key in node.keys[10:]:
+        node.detection.condemn(key, node.now, "test")
+    ((_, ack),) = node.receive(0, Ask.PING)
+    assert len(ack.claims) == count
+    assert ack.size == Call(0, Ask.ACK).size + claims_size(ack.claims)
