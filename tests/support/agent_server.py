@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -40,7 +40,10 @@ class BriefEvents(EventSource):
 
 
 class Service:
-    """An agent's HTTP API, served in a thread. `left` is set when a leave request arrives."""
+    """An agent's HTTP API, served in a thread. `left` is set when a leave request arrives.
+
+    `parts` adds attributes to the fake program.
+    """
 
     def __init__(
         self,
@@ -49,6 +52,7 @@ class Service:
         certificate: Certificate | None = None,
         channels: Sequence[str] = (),
         checks: Sequence[CheckView] = (),
+        parts: Mapping[str, Any] | None = None,
     ) -> None:
         self.left = threading.Event()
         self.url = ""
@@ -58,6 +62,7 @@ class Service:
         self._certificate = certificate
         self._channels = channels
         self._checks = checks
+        self._parts = parts or {}
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()))
 
     async def _serve(self) -> None:
@@ -66,6 +71,7 @@ class Service:
         if self._token is not None:
             tokens.permissions, tokens.trusts_localhost = {self._token: Permission.COMMAND}, False
         program = fake_program(self._agent, *self._channels)
+        vars(program).update(self._parts)
         if self._checks:
             program.checks.rows = lambda: self._checks
         await serve(

@@ -8,7 +8,7 @@ import pytest
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.delivery.channel import SubprocessTransport
 from priomon_node.alerts.delivery.providers.mail import mail
-from priomon_node.alerts.delivery.providers.web import alertmanager, ntfy, webhook
+from priomon_node.alerts.delivery.providers.web import alertmanager, ntfy, post, webhook
 from priomon_node.alerts.delivery.webhooks import body_for
 from priomon_node.measure.custom import MetricSource
 from priomon_node.runtime.redaction import redact
@@ -219,3 +219,30 @@ def test_malformed_check_url_is_a_settings_error_without_its_password():
             )
         )
     assert "SECRET" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("login", "header"),
+    [("", None), (":a%2Fb@", "Bearer a/b"), ("a:b%40@", "Basic YTpiQA=="), ("a@", "Basic YTo=")],
+)
+def test_login_in_the_url_becomes_an_authorization_header(hook, login, header):
+    post(f"http://{login}{hook.address}/", {})
+    assert hook.requests[0][1].get("Authorization") == header
+
+
+@pytest.mark.parametrize(
+    ("status", "header", "advice"),
+    [
+        (429, "120", "; the server asks for a pause of 2 min"),
+        (429, "Fri, 15 Jan 2027 08:05:00 GMT", "; the server asks for a pause of 5 min"),
+        (429, "Fri, 15 Jan 2027 07:00:00 GMT", ""),
+        (429, "soon", ""),
+        (404, "120", ""),
+    ],
+)
+def test_busy_server_may_ask_for_a_pause(hook, monkeypatch, status, header, advice):
+    monkeypatch.setattr("time.time", lambda: 1_800_000_000)  # 08:00 on that day
+    hook.retry_after = header
+    with pytest.raises(ChannelError) as raised:
+        post(f"http://{hook.address}/{status}", {})
+    assert str(raised.value).partition("thanks")[2] == advice

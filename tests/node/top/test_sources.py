@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
+from queue import SimpleQueue
 from threading import Event
 from typing import Any, cast
+from unittest.mock import Mock
 
-from priomon_node.client.http_client import Client, ReleaseError
+import pytest
+
+from priomon_node.client.http_client import Client, ClientError, ReleaseError
 from priomon_node.cluster.machine_status import describe_status
 from priomon_node.display.table import View
 from priomon_node.display.text import plain_text
+from priomon_node.top import sources
 from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import AgentSource, Snapshot
 from tests.support.fake_agent import FakeAgent
@@ -79,3 +85,28 @@ def test_screen_keeps_updating_while_the_busiest_processes_are_fetched(make_over
     assert "Reboot     pending" in screen
     assert "By CPU" not in screen
     until(lambda: "By CPU     jellyfin (container) 3.4%, smbd 1.9%" in render())
+
+
+def test_poller_keeps_the_last_data_through_errors_and_passes_a_crash_on(monkeypatch):
+    monkeypatch.setattr(sources, "POLL_SECONDS", 0)
+    source = Mock()
+    source.overview.side_effect = [{"n": 1}, {"n": 2}, ClientError("gone"), ValueError("bug")]
+    updates, may_continue = SimpleQueue(), SimpleQueue()
+    poller = sources.Poller(source, {"n": 0}, lambda: (updates.put(None), may_continue.get()))
+
+    def next_snapshot():
+        may_continue.put(None)
+        updates.get()
+        return poller.latest
+
+    updates.get()
+    assert poller.latest == Snapshot({"n": 1})
+    poller.follow(("web", 60))
+    fresh = next_snapshot()
+    assert fresh == Snapshot({"n": 2}, source.details.return_value)
+    source.details.assert_called_once_with("web", 60)
+    stale = next_snapshot()
+    assert stale == replace(fresh, problem="gone", stale_seconds=stale.stale_seconds)
+    with pytest.raises(ValueError, match="bug"):
+        next_snapshot()
+    may_continue.put(None)

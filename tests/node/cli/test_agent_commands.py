@@ -1,0 +1,162 @@
+"""The subcommands require, invite, reload and status, against the HTTP API of a fake agent."""
+
+import json
+import shlex
+from types import SimpleNamespace
+
+import pytest
+
+from priomon_core.metrics import BUILT_IN
+from priomon_core.state.description import Release, format_description
+from priomon_core.state.identity import Address, Identity
+from priomon_node.client.http_client import Client
+from priomon_node.network.invitations import Invitations
+from priomon_node.network.keys import Key, Keyring
+from tests.support.agent_server import Service, run
+from tests.support.fake_agent import FakeAgent
+from tests.support.secret_files import write_secret
+
+ADMIN = "admin-token-0123456789abcdef0123456789"
+
+
+@pytest.fixture(scope="module")
+def reloader():
+    return SimpleNamespace(errors=[], warnings=[], restart_needed=[])
+
+
+@pytest.fixture(scope="module")
+def service(reloader):
+    agent, keyring = FakeAgent(), Keyring((Key(b"k" * 32),))
+    about = format_description(BUILT_IN, release=Release("0.3.0", 1, 3))
+    agent.add_node(Identity("old", 1, Address("10.0.0.2", 7946), about), 1, [(0, 1)])
+    parts = {
+        "invitations": Invitations(agent, lambda: keyring, lambda: Address("0.0.0.0", 7946)),
+        "reload": lambda: reloader.errors,
+        "reloader": reloader,
+    }
+    with Service(agent, ADMIN, parts=parts).running() as running:
+        yield running
+
+
+@pytest.fixture
+def priomon(service, tmp_path):
+    options = ["--url", service.url, "--token-file", str(write_secret(tmp_path, ADMIN))]
+    return lambda line: run(*shlex.split(line), *options)
+
+
+def test_item_is_required_listed_and_released(priomon):
+    assert priomon("require me web").output == (
+        "The container web on me now raises an alert if it is not running.\n"
+    )
+    priomon("require me nginx --kind unit")
+    assert priomon("require").output.splitlines() == [
+        "MACHINE  KIND       NAME",
+        "me       container  web",
+        "me       unit       nginx.service",
+    ]
+    assert priomon("require old").output.startswith("nothing is required on old; ")
+    assert priomon("require me web --undo").output == (
+        "The container web on me is no longer required.\n"
+    )
+    assert json.loads(priomon("require me --json").output) == {
+        "required": [{"node": "me", "kind": "unit", "name": "nginx.service"}],
+        "may_change": True,
+    }
+
+
+@pytest.mark.parametrize(
+    ("line", "error"),
+    [
+        ("require me --undo", "name a machine and an item"),
+        ("require --kind unit", "name a machine and an item"),
+        ("require mee web", "unknown node 'mee'"),
+        ("require me db --undo", "the container db is not required on me"),
+        ("require old web", "old cannot check this; upgrade it"),
+        ("invite --for 1000d", "at most"),
+    ],
+)
+def test_mistakes_are_explained(priomon, line, error):
+    result = priomon(line)
+    assert result.exit_code != 0 and error in result.output
+
+
+def test_invitations_are_created_listed_and_revoked(priomon):
+    first, second = priomon("invite"), priomon("invite --for 3d --uses 1")
+    assert first.stdout.startswith("priomon join 10.0.0.1 ")
+    assert "It works for 1 h and up to 10 machines." in first.stderr
+    assert "It works for 3 days and one machine." in second.stderr
+    listed = priomon("invite --list").output.splitlines()
+    assert [line.partition(", ")[2] for line in listed] == [
+        "used by 0 of 10 machines",
+        "used by 0 of 1 machines",
+    ]
+    assert priomon("invite --end").output.startswith("revoked 2; ")
+    for option in ("--end", "--list"):
+        assert priomon(f"invite {option}").output.startswith("this machine has no open invitation")
+
+
+RESTART = "These changes need a restart (stop the agent and start it again): bind, name\n"
+
+
+@pytest.mark.parametrize(
+    ("state", "code", "stdout", "stderr"),
+    [
+        ({}, 0, "Settings reloaded.\n", ""),
+        ({"warnings": ["odd"]}, 0, "Settings reloaded.\n", "Warning: odd\n"),
+        ({"restart_needed": ["bind", "name"]}, 0, f"Settings reloaded.\n{RESTART}", ""),
+        ({"errors": ["one", "two"]}, 1, "", "not reloaded: one; two\n"),
+    ],
+)
+def test_reload_reports_errors_warnings_and_needed_restarts(
+    priomon, reloader, monkeypatch, state, code, stdout, stderr
+):
+    for name, value in state.items():
+        monkeypatch.setattr(reloader, name, value)
+    result = priomon("reload")
+    assert (result.exit_code, result.stdout) == (code, stdout)
+    assert result.stderr.endswith(stderr)
+
+
+@pytest.mark.parametrize(
+    ("fields", "rows"),
+    [
+        (
+            {"problems": [{"what": "forged", "cause": "", "peer": "a", "likely": "of a key"}]},
+            {"problem: forged a, likely because of a key"},
+        ),
+        ({"unmeasured": [{"what": "gpu", "why": "no driver"}]}, {"not measured: gpu no driver"}),
+        (
+            {"checks": [{"name": "db", "state": "unknown", "reason": ""}]},
+            {"check db has not run yet"},
+        ),
+        (
+            {"failing": [{"part": "facts", "failures": 2, "reason": "bug"}]},
+            {"failing: facts 2 times, bug"},
+        ),
+        ({"paths": {"a:1": "b:1"}}, {"path to a:1 b:1"}),
+        ({"slow_lines": [{"node": "a", "bottleneck": False}]}, set()),
+        (
+            {"keys": [{"id": "a", "opened_seconds": None}, {"id": "b", "opened_seconds": 2}]},
+            {"key a decrypted no datagram yet", "key b decrypted a datagram 2.0 s ago"},
+        ),
+        ({"history": {"problem": "disk full"}}, {"history failing: disk full"}),
+        ({"history": {"problem": None, "bytes": 2_500_000}}, {"history 2.5 MB"}),
+        (
+            {
+                "channels": [
+                    {"channel": "a", "arrived": False, "answer": "404"},
+                    {"channel": "b", "arrived": True, "answer": "1 of 2", "warning": True},
+                    {"channel": "c", "arrived": None},
+                ]
+            },
+            {"channel a failing: 404", "channel b failing in part: 1 of 2"},
+        ),
+    ],
+)
+def test_status_has_a_row_for_each_thing_that_needs_attention(priomon, monkeypatch, fields, rows):
+    def read_rows(response):
+        monkeypatch.setattr(Client, "request", lambda *_: response)
+        return {" ".join(line.split()) for line in priomon("status").output.splitlines()}
+
+    usual = json.loads(priomon("status --json").output)
+    assert read_rows(usual | fields) - read_rows(usual) == rows
