@@ -33,6 +33,7 @@ from priomon_node.network.tokens import load_local_keys, sign_ticket
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
 from priomon_node.platform.processes import is_root
 from priomon_node.runtime.types import Json
+from priomon_node.settings.default_paths import configured_agent_url
 from priomon_node.settings.values import format_megabytes, is_loopback
 
 PEERS_TO_ASK = 3
@@ -85,8 +86,11 @@ def run_checks(agent: Client) -> Iterator[Finding]:
     try:
         status = agent.request("GET", "/v1/status", "uptime_seconds")
     except UnreachableError:
-        advice = "start it with `priomon up`, which reports why if it cannot start"
-        yield Finding(False, "No agent is responding on this machine", advice)
+        advice = (
+            "start it with `priomon up`, which reports why if it cannot start, "
+            "or give its address with --url"
+        )
+        yield Finding(False, f"No agent is responding at {agent.url}", advice)
         return
     yield from _check_version(status, agent.url)
 
@@ -112,11 +116,15 @@ def run_checks(agent: Client) -> Iterator[Finding]:
         yield from _check_reachability(status, alive, agent)
 
 
+def _is_on_this_machine(url: str) -> bool:
+    return is_loopback(urlsplit(url).hostname or "") or url == configured_agent_url(os.environ)
+
+
 def _check_version(status: Json, url: str) -> Iterator[Finding]:
     version = status["version"]
     uptime = format_duration(status["uptime_seconds"])
     yield Finding(True, f"{status['name']} has been running PrioMon {version} for {uptime}")
-    if version != __version__ and is_loopback(urlsplit(url).hostname or ""):
+    if version != __version__ and _is_on_this_machine(url):
         text = f"PrioMon {__version__} is installed here, but the agent still runs {version}"
         advice = "restart the agent: Ctrl-C and `priomon up`"
         if local_service().is_service_installed():
@@ -155,7 +163,7 @@ def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
 
 def _check_health(name: str, agent: Client) -> Iterator[Finding]:
     """Yield a finding for each container engine, disk or other item that the agent cannot read."""
-    is_local = is_loopback(urlsplit(agent.url).hostname or "")
+    is_local = _is_on_this_machine(agent.url)
     for node in agent.request("GET", f"/v1/nodes/{quote(name, safe='')}", "nodes")["nodes"]:
         if node["self"]:
             yield from map(Finding._make, health_findings(node, is_local))

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -24,12 +25,17 @@ DEFAULT_URL = "http://127.0.0.1:7947"
 
 
 def local_agent_url(environment: Mapping[str, str]) -> str:
-    """Return the URL of this machine's agent, from PRIOMON_URL or PRIOMON_HTTP if they are set."""
-    url = environment.get("PRIOMON_URL")
-    if url:
-        return url
-    listen_address = environment.get("PRIOMON_HTTP", "off")
-    if listen_address == "off":
+    """Return PRIOMON_URL, or else the URL of this machine's agent. Raises `SettingError`."""
+    return environment.get("PRIOMON_URL") or configured_agent_url(environment)
+
+
+def configured_agent_url(environment: Mapping[str, str]) -> str:
+    """Return the URL at which this machine's agent listens, according to its setting `http`.
+
+    Raises `SettingError` if PRIOMON_HTTP is invalid.
+    """
+    listen_address = environment.get("PRIOMON_HTTP") or _read_http_setting(environment)
+    if listen_address is None or listen_address == "off":
         return DEFAULT_URL
     from priomon_core.state.identity import Address
     from priomon_node.settings.values import HTTP_PORT, parse_address
@@ -38,6 +44,40 @@ def local_agent_url(environment: Mapping[str, str]) -> str:
     if host in ("0.0.0.0", "::"):
         host = "127.0.0.1"
     return f"http://{Address(host, port)}"
+
+
+def _read_http_setting(environment: Mapping[str, str]) -> str | None:
+    """Return the address that the agent's settings file gives as `http`, if there is one.
+
+    An invalid file counts as none. A running agent keeps its previous settings then, and
+    `priomon reload` must still reach it to report the mistake.
+    """
+    file = _find_settings_file(environment)
+    if file is None:
+        return None
+    from priomon_core.errors import PriomonError
+    from priomon_node.settings.values import HTTP_PORT, parse_address, parse_text, read_file
+
+    try:
+        text = parse_text(read_file(file)["http"])
+        parse_address(text, HTTP_PORT)
+    except (KeyError, PriomonError):
+        return None
+    return text
+
+
+def _find_settings_file(environment: Mapping[str, str]) -> Path | None:
+    """Return the settings file of this user's agent, or of the service if the user has no agent."""
+    if path := environment.get("PRIOMON_CONFIG"):
+        return Path(path)
+    with suppress(OSError, RuntimeError):  # the home directory may be unreadable or unknown
+        own = find_agent_paths(environment)
+        if own.settings_file.is_file():
+            return own.settings_file
+        service = AgentPaths(*SYSTEM_FOLDERS)
+        if not own.key_file.exists() and service.settings_file.is_file():
+            return service.settings_file
+    return None
 
 
 class AgentPaths(NamedTuple):

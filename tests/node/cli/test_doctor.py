@@ -94,10 +94,20 @@ def test_healthy_agent_passes_all_checks(run_doctor: Any) -> None:
     assert "clocks agree" in run_doctor()[-1][1]
 
 
+@pytest.mark.parametrize(("http", "is_local"), [("10.0.0.1", True), ("10.0.0.2", False)])
+def test_agent_at_the_configured_address_is_on_this_machine(
+    run_doctor, monkeypatch, http, is_local
+):
+    monkeypatch.setattr(FakeClient, "url", "http://10.0.0.1:7947")
+    monkeypatch.setenv("PRIOMON_HTTP", http)
+    findings = run_doctor({"/v1/status": HEALTHY | {"version": "0.1.0"}})
+    assert any("is installed here" in text for _, text in findings) == is_local
+
+
 @pytest.mark.parametrize(
     ("own", "expected"),
     [
-        ({"/v1/status": UnreachableError("no")}, "start it with `priomon up`"),
+        ({"/v1/status": UnreachableError("no")}, "at http://127.0.0.1:7947 → start it with"),
         (
             {"/v1/status": HEALTHY | {"unresolved_seeds": ["web:7946"]}},
             "The seed web:7946 does not resolve",
