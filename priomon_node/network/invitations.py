@@ -131,7 +131,7 @@ class Invitations:
         if is_loopback(bound.host):
             raise InvitationError(
                 f"this agent gossips at {bound}, which other machines cannot reach; "
-                "start it with `priomon up`"
+                f"restart it with --bind 0.0.0.0:{bound.port}"
             )
         if is_loopback(address.host):
             raise InvitationError(

@@ -190,7 +190,7 @@ def test_invitation_lifetime_and_number_of_uses_are_limited(seconds: float, uses
     [
         (
             lambda: Host(bound="127.0.0.1"),
-            "which other machines cannot reach; start it with `priomon up`",
+            "which other machines cannot reach; restart it with --bind 0.0.0.0:7946",
         ),
         (lambda: Host(None), "no key to share; start it with `priomon up`"),
     ],
