@@ -6,6 +6,7 @@ import json
 import shlex
 import sys
 import tomllib
+from contextlib import suppress
 from importlib.machinery import PathFinder
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
@@ -22,12 +23,24 @@ class SimulatorGroup(click.Group):
 
     def invoke(self, context: click.Context) -> Any:
         """Run a subcommand, and turn a missing module into an error with install advice."""
+        _allow_imports_from_current_folder()
         try:
             return super().invoke(context)
         except ModuleNotFoundError as error:
             raise click.ClickException(
                 f"{error.name} is not installed; simulations need it: {_install_command()}"
             ) from error
+
+
+def _allow_imports_from_current_folder() -> None:
+    """Let `priomon sim` find the user's own classes, as `python -m priomon_sim` does.
+
+    The folder is searched last, so that its files cannot hide an installed module.
+    """
+    with suppress(FileNotFoundError):  # the folder has been deleted
+        folder = str(Path.cwd())
+        if not sys.flags.safe_path and folder not in sys.path:
+            sys.path.append(folder)
 
 
 def _install_command() -> str:

@@ -15,6 +15,7 @@ from click.testing import CliRunner
 
 from priomon_sim import compiling
 from priomon_sim.cli import install
+from priomon_sim.cli.main import main
 
 PIP = f"{shlex.quote(sys.executable)} -m pip install"
 
@@ -107,3 +108,15 @@ def test_install_hint_for_uv_tool_keeps_the_extras_and_the_git_revision(tmp_path
         CliRunner().invoke(install.compile_).output
         == f"Error: Cython is not installed; compiling needs it: {advice}\n"
     )
+
+
+def test_commands_find_a_class_in_the_current_folder(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "path", [folder for folder in sys.path if folder])
+    monkeypatch.chdir(tmp_path)
+    Path("local_protocol.py").write_text("from priomon_sim import Protocol as Mine", "utf-8")
+    Path("run.yaml").write_text("nodes: 3\nduration: 1 s", "utf-8")
+    arguments = ["validate", "run.yaml", "--set", "gossip.strategy=local_protocol:Mine"]
+    result = CliRunner().invoke(main, arguments)
+    assert result.exit_code == 0, result.output
+    assert sys.modules.pop("local_protocol")
+    assert sys.path[-1] == str(Path.cwd())  # installed modules take precedence
