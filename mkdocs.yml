@@ -53,6 +53,7 @@ nav:
           - guides/machines.md
           - guides/settings.md
           - guides/configuration.md
+          - guides/backup.md
           - guides/deploy.md
           - guides/networks.md
           - guides/security.md

@@ -1,4 +1,4 @@
-"""Tests `priomon export` and `priomon apply`, and the examples in docs/guides/configuration.md."""
+"""Tests `priomon export` and `priomon apply`, and their examples in docs/guides."""
 
 import json
 import re
@@ -14,7 +14,7 @@ from priomon_node.cli import configuration
 from priomon_node.network.keys import Key, Keyring, write_key
 from tests.support.agent_server import run
 
-PAGE = Path(__file__).parents[3] / "docs/guides/configuration.md"
+GUIDES = Path(__file__).parents[3] / "docs/guides"
 WITH_SECRETS = ("export", "--secrets", "--key-file", "key")
 
 
@@ -100,7 +100,9 @@ def test_mistake_is_reported_with_its_line(cluster, text, message):
 def test_examples_in_the_docs_print_what_the_page_shows(cluster, monkeypatch):
     monkeypatch.setenv("PHONE_CHANNEL", "ntfy:my-topic")
     monkeypatch.setattr(configuration, "load_local_keys", lambda _: cluster.keyring.keys)
-    page = PAGE.read_text("utf-8")
+    page = "".join((GUIDES / name).read_text("utf-8") for name in ("configuration.md", "backup.md"))
+    machines = (GUIDES / "machines.md").read_text("utf-8")
+    page += machines.partition("## Renaming a machine")[2].partition("\n## ")[0]
     for number, name in enumerate(("nas", "media", "jelly"), 1):  # as virtual machines are named
         page = page.replace(name, f"n{number}")
     cluster.start("n2", "n3")
@@ -121,4 +123,4 @@ def test_examples_in_the_docs_print_what_the_page_shows(cluster, monkeypatch):
             assert result.exit_code == 0, result.output
             assert re.fullmatch(pattern, result.output), result.output
             commands += 1
-    assert commands >= 5
+    assert commands >= 7
