@@ -229,6 +229,8 @@ def test_every_command_in_the_docs_parses(page: Path) -> None:
             cli, arguments = CLIS[words[start]], words[start + 1 :]
             if arguments and not arguments[0].startswith("-"):
                 assert arguments[0] in cli.commands or arguments[0].endswith(".yaml"), words
+            if "--" in arguments:  # the job after it would get --help, and really run
+                arguments = arguments[: arguments.index("--")]
             shown = CliRunner().invoke(cli, [*arguments, "--help"])
             assert shown.exit_code == 0, (words, shown.output)
 
