@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+from collections import Counter
 
 import pytest
 from click.testing import CliRunner
@@ -10,10 +12,12 @@ from click.testing import CliRunner
 from priomon_core.config import SECOND
 from priomon_results.stats.quantiles import median
 from priomon_sim.cli.main import main
+from priomon_sim.invariants import alerting
 from priomon_sim.invariants.alerting import (
     FALSE_DEATHS,
     FLAWS,
     AlertingResult,
+    ChaosRun,
     Recipients,
     run_chaos_test,
 )
@@ -72,6 +76,82 @@ def test_duplicate_of_a_notification_that_its_sender_did_not_record_is_counted_s
         "seed 1, 190.0 s, a: end twice, unnoted",
         "seed 1, 200.0 s, a: end twice",
     ]
+
+
+@pytest.mark.parametrize(
+    ("history", "findings"),
+    [
+        ("lose 0, return 30", []),
+        ("lose 0, return 31", ["0.0 s, a: lost"]),
+        ("leave 0, return 99, lose 100, return 131", ["100.0 s, a: lost"]),
+        ("lose 0, outage 5, return 99", []),
+        ("lose 0, return 5, down 13", []),
+        ("lose 0, return 5, down 14", ["14.0 s, a: false"]),
+        ("lose 0, down 5, return 6, lose 10, up 18", []),
+        ("lose 0, down 5, return 6, lose 10, up 19", ["19.0 s, a: end false"]),
+        ("lose 0, down 5, return 10, finish 100", []),
+        ("lose 0, down 5, return 10, finish 101", ["10.0 s, a: end lost"]),
+        ("lose 0, down 5, return 10, summary 20, finish 999", []),
+        ("lose 0, down 1, return 2, up 3, lose 4, down 5, return 10, finish 160", []),
+    ],
+)
+def test_notifications_are_judged_with_the_documented_deadlines(history, findings) -> None:
+    recipients = Recipients(seed=1)
+    actions = {
+        "lose": lambda now: recipients.node_lost("a", now),
+        "leave": lambda now: recipients.node_lost("a", now, graceful=True),
+        "return": lambda now: recipients.node_returned("a", now),
+        "outage": lambda now: recipients.power_failed(),
+        "down": lambda now: recipients.receive([("down a", True)], now),
+        "up": lambda now: recipients.receive([("down a", False)], now),
+        "summary": lambda now: recipients.receive_summary([("down a", False)]),
+        "finish": recipients.finish,
+    }
+    for action, seconds in map(str.split, history.split(", ")):
+        actions[action](int(seconds) * SECOND)
+    assert recipients.result.findings == [f"seed 1, {finding}" for finding in findings]
+
+
+def test_small_chaos_run_injects_every_kind_of_fault_and_notices_it(monkeypatch) -> None:
+    small = {"NODES": 5, "FAULT_COUNT": 9, "MAX_LOST_NODES": 1, "OUTAGE_SECONDS": (10, 20)}
+    frequent = {"PARTITION_SHARE": 0.4, "NOTIFIER_CRASH_SHARE": 0.9, "SEND_FAILURE_SHARE": 0.4}
+    for name, value in (small | frequent).items():
+        monkeypatch.setattr(alerting, name, value)
+    run = ChaosRun(seed=1)
+    result = run.run()
+    log = "\n".join(run.log)
+    for event in ("crashes", "cut off", "heals", "is upgraded", "will fail", "will crash"):
+        assert event in log
+    assert re.search(r"the power fails\n(.*heals\n)?.*the power is back\n.*stays down\n", log)
+    assert len(set(re.findall(r"(\w+) restarts", log.partition("stays down")[2]))) == 4
+    assert result.counts.keys().isdisjoint({"false", "end false", FALSE_DEATHS})
+    assert result.counts["messages"] == log.count("recipients get")
+    assert result.delays
+    assert 1 < result.max_false_ok_seconds < 30
+
+
+def test_incidents_command_adds_up_its_runs(monkeypatch) -> None:
+    def run_once(seed):
+        counts = Counter({"lost": 1, "end twice": seed, FALSE_DEATHS: 2})
+        return AlertingResult([seed, 4.0], [seed], [], 9.0 - seed, counts, [f"finding {seed}"])
+
+    monkeypatch.setattr(alerting, "run_chaos_test", run_once)
+    command = ["incidents", "--seeds", "1..3", "--jobs", "1"]
+    assert CliRunner().invoke(main, [*command, "--quiet"]).output.splitlines() == [
+        *("finding 1", "finding 2", "finding 3"),
+        "6 incidents in 3 clusters of 20 nodes with 20% packet loss",
+        "notification delay: median 3.5 s, p99 4.0 s, max 4.0 s",
+        "delay if the first attempt to send succeeded: median 2.0 s, p99 3.0 s, max 3.0 s",
+        "never sent: 3 alerts, 0 resolutions",
+        "false: 0 alerts, 0 resolutions",
+        "sent twice: 0 alerts, 6 resolutions",
+        f"{FLAWS['twice, unnoted']}: 0 alerts, 0 resolutions",
+        "longest time that a dashboard showed no problem while a node was down: 8.0 s",
+        "healthy nodes declared dead: 6",
+    ]
+    document = json.loads(CliRunner().invoke(main, [*command, "--json"]).output)
+    assert document["counts"] == {"incidents": 6, "lost": 3, "end twice": 6, FALSE_DEATHS: 6}
+    assert (document["direct_delays"]["max"], document["longest_fine_seconds"]) == (3, 8)
 
 
 @pytest.mark.verify
