@@ -5,6 +5,7 @@ cimport cython
 from priomon_core.activity cimport Activity
 from priomon_core.data_budget cimport TokenBucket
 from priomon_core.failure.liveness cimport Membership
+from priomon_core.relays cimport Relays
 from priomon_core.state.messages cimport Call, Delta, Digest, Message, Selection
 from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
@@ -23,7 +24,7 @@ cdef class PeerRotation:
 
 cdef class FailureDetection(Receiver):
     cdef readonly Awareness awareness
-    cdef readonly object relays
+    cdef readonly Relays relays
     cdef public object detector
     cdef readonly dict indirect
     cdef dict _direct

@@ -124,7 +124,9 @@ class Shape:
 
     def _may_search(self, now: int) -> bool:
         """Return whether the node's rate limit and data budget allow it to contact another peer."""
-        return self._congestion.has_room(None, now) and self._intervals.may_search(now)
+        if self._congestion.is_active and not self._congestion.has_room(None, now):
+            return False
+        return self._intervals.may_search(now)
 
     def _try_search_early(self, now: int) -> bool:
         """Return whether to look for a parent before the next round, and count that as a send."""
