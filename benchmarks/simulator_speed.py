@@ -1,6 +1,7 @@
 """Compare the processor time of `bench exchange` and of loss20 with another checkout's.
 
-The other checkout must be compiled and have its own .venv.
+The other checkout must be compiled and have its own .venv. Both run its scenarios/loss20.yaml, so
+that they take the same measurements.
 
     python benchmarks/simulator_speed.py ../priomon-0.2.0 [REPEATS]
 """
@@ -44,9 +45,7 @@ def compare(other: Path, arguments: list[str], repeats: int) -> None:
 
 if __name__ == "__main__":
     repeats = int(sys.argv[2]) if len(sys.argv) > 2 else 3
-    compare(Path(sys.argv[1]).resolve(), ["bench", "exchange"], repeats)
-    compare(
-        Path(sys.argv[1]).resolve(),
-        ["run", "scenarios/loss20.yaml", "--quiet", "-o", "{output}"],
-        repeats,
-    )
+    other = Path(sys.argv[1]).resolve()
+    compare(other, ["bench", "exchange"], repeats)
+    scenario = str(other / "scenarios/loss20.yaml")
+    compare(other, ["run", scenario, "--quiet", "-o", "{output}"], repeats)
