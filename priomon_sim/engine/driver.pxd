@@ -7,6 +7,7 @@ from priomon_core.state.messages cimport Message
 from priomon_core.node cimport GossipNode
 from priomon_core.state.table cimport LongRow
 from priomon_sim.engine.clock cimport EventQueue, Scheduled
+from priomon_sim.engine.prefetch cimport prefetch_messages, prefetch_nodes
 from priomon_sim.engine.publications cimport PublicationLog
 from priomon_sim.network.links cimport Links
 from priomon_sim.engine.traffic cimport DeliveryLog, Traffic
@@ -54,7 +55,7 @@ cdef class Driver:
     cdef list spare_datagrams, _indexes, _awake, _skews, _membership_events
     cdef LongRow _series_starts
     cdef dict _paused
-    cdef long long _past_deliveries, _overhead
+    cdef long long _past_deliveries, _overhead, _prefetch_interval, _prefetched_until
     @cython.locals(index=int, node=GossipNode, local=cython.longlong, due=cython.longlong)
     cpdef tick(self, Timer timer, long long now)
     @cython.locals(node=GossipNode, taken=cython.longlong, start=cython.longlong, length=cython.longlong, offset=cython.Py_ssize_t, metrics=int, metric=int)
@@ -63,10 +64,14 @@ cdef class Driver:
     cdef _send(self, int index, list outbox, long long now)
     @cython.locals(source=cython.longlong, target=cython.longlong, size=cython.longlong)
     cpdef deliver(self, Arrival arrival, long long now)
+    @cython.locals(messages=list, recipients=list, waking=list, arrival=Arrival, timer=Timer)
+    cdef _prefetch(self, long long until)
     @cython.locals(node=GossipNode, log=DeliveryLog, local=cython.longlong)
     cdef _receive(self, int index, Message message, int source, long long now)
     @cython.locals(gate=MetricGate, offset=cython.Py_ssize_t)
     cdef _count_samples(self, GossipNode node, int index, LongRow counts)
+    @cython.locals(node=GossipNode)
+    cdef _collect_events(self, int index)
     cdef _start_crossing(self, int source, int target, Arrival arrival, long long now)
     cpdef cross(self, Crossing crossing, long long now)
     cpdef note_direct_contact(self, DirectArrival arrival, long long now)

@@ -16,7 +16,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.config import UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
+from priomon_core import IS_COMPILED
+from priomon_core.config import NEVER, UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
 from priomon_core.events import Event
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode, StrategyFactory
@@ -28,6 +29,7 @@ from priomon_core.strategy import Outbox
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.generations import Addresses, Backlog, Generations
+from priomon_sim.engine.prefetch import prefetch_messages, prefetch_nodes
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog, Traffic
 from priomon_sim.faults.skew import NodeClocks, SkewedClock
@@ -38,6 +40,7 @@ from priomon_sim.protocol import Host, Protocol
 MembershipEvent = tuple[int, int, Event]
 NO_MESSAGE = Message(0, 0)
 NO_DETECTION = DetectionSettings(detector="none")
+MIN_PREFETCHED_NODES = 500  # a smaller cluster mostly stays in the CPU's cache
 
 
 def stream_seed(seed: int, name: str, purpose: str = "gossip") -> str:
@@ -227,6 +230,8 @@ class Driver:
         self._legacy_nodes = legacy_nodes
         # Keep one int object per node index, so that dict lookups match by identity, which is fast.
         self._indexes = list(range(count))
+        self._prefetch_interval = settings.period // count  # a dozen or more events
+        self._prefetched_until = 0 if IS_COMPILED and count >= MIN_PREFETCHED_NODES else NEVER
 
         # All workload series are stored in one array, and `self.series` holds views of that array.
         self._all_series = np.ascontiguousarray(np.concatenate(series), np.float64)
@@ -525,10 +530,27 @@ class Driver:
 
     def deliver(self, arrival: Arrival, now: int) -> None:
         """Count a message that has arrived, and pass it to its target."""
+        if now > self._prefetched_until:
+            self._prefetch(now + self._prefetch_interval)
         source, target, size = arrival.source, arrival.target, arrival.size
         self.traffic.count_received(target, size)
         self.traffic.trace_delivery(now, source, target, size)
         self._receive(target, arrival.message, source, now)
+
+    def _prefetch(self, until: int) -> None:
+        """Load the nodes that have an event by the time `until` into the CPU's cache."""
+        self._prefetched_until = until
+        messages, recipients, waking = [], [], []
+        for event in self._event_queue.due_by(until):
+            if isinstance(event, Arrival):
+                arrival = event
+                messages.append(arrival.message)
+                recipients.append(self.nodes[arrival.target])
+            elif isinstance(event, Timer):
+                timer = event
+                waking.append(timer.node)
+        prefetch_nodes(recipients + waking)
+        prefetch_messages(messages, recipients)
 
     def _receive(self, index: int, message: Message, source: int, now: int) -> None:
         node = self._awake[index]
@@ -609,7 +631,7 @@ class Driver:
     def _collect_events(self, index: int) -> None:
         """Move a node's membership events to the driver, converted to simulation time."""
         node = self.nodes[index]
-        if node.detection is not None and node.detection.events:
+        if node.detection is not None and node.detection.membership.events:
             self._membership_events += [
                 (self.clocks.to_global(index, event.at), self.slots[index], event)
                 for event in node.detection.events
