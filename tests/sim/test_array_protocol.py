@@ -236,3 +236,12 @@ def test_examples_reproduce_the_literature():
     assert push == pytest.approx(np.log2(n) + np.log(n) + 1.18, abs=1.5)
     assert pull == pytest.approx(np.log2(n) + tail, abs=2)
     assert both == pytest.approx(np.log(n) / np.log(3) + tail, abs=1.5)
+
+
+class Idle(sim.ArrayProtocol):
+    """Defines none of the methods."""
+
+
+def test_protocol_without_rounds_fails_instead_of_sending_nothing():
+    with pytest.raises(NotImplementedError):
+        run(Idle)

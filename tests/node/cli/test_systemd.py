@@ -143,3 +143,37 @@ def test_install_writes_bytecode_for_the_service(tmp_path: Path) -> None:
         f"{file.parent.name}.{file.name.partition('.')[0]}" for file in tmp_path.rglob("*.pyc")
     }
     assert {"priomon_node.run", "history.service", "starlette.routing", "ciphers.aead"} <= stored
+
+
+@pytest.mark.parametrize(
+    ("is_root", "program", "expected"),
+    [
+        (True, "/opt/priomon", "priomon up"),
+        (False, "/usr/local/bin/priomon", "sudo priomon up"),
+        (False, "/home/a b/priomon", "sudo '/home/a b/priomon' up"),
+        (False, "/src/priomon/__main__.py", f"sudo {shlex.quote(sys.executable)} -m priomon up"),
+    ],
+)
+def test_command_for_root_works_with_the_path_of_sudo(monkeypatch, is_root, program, expected):
+    monkeypatch.setattr(systemd, "is_root", lambda: is_root)
+    monkeypatch.setattr(sys, "argv", [program])
+    assert systemd.command_line("up", root=True) == expected
+    assert systemd.command_line("up") == "priomon up"
+
+
+@pytest.mark.parametrize(
+    ("has_systemd", "is_root", "prefix", "error"),
+    [
+        (False, True, "/opt", "a service needs systemd"),
+        (True, False, "/opt", "only root can change services"),
+        (True, True, "/home/a/.cache/uv", "only temporarily"),
+    ],
+)
+def test_service_needs_systemd_root_and_a_permanent_installation(
+    monkeypatch, has_systemd, is_root, prefix, error
+):
+    monkeypatch.setattr(systemd, "has_systemd", lambda: has_systemd)
+    monkeypatch.setattr(systemd, "is_root", lambda: is_root)
+    monkeypatch.setattr(sys, "prefix", prefix)
+    with pytest.raises(click.ClickException, match=error):
+        systemd.require_service_support()

@@ -175,6 +175,7 @@ def test_adding_distributions_sums_counts_and_keeps_the_last_coverage(cluster: C
     assert total.coverage == measured.coverage
     assert total.lag.total == 3 * measured.lag.total
     assert total.age.total == 3 * measured.age.total
+    assert total.within_bound == [3 * count for count in measured.within_bound]
     for added, once in zip(
         total.error_in_bounds + total.settled_error + total.error_in_units,
         measured.error_in_bounds + measured.settled_error + measured.error_in_units,

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from priomon_results.plots.chart import GRID, PALETTE, Axis, Chart, Panel, Shape, Text
+from priomon_results.plots.custom import plot_custom_measures
 from priomon_results.plots.delivery import plot_delivery
 from priomon_results.plots.render import render_svg, save_chart_as
 from priomon_results.plots.run import PLOTS, available_plots
@@ -257,3 +258,12 @@ def test_sweep_plot_has_a_dot_inside_the_axes_for_each_median(make_sweep, axes, 
         assert (bars.y == 100 * fanouts[:, None] + [1, 3]).all()
         for positions in (panel.x.normalize(bars.x), panel.y.normalize(bars.y)):
             assert 0 < positions.min() < 0.4 and 0.9 < positions.max() < 1
+
+
+@pytest.mark.parametrize("count", [6, 7])
+def test_plot_of_custom_measures_says_if_it_leaves_some_out(make_run, count):
+    details = {"kind": "counter", "unit": "", "total": 1.0}
+    run = changed(make_run(), [], custom_measures={f"m{n}": details for n in range(count)})
+    chart = plot_custom_measures({"": [run]})
+    assert len(chart.panels) == 6
+    assert (f"the first 6 of {count} measures" in chart.caption) is (count > 6)

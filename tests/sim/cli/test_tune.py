@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import re
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from click.testing import CliRunner, Result
 
 from priomon_node.settings.agent import load as load_agent
+from priomon_results.sweep import frontier
 from priomon_sim.cli.main import main
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import load
@@ -48,9 +50,12 @@ def tune(file: Path, folder: Path, *arguments: object, goal: str = EASY, trials:
 @pytest.mark.verify
 @pytest.mark.parametrize("sampler", ["tpe", "latin"])
 def test_tune_writes_a_database_a_plot_and_settings_files(
-    small: Path, folder: Path, sampler: str
+    small: Path, folder: Path, sampler: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(frontier, "plot_scatter", plot := Mock(wraps=frontier.plot_scatter))
     result = tune(small, folder, "--sampler", sampler)
+    rings = sorted(point.ring for point in plot.call_args.args[2][""] if point.ring)
+    assert rings in (["chosen"], ["chosen", "your scenario"])
     assert (result.exit_code, result.stderr) == (0, ""), result.output
     assert (
         "small: best trade-offs" in result.stdout

@@ -43,9 +43,8 @@ def test_tcp_messages_are_not_checked(cluster: ClusterInfo, snapshot: SnapshotFa
 def test_wrong_or_excessive_size_is_reported(
     cluster: ClusterInfo, size: int, encoded: int, expected: int
 ) -> None:
-    assert (
-        len(list(DatagramsFit(cluster).check_message(SentMessage(0, 2, size, encoded)))) == expected
-    )
+    found = DatagramsFit(cluster).check_message(SentMessage(0, 1, size, encoded))
+    assert [text.partition(" sent ")[0] for text in found] == ["node2"] * expected
 
 
 @pytest.mark.parametrize(

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from priomon_results.store import Store
+from priomon_sim.network.latency import UNIFORM
 from priomon_sim.runner import bench
 
 
@@ -49,3 +51,9 @@ def test_store_benchmark_writes_every_row_in_both_modes(tmp_path: Path) -> None:
         assert sorted(zip(rows["t"].tolist(), rows["node"].tolist(), strict=True)) == [
             (float(t), n) for t in range(4) for n in range(5)
         ]
+
+
+def test_exchange_benchmark_has_latencies_from_10_to_100_ms(monkeypatch) -> None:
+    monkeypatch.setattr(bench, "LinkModel", spy := Mock(wraps=bench.LinkModel))
+    bench.exchange(nodes=4, seconds=1, loss=0)
+    assert spy.call_args.args[0] == (UNIFORM, 10_000_000, 90_000_000)  # the start and the width

@@ -23,6 +23,8 @@ WALK = "workload={{kind: synthetic, cpu: {{model: ornstein-uhlenbeck, deviation:
         ("network.latency={{kind: uniform, low: 5 ms, high: {} ms}}", 5, 4, "high"),
         ("topology={{kind: random-regular, degree: {}}}", 7, 8, "degree"),
         ("topology={{kind: barabasi-albert, attach: {}}}", 7, 8, "attach"),
+        ("faults=[{{kind: skew, at: 1 s, nodes: all, rate: {}}}]", 0.51, 0.5, "rate"),
+        ("faults=[{{kind: skew, at: 1 s, nodes: all, rate: {}}}]", 1.99, 2, "rate"),
         (WALK, "low: 20, mean: 20", "low: 20, mean: 19.9", "mean"),
         (WALK, "high: 60, mean: 60", "high: 60, mean: 60.1", "mean"),
         (WALK, "low: 49.9, high: 50, mean: 50", "low: 50, high: 50, mean: 50", "high"),
