@@ -14,6 +14,7 @@ Each line below imports only from the lines under it:
     neighbours                    the state that these parts have in common
     intervals                     the send intervals of metered links
     links                         push numbers, the state of one link, and the timing of pulses
+    redundancy                    stops the copies of critical pushes when they do not help
     throttle                      the priority scheduler of a throttled link
 """
 

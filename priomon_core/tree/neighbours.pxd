@@ -16,6 +16,7 @@ cdef class Neighbours:
     cdef readonly Flow flow
     cdef readonly PulseTracker pulses
     cdef readonly LinkIntervals intervals
+    cdef readonly object redundancy
     cdef readonly long long period, ack_timeout
     cdef long long grew_at, _report_loss_at
     cdef bint is_blocked

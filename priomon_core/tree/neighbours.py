@@ -7,6 +7,7 @@ from priomon_core.state.update_log import PeerGroup
 from priomon_core.strategy import Peer
 from priomon_core.tree.intervals import LinkIntervals
 from priomon_core.tree.links import Flow, Link, PulseTracker
+from priomon_core.tree.redundancy import Redundancy
 
 COMPARISON_ROUND_TRIPS = 3  # the duration of an anti-entropy exchange
 
@@ -17,6 +18,7 @@ class Neighbours:
     Attributes:
         links: The links to the parent and the children, by peer. Only `Shape` changes them.
         parent: The link to the parent, or None.
+        redundancy: Pauses the copies of critical pushes on all links.
         ack_timeout: The lower limit of `Link.ack_timeout`.
         grew_at: When many new origins last arrived at once.
         is_blocked: `Congestion.is_blocked` at the start of the round.
@@ -29,6 +31,7 @@ class Neighbours:
         self.flow = Flow(replica, settings)
         self.pulses = PulseTracker(replica, settings.period)
         self.intervals = LinkIntervals(replica, settings.period)
+        self.redundancy = Redundancy()
         self.links: dict[Peer, Link] = {}
         self.parent: Link | None = None
         self.period = settings.period

@@ -7,7 +7,8 @@ anything else.
 
 A retransmission takes at least a round trip, and an update crosses about ten links. So a link that
 has recently lost datagrams sends a push with a critical update two or three times in a row. At 20%
-loss, all three are lost on fewer than 1% of the hops.
+loss, all three are lost on fewer than 1% of the hops. redundancy.py stops the copies if the losses
+turn out not to be random.
 """
 
 from __future__ import annotations
@@ -124,14 +125,18 @@ class Sender:
             link.wants_ack = needs_ack and is_last and link.acked < link.sent
             push.asks = link.wants_ack
             self._send(push, link, is_last)
-            self._send_copies(push, link, now)
+            self._send_copies(push, link, False, now)
 
-    def _send_copies(self, push: Push, link: Link, now: int) -> None:
+    def _send_copies(self, push: Push, link: Link, is_resent: bool, now: int) -> None:
         """Repeat a push with a critical update, once for each recent loss on the link."""
         copies = link.recent_losses(now)
         if not copies or push.entries.size > MAX_COPY_BYTES or self._neighbours.is_blocked:
             return
         if not has_critical_update(push.entries, self._neighbours.replica.values):
+            return
+        redundancy = self._neighbours.redundancy
+        redundancy.note_push(is_resent, now)
+        if redundancy.is_paused(now):
             return
         # A copy asks for nothing, because the peer would answer each one.
         copy = self._flow.new_push(push.entries, push.number, push.since)
@@ -194,4 +199,4 @@ class Sender:
         for push in pushes:
             push.asks = link.acked < link.must_ack
             self._send(push, link, True)
-            self._send_copies(push, link, now)
+            self._send_copies(push, link, True, now)

@@ -6,6 +6,7 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.state.messages import Push
 from priomon_core.tree import Tree
+from priomon_core.tree.redundancy import Redundancy
 from tests.support.core_cluster import CoreCluster
 from tests.support.lossy_network import CRITICAL, LossyNetwork
 
@@ -61,6 +62,15 @@ def test_link_stops_repeating_when_the_loss_has_ended():
 def test_copies_are_limited_when_critical_updates_are_frequent():
     network, member = pair(2)
     assert sum(pushes_for(network, member, CRITICAL) for _ in range(100)) == (100 + 32)
+
+
+@pytest.mark.parametrize(("resent_every", "is_paused"), [(2, True), (3, True), (10, False)])
+def test_copies_pause_if_many_critical_pushes_are_still_resent(resent_every, is_paused):
+    redundancy = Redundancy()
+    for number in range(200):
+        redundancy.note_push(number % resent_every == 0, 0)
+    assert redundancy.is_paused(119 * SECOND) == is_paused
+    assert not redundancy.is_paused(120 * SECOND)
 
 
 def test_critical_updates_rarely_wait_for_a_retransmission_at_20_percent_loss():
