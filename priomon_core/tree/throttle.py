@@ -152,7 +152,8 @@ class Throttle:
         sends_critical = self.critical_since != NEVER and now >= self._peer_busy_until
         if not (is_due or sends_critical or self._tokens >= self._batch):
             return None
-        noticed_at = min(self.critical_since, now)
+        # New critical updates queue up behind those that the last push had no room for.
+        noticed_at = now if self._critical_since else min(self.critical_since, now)
         self.critical_since = NEVER
         self._scanned_length = 0
         if not group.unsent.count:

@@ -116,3 +116,12 @@ def test_overdrawn_bucket_recovers_within_one_batch():
         link.throttle.poll(link.group, milliseconds * MS)
         states.append((link.throttle.has_tokens(), link.throttle.has_spare()))
     assert states == [(False, False), (True, False), (True, False), (True, True)]
+
+
+def test_no_origin_starves_when_critical_updates_exceed_the_rate():
+    link = SlowLink(600)
+    sent = set()
+    for _ in range(5):
+        link.update(range(100), CRITICAL)
+        sent |= link.select(after=1000)
+    assert len(sent) == 100
