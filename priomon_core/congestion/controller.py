@@ -229,15 +229,12 @@ class Congestion(Activity):
             self._open(now)
         if self.paths.slow:
             self.is_active = True
-        if key in self.sharing.neighbours and not self.paths.is_undecided(key):
+        if key in self.sharing.neighbours and not self.paths.is_undecided(key, now):
             self.sharing.path_limits.adjust(key, self.backlog_of(key) > 0)
         return delay
 
     def note_reply(self, key: int, round_trip: int, now: int) -> None:
-        """Record the round trip of a message other than an echo.
-
-        Such a reply cannot be matched to its request for certain, so it never sets a path's base.
-        """
+        """Record the round trip of a message other than an echo."""
         self.paths.note_estimate(key, round_trip)
         if round_trip > BURST_DELAY_NS:
             self.note_overdue(key, now - round_trip, now)
@@ -269,7 +266,7 @@ class Congestion(Activity):
             else:
                 self._increase(now)
             return 0
-        if self.paths.is_undecided(key):
+        if self.paths.is_undecided(key, now):
             return 0
         self._late.append(delay)
         self._react_to_late_echoes(now)

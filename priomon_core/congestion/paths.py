@@ -3,7 +3,9 @@
 The *base* of a path is its shortest round trip, and anything above it is queueing delay, as in
 LEDBAT (RFC 6817). But a node measures mostly after trouble, so its first sample may include a
 queue. A minimum that is much longer than the round trip to the nearest peer must therefore be
-confirmed: distance gives the same round trip every time, and a queue does not.
+confirmed: distance gives the same round trip every time, and a queue does not, unless it is always
+full. So nothing is confirmed while the nearest peer answers late, because all paths may then begin
+with the same queue.
 
     The path's samples                          Meaning
     are near the minimum three times in a row   distance: the minimum is the base
@@ -61,8 +63,11 @@ class Path:
         self._samples = 0
         self._steady_samples = 0
 
-    def add(self, round_trip: int) -> None:
-        """Update the minimum, and the evidence that it is due to distance."""
+    def add(self, round_trip: int, is_evidence: bool = True) -> None:
+        """Update the minimum, and if the sample `is_evidence`, whether that is due to distance."""
+        if not is_evidence:
+            self.shortest = min(self.shortest, round_trip)
+            return
         tolerance = max(TARGET_DELAY_NS // 4, round_trip // 16)
         is_steady = abs(round_trip - self.shortest) <= tolerance
         self.shortest = min(self.shortest, round_trip)
@@ -114,7 +119,10 @@ class Paths:
         if now - path.late_since > ROUTE_CHANGE_NS and round_trip <= MAX_BASE_NS:
             self._forget_route(key)
             path = self._touch(key)
-        path.add(max(round_trip, 1))
+        estimate, nearby = self._nearby
+        if key == nearby and estimate < path.shortest:
+            path.add(estimate)  # it may be from before a queue filled
+        path.add(max(round_trip, 1), path is self._nearest or not self._is_nearest_late(now))
         path.echoed_at = now
         if path.shortest <= self._nearest.shortest:
             self._nearest = path
@@ -190,6 +198,11 @@ class Paths:
         self._median_delay = sorted([0, 0, *(path.delay for path in self._witnesses)])[-2]
         self.shared_delay = self._median_delay if self._median_delay > BURST_DELAY_NS else 0
 
+    def _is_nearest_late(self, now: int) -> bool:
+        """Return whether the path to the nearest peer has recently been found to have a queue."""
+        nearest = self._nearest
+        return nearest.late_since != NEVER and self._has_base(nearest) and nearest.is_recent(now)
+
     def _has_base(self, path: Path) -> bool:
         """Return whether a path's shortest round trip is free of queueing delay."""
         return path.is_confirmed or path.shortest <= self.base + TARGET_DELAY_NS
@@ -211,11 +224,11 @@ class Paths:
         known = [self._nearby, *((path.shortest, key) for key, path in self._paths.items())]
         return [key for round_trip, key in sorted(known) if round_trip != NEVER]
 
-    def is_undecided(self, key: int) -> bool:
+    def is_undecided(self, key: int, now: int) -> bool:
         """Return whether the round trips to a measured peer could be either distance or a queue."""
         path = self._paths[key]
         could_be_distance = path.shortest <= MAX_BASE_NS and path.spread <= TARGET_DELAY_NS
-        return could_be_distance and not self._has_base(path)
+        return could_be_distance and not (self._has_base(path) or self._is_nearest_late(now))
 
     def echoed_at(self, key: int) -> int:
         """Return when an echo from a peer last returned, or 0."""

@@ -122,7 +122,7 @@ class LineMonitor(Receiver):
         congestion.note_train_answer(answer.number, now)
         if tests_line:
             self._judge_line(key, delay, sent_at, now)
-        if self._paths.is_undecided(key):
+        if self._paths.is_undecided(key, now):
             if tests_line or not self._sharing.explains_delay(key):
                 self._sender.request(source, key, now, tests_line)
         elif 2 * delay < old_delay and self._paths.shared_delay > delay:

@@ -42,7 +42,22 @@ def test_round_trip_is_split_into_distance_and_queueing_delay(
     paths, round_trips, is_undecided, delay
 ):
     assert measure(paths, FAR, *round_trips) == delay
-    assert paths.is_undecided(FAR) is is_undecided
+    assert paths.is_undecided(FAR, SECOND) is is_undecided
+
+
+@pytest.mark.parametrize("is_explained", [False, True])
+def test_steady_round_trip_is_no_distance_while_the_nearest_peer_is_late(paths, is_explained):
+    paths.record(NEAR, 900 * MS, SECOND, is_explained)
+    assert measure(paths, FAR, 1000, 1000, 1000) == 998
+    assert not paths.is_undecided(FAR, SECOND)
+    measure(paths, NEAR, 2)
+    assert measure(paths, FAR, 1000, 1000, 1000) == 0
+
+
+def test_reply_from_before_a_queue_filled_sets_the_base():
+    paths = Paths()
+    paths.note_estimate(NEAR, 100 * MS)
+    assert measure(paths, NEAR, 1000, 1000, 1000) == 900
 
 
 def test_one_slow_path_says_nothing_about_other_peers(paths):

@@ -138,3 +138,25 @@ def test_critical_updates_arrive_before_low_priority_ones_on_slow_links():
     )
     times = run.dissemination_seconds_by_class
     assert 1.5 * times["critical"]["t50"] < times["low"]["t50"]
+
+
+@pytest.mark.verify
+def test_copies_of_critical_updates_do_not_keep_a_short_queue_full():
+    driver = cluster(
+        seed=1,
+        nodes=50,
+        network={"latency": "20 ms", "bandwidth": "32 kbit/s", "queue": "2 kB"},
+        metrics={
+            "cpu": {"enabled": False},
+            "network": {"enabled": False},
+            "memory": {"bound": 1, "priority": "critical"},
+            "storage": {"bound": 1, "priority": "low"},
+        },
+        workload={
+            "kind": "synthetic",
+            "memory": {"model": "random-walk", "deviation": 0.2},
+            "storage": {"model": "random-walk", "deviation": 1},
+        },
+    )
+    driver.clock.run_to(120 * SECOND)
+    assert driver.links.lost["queue"] < 0.05 * driver.links.sent  # 20% if the copies never pause
