@@ -151,8 +151,8 @@ def test_delivery_rate_depends_on_the_deadline(tmp_path):
 
 def test_sweep_output_shows_percentages_and_latency_by_priority(tmp_path):
     # The plot omits a measure that does not vary, and loss alone does not delay critical updates.
-    grid = "{network.loss: [20%], network.latency: [30 ms, 60 ms], metrics.cpu.priority: [critical]}"
-    sweep = f"sweep: {{seeds: 1, grid: {grid}}}\n"
+    grid = "network.loss: [20%], network.latency: [30 ms, 60 ms], metrics.cpu.priority: [critical]"
+    sweep = "sweep: {seeds: 1, grid: {" + grid + "}}\n"
     screen = run(tmp_path, SMALL + sweep, "--on", "serial", command="sweep")
     assert "│ 20% " in screen
     assert "critical latency p50" in (tmp_path / "plots/sweep.svg").read_text()

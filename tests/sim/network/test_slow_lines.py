@@ -159,4 +159,4 @@ def test_copies_of_critical_updates_do_not_keep_a_short_queue_full():
         },
     )
     driver.clock.run_to(120 * SECOND)
-    assert driver.links.lost["queue"] < 0.05 * driver.links.sent  # 20% if the copies never pause
+    assert driver.links.lost["queue"] < 0.05 * driver.links.sent  # 12% if the copies never pause
