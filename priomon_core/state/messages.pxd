@@ -21,7 +21,6 @@ cpdef int encode_age(long long age) except -1
 
 cpdef long long decode_age(int code) except -1
 
-@cython.no_gc
 cdef class Message:
     cdef public long long sender, size
     cdef public bint probe
@@ -30,13 +29,11 @@ cdef class Message:
     cpdef Message with_claims(self, tuple claims)
     cpdef Message twin(self)
 
-@cython.no_gc
 cdef class Digest(Message):
     cdef public Py_ssize_t start, count
     cdef public Row versions
     cdef public tuple roster
 
-@cython.no_gc
 cdef class Delta(Message):
     cdef public long long recipient
     cdef public Py_ssize_t start, count
@@ -50,7 +47,6 @@ cpdef Delta new_delta(
     int introductions, int news, int requests, long long size
 )
 
-@cython.no_gc
 cdef class Correction(Message):
     cdef public long long recipient
     cdef public object identity
@@ -60,7 +56,6 @@ cdef class Pulse:
     cdef readonly int hops, lead, size
     cdef readonly bint busy
 
-@cython.no_gc
 cdef class Push(Message):
     cdef public long long number, since, got, missing, checksum
     cdef public bint positional, begin, prune, asks
@@ -74,52 +69,43 @@ cdef class Push(Message):
 @cython.locals(push=Push)
 cpdef Push new_push(long long sender, long long checksum, Entries entries)
 
-@cython.no_gc
 cdef class Feedback(Message):
     cdef public long long number
     cdef public Row marks
     cdef public int count
 
-@cython.no_gc
 cdef class Summary(Message):
     cdef public object checksum
     cdef public Pulse pulse
     cdef public bint asks, forced
 
-@cython.no_gc
 cdef class Buckets(Message):
     cdef public int bits
     cdef public Row sums
 
-@cython.no_gc
 cdef class Selection(Message):
     cdef public int bits, known
     cdef public Row marks, row
     cdef public tuple roster
 
-@cython.no_gc
 cdef class Call(Message):
     cdef public int kind
     cdef public long long requester, target
     @cython.locals(twin=Call)
     cpdef Message twin(self)
 
-@cython.no_gc
 cdef class Query(Message):
     cdef public int number
     cdef public long long target, since
 
-@cython.no_gc
 cdef class Answer(Message):
     cdef public int number, age
     cdef public long long version
     cdef public tuple levels
 
-@cython.no_gc
 cdef class Notes(Message):
     cdef public tuple notes
     cdef public object checksum
 
-@cython.no_gc
 cdef class Detour(Message):
     cdef public Message message

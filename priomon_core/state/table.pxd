@@ -11,8 +11,6 @@ cdef int _KEY_BYTES, _AGE_BYTES, _REQUEST_FLAG, _PRIORITY_CLASSES
 cdef unsigned int _MASK_32, _GOLDEN_RATIO, _MIX_1, _MIX_2
 
 @cython.final
-@cython.no_gc  # rows are never part of a reference cycle
-@cython.freelist(64)
 cdef class Row:
     cdef readonly Py_ssize_t length
     cdef int* cells
@@ -24,7 +22,6 @@ cdef class Row:
     cpdef resize(self, Py_ssize_t at, Py_ssize_t by)
 
 @cython.final
-@cython.no_gc
 cdef class LongRow:
     cdef readonly Py_ssize_t length
     cdef wide* cells

@@ -35,7 +35,6 @@ cdef class UpdateLog:
     cdef vacate(self, int slot, int by)
 
 @cython.final
-@cython.freelist(64)
 cdef class Entries:
     cdef readonly int capacity
     cdef int* slots
