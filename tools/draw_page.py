@@ -27,6 +27,7 @@ FOLDER = Path(__file__).parents[1] / "docs/pictures"
 DESKTOP = {"width": 1280, "deviceScaleFactor": 1.5, "mobile": False}
 MARGIN = 16  # pixels below a view, and around a phone
 PHONE_BACKGROUND = "#dde3ec"
+IS_CATCHING_UP_SCRIPT = 'return (await (await fetch("v1/live?once")).json()).is_catching_up'
 
 
 @contextmanager
@@ -43,6 +44,7 @@ def demo_cluster(visitor: Visitor, state: str) -> Iterator[None]:
             until(lambda: is_listening("127.0.0.1", port))
             visitor.site = f"http://127.0.0.1:{port}"
             log_in_as_admin(visitor, key)
+            until(lambda: not visitor.evaluate(IS_CATCHING_UP_SCRIPT))
             yield
         finally:
             agent.kill()

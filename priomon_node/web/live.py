@@ -89,6 +89,7 @@ class LiveApi:
             "cost": self._resource_usage(self._agent),
             "data": program.data_usage.status(),
             "has_history": program.history is not None,
+            "is_catching_up": not program.alerts.freshness.may_act(self._agent.now_ns()),
             "may_change": is_admin(request),
             "ticket": self._tokens.issue_ticket(login_time, key),
             "port": program.http and program.http.port,

@@ -368,6 +368,7 @@ def test_live_stream_sends_overview_then_changes(
 
         whole = await update()
         assert whole.keys() > {"headline", "metrics", "nodes", "notices", "cost", "ticket"}
+        assert whole["is_catching_up"]  # the agent has just started
         assert [node["name"] for node in whole["nodes"]] == ["a/b", "me"]
         assert (await update())["nodes"] == []
         agent.add_node(Identity("a/b", 2, HOME), 4, ((0, 20),))

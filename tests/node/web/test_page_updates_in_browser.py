@@ -120,6 +120,49 @@ def test_value_has_the_colour_of_its_worst_alert(visitor, demo):
     visitor.until(".card[data-tone=bad]", "Storage")
 
 
+def test_nothing_unknown_or_stale_is_green(visitor, demo):
+    def show(change):
+        """Make the cluster healthy, apart from one change."""
+        healthy = """json.notices = [];
+            json.is_catching_up = false;
+            for (const n of json.nodes) Object.assign(n, { state: "alive", severity: "fine" });
+            const web = json.nodes.find(({ name }) => name === "web-1");"""
+        edit_responses(visitor, "?once", healthy + change)
+
+    def tones(selector):
+        elements = f'[...document.querySelectorAll("{selector}")]'
+        return set(visitor.evaluate(f"return {elements}.map((each) => each.dataset.tone)"))
+
+    visitor.open("/")
+    show("")
+    until(lambda: tones(".summary") == {"fine"})
+
+    show("json.is_catching_up = true;")
+    visitor.until("#lead", "gateway is still looking for problems.")
+    assert tones(".summary") == {"gone"}
+
+    show("json.checks[0].state = 'unknown'; web.state = 'suspect';")
+    visitor.until("#lead", "1 check unknown")
+    assert tones(".summary") == tones("tr:has([href='#machine=web-1']) [data-tone]") == {"gone"}
+
+    show("""Object.assign(web, { state: "dead", severity: "gone" });
+        json.notices = [
+          { rule: "cut-off", node: "gateway", severity: "bad", text: "Cut off.", since_seconds: 1 },
+        ];""")
+    visitor.until("tr:has([href='#machine=web-1']) small", "Unreachable")
+    assert visitor.read("nav .badge") == "4/6"
+    visitor.open("/#page=checks")
+    visitor.until("#cut-off", "gateway cannot reach most of the cluster.")
+
+    runs = "[{ result: 'succeeded', started: 1, ended: 2, duration_seconds: 1, exit_code: null }]"
+    edit_responses(
+        visitor, "recent-runs", f"json.jobs = [{{ name: 'late', due: 9, runs: {runs} }}]"
+    )
+    show("Object.assign(json.checks[0], { name: 'late', kind: 'heartbeat', state: 'down' });")
+    visitor.open("/#page=jobs")
+    until(lambda: tones("#jobs tr:first-child .strip i:last-child") == {"bad"})
+
+
 def test_pointing_at_a_value_shows_its_error_bound(visitor, demo):
     visitor.open("/#find=gateway")
     visitor.until("#found", "1 found")

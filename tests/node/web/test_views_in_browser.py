@@ -54,7 +54,7 @@ def check_checks(visitor):
 
 def check_jobs(visitor):
     assert tones(visitor, "#jobs tbody tr:first-child i")[-3:] == ["fine", "bad", "bad"]
-    assert all(fact in row_of(visitor, "pg-dump") for fact in ("2 h ago", "on db-1", "in 3 h"))
+    assert all(fact in row_of(visitor, "pg-dump") for fact in ("2 h ago", "on db-1", "in 4 h"))
 
 
 def check_history(visitor):
@@ -79,12 +79,20 @@ def check_machine(visitor):
 
     visitor.open("/#machine=web-3")  # what a dead machine last reported is not shown as fine
     visitor.until("#health", "Health last known")
-    assert set(tones(visitor, "#health .mark")) == {"gone"}
+    visitor.until("#containers", "Containers last known")
+    assert set(tones(visitor, ":is(#health, #containers) .mark")) == {"gone"}
+
+
+def check_one_check(visitor):
+    visitor.open("/#check=shop")
+    visitor.until("#notices li", "shop is down")
+    visitor.until("#notices li + li", "Cause: web-3 is down.")
 
 
 CHECKS = {
     "overview": check_overview,
     "checks": check_checks,
+    "check": check_one_check,
     "jobs": check_jobs,
     "history": check_history,
     "machine": check_machine,

@@ -167,6 +167,8 @@ interface Cluster {
   unix_seconds: number;
   port: number;
   has_history: boolean;
+  /** The agent has just started, resumed or rejoined, so it may lack some notices. */
+  is_catching_up: boolean;
   may_change: boolean;
   cost: Json;
   data: Json;

@@ -2,6 +2,7 @@
 
 import { Button } from "../components/button.js";
 import { ConfirmDialog, showDialog } from "../components/dialog.js";
+import { Mark } from "../components/icon.js";
 import { Card } from "../components/layout.js";
 import { ErrorLine, shellQuote } from "../components/text.js";
 import { send } from "../lib/api.js";
@@ -66,6 +67,6 @@ export function ChannelsCard({ channels }) {
   );
   return html`
     <${Card} id="channels" title="Notifications" aside=${add}>
-      <${ItemList} items=${items} empty="No channels yet, so alerts are not sent anywhere." />
+      <${ItemList} items=${items} empty=${html`<${Mark} tone="warn" /> No channels yet, so alerts are not sent anywhere.`} />
     <//>`;
 }

@@ -32,7 +32,7 @@ export function Item({ name, tone, badge, actions, children }) {
 
 /**
  * `empty` replaces a list without items.
- * @param {{ items: Children[], empty?: string }} props
+ * @param {{ items: Children[], empty?: Children }} props
  */
 export function ItemList({ items, empty }) {
   return items.length ? html`<ul class="items">${items}</ul>` : html`<p class="empty">${empty}</p>`;

@@ -45,7 +45,7 @@ function RemovePlanDialog({ plan }) {
 /** @param {{ silence: Json }} props */
 function SilenceItem({ silence }) {
   const actions = { End: () => showDialog(EndSilenceDialog, { silence }) };
-  const remaining = formatDuration(Math.ceil(silence.seconds / 60) * 60); // a new day shows 24 h
+  const remaining = formatDuration(Math.ceil(silence.seconds / 60) * 60); // in whole minutes
   return html`
     <${Item} name=${targetOf(silence)} tone="paused" actions=${actions}>
       <small>Silenced for another ${remaining}</small>

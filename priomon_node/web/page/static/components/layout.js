@@ -20,13 +20,14 @@ export function ViewHeader({ title, tone, lead, children }) {
 }
 
 /**
- * `aside` is shown at the right of the title. Other properties, such as `id`, go to the element.
- * @param {{ title: Children, aside?: Children, class?: string, children: Children } & Json} props
+ * `aside` is shown at the right of the title, and `isStale` marks the content as "last known". Other
+ * properties, such as `id`, go to the element.
+ * @param {{ title: Children, aside?: Children, isStale?: boolean, class?: string, children: Children } & Json} props
  */
-export function Card({ title, aside, class: className, children, ...rest }) {
+export function Card({ title, aside, isStale, class: className, children, ...rest }) {
   return html`
     <section class="card ${className ?? ""}" ...${rest}>
-      <div class="card-header"><h2>${title}</h2>${aside}</div>
+      <div class="card-header"><h2>${title}${isStale && html` <small>last known</small>`}</h2>${aside}</div>
       ${children}
     </section>`;
 }

@@ -43,7 +43,8 @@ function uptimeBar(time, uptime, minFine, minWarn) {
 
 /** Return a function that gives the strip of a check's last hour. */
 export function useRecentStrips() {
-  const { data } = useApi("v1/recent-uptime", 10);
+  const answer = useApi("v1/recent-uptime", 10);
+  const data = answer.error ? undefined : answer.data; // an old strip would seem to end now
   return useMemo(() => {
     /** @type {string[]} */
     const times = data?.times.map((/** @type {number} */ time) => formatTime(time, time)) ?? [];

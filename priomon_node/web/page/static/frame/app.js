@@ -5,7 +5,7 @@ import { Icon, Mark } from "../components/icon.js";
 import { ViewHeader } from "../components/layout.js";
 import { ErrorLine } from "../components/text.js";
 import { SettingsView } from "../lib/admin.js";
-import { checkKey, clusterStore, lossStore } from "../lib/cluster.js";
+import { checkKey, clusterStore, isCutOff, lossStore } from "../lib/cluster.js";
 import { formatDuration } from "../lib/format.js";
 import { html, useErrorBoundary, useLayoutEffect } from "../lib/preact.js";
 import { useRoute } from "../lib/router.js";
@@ -88,7 +88,15 @@ function ConnectionLoss({ reason, seconds, hasValues }) {
   // The age is outside the live region, because it changes every second.
   const age = hasValues && ` The values shown are ${formatDuration(seconds)} old.`;
   return html`
-    <p id="connection"><${Mark} tone="bad" /><span><span role="alert">${reason}.</span>${age}</span></p>`;
+    <p id="connection" class="banner" data-tone="bad"><${Mark} tone="bad" /><span><span role="alert">${reason}.</span>${age}</span></p>`;
+}
+
+/** @param {{ agent: string }} props */
+function CutOffWarning({ agent }) {
+  return html`
+    <p id="cut-off" class="banner" data-tone="warn" role="status">
+      <${Mark} tone="warn" />${agent} cannot reach most of the cluster. What it shows may be incomplete or out of date.
+    </p>`;
 }
 
 export function App() {
@@ -109,6 +117,7 @@ export function App() {
     }
   });
 
+  const isOverview = view?.page === "overview" && view.name === undefined; // it lists that problem
   const back =
     view?.name !== undefined &&
     html`<a id="back" href=${backHash}><${Icon} name="back" />${PAGE_TITLES[view.page]}</a>`;
@@ -116,6 +125,7 @@ export function App() {
     <${TopBar} cluster=${cluster} page=${view?.page} />
     <main>
       ${loss && html`<${ConnectionLoss} ...${loss} hasValues=${cluster !== null} />`}
+      ${cluster && !loss && !isOverview && isCutOff() && html`<${CutOffWarning} agent=${cluster.self} />`}
       <div class="view" key=${viewKey}>${back}<${Guard}>${view?.content}<//></div>
       <${DialogOutlet} />
     </main>

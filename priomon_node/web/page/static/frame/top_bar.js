@@ -47,7 +47,7 @@ export function TopBar({ cluster, page }) {
     return html`
       <a href=${pageHash(name)} title=${summary} aria-current=${name === page ? "page" : undefined}>
         <${Icon} name=${name} />
-        ${title}
+        <span class="label">${title}</span>
         ${count && summary && html`<${Badge} tone=${count.tone}>${count.fine}/${count.total}<//>`}
       </a>`;
   });

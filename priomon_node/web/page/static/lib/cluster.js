@@ -33,6 +33,16 @@ export const checkKey = ({ name, node }) => JSON.stringify([name, node || null])
 /** @param {Machine} machine */
 export const isOff = ({ state }) => state === "dead" || state === "left";
 
+/**
+ * Return whether a machine's values are only the last known ones.
+ * @param {Machine} machine
+ */
+export const isStale = (machine) => isOff(machine) || machine.state === "suspect";
+
+/** Return whether the agent cannot reach a majority, and so cannot tell which machines are down. */
+export const isCutOff = () =>
+  clusterStore.value?.notices.some(({ rule }) => rule === "cut-off") ?? false;
+
 /** @param {Machine} machine */
 export const hostOf = ({ address }) => address.slice(0, address.lastIndexOf(":"));
 

@@ -121,12 +121,15 @@ export function formatInterval([, low, high], metric) {
  */
 export const formatTags = ({ tags }) => Object.entries(tags).map((pair) => pair.join("="));
 
-/** @param {number} seconds */
+/**
+ * Format a duration as the agent does, because its texts appear next to the page's own.
+ * @param {number} seconds
+ */
 export function formatDuration(seconds) {
-  if (seconds < 90) return `${Math.max(Math.floor(seconds), 0)} s`;
-  if (seconds < 90 * 60) return `${Math.floor(seconds / 60)} min`;
-  if (seconds < 2 * DAY_SECONDS) return `${Math.floor(seconds / 3600)} h`;
-  return `${Math.floor(seconds / DAY_SECONDS)} days`;
+  if (seconds < 90) return `${Math.max(Math.round(seconds), 0)} s`;
+  if (seconds < 90 * 60) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 2 * DAY_SECONDS) return `${Math.round(seconds / 3600)} h`;
+  return `${Math.round(seconds / DAY_SECONDS)} days`;
 }
 
 /**

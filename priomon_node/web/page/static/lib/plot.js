@@ -6,6 +6,8 @@ import { formatAxisTime } from "./format.js";
 
 const MIN_TRAFFIC_SCALE = 1e5; // B/s; on a smaller scale an idle machine would look busy
 const MIN_OUTAGE_PIXELS = 3;
+const SHORT_SPAN_SECONDS = 900; // its labels may have seconds, which makes them wider
+const HATCH_PIXELS = 8; // between two lines
 
 /**
  * @typedef {object} PlotContent
@@ -56,24 +58,33 @@ function axisMaximum(unit, highestValue) {
 }
 
 /**
+ * Hatch the outages, so that they cannot be mistaken for the area below a series.
  * @param {import("uplot")} plot
  * @param {[number, number][]} outages
  * @param {string} colour
  */
 function shadeOutages(plot, outages, colour) {
+  if (!outages.length) return;
   const { ctx, bbox } = plot;
   const right = bbox.left + bbox.width;
-  ctx.save();
+  const area = new Path2D();
   for (const [start, end] of outages) {
     const from = Math.max(plot.valToPos(start, "x", true), bbox.left);
     const to = Math.min(plot.valToPos(end, "x", true), right);
-    if (to < from) continue;
-    const width = Math.max(to - from, MIN_OUTAGE_PIXELS);
-    ctx.fillStyle = `${colour}2e`;
-    ctx.fillRect(from, bbox.top, width, bbox.height);
-    ctx.fillStyle = colour;
-    ctx.fillRect(from, bbox.top, width, 2 * devicePixelRatio);
+    if (to >= from) area.rect(from, bbox.top, Math.max(to - from, MIN_OUTAGE_PIXELS), bbox.height);
   }
+  ctx.save();
+  ctx.fillStyle = `${colour}24`;
+  ctx.fill(area);
+  ctx.clip(area);
+  ctx.beginPath();
+  for (let x = bbox.left - bbox.height; x < right; x += HATCH_PIXELS * devicePixelRatio) {
+    ctx.moveTo(x, bbox.top + bbox.height);
+    ctx.lineTo(x + bbox.height, bbox.top);
+  }
+  ctx.strokeStyle = `${colour}66`;
+  ctx.lineWidth = devicePixelRatio;
+  ctx.stroke();
   ctx.restore();
 }
 
@@ -122,7 +133,7 @@ export function createPlot(element, content) {
         ...axis,
         grid: { show: false },
         size: 2 * fontSize,
-        space: 5 * fontSize,
+        space: (_plot, _axis, from, to) => (to - from < SHORT_SPAN_SECONDS ? 7 : 5) * fontSize,
         // A label at an edge would be cut off, or touch the other axis.
         values: (plot, times, _axis, _space, step) =>
           times.map((time) => {

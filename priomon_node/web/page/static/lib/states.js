@@ -1,7 +1,7 @@
 // The names and tones of the states of machines and checks, and the counts of those states.
 
-import { secondsSince } from "./cluster.js";
-import { compareNames, formatDuration } from "./format.js";
+import { isCutOff, isStale, secondsSince } from "./cluster.js";
+import { compareNames, formatCount, formatDuration } from "./format.js";
 
 /**
  * In the order in which checks are listed.
@@ -71,7 +71,8 @@ export function describeCheckState(check) {
  */
 export function describeMachineState({ state, stateChangedAt }) {
   if (state === null) return "Known"; // failure detection is off
-  return withDuration(MACHINE_STATES[state], state === "alive" ? null : stateChangedAt);
+  const label = state === "dead" && isCutOff() ? "Unreachable" : MACHINE_STATES[state];
+  return withDuration(label, state === "alive" ? null : stateChangedAt);
 }
 
 /**
@@ -131,8 +132,18 @@ export function machineProblems(notices) {
  * @param {Machine} machine
  * @param {Notice} [problem] Its entry in `machineProblems`.
  */
-export function machineTone({ severity }, problem) {
+function alertTone({ severity }, problem) {
   return problem && severity !== "gone" ? noticeTone(problem) : severity;
+}
+
+/**
+ * A machine that has just stopped responding does not count as a problem yet, but is not green.
+ * @param {Machine} machine
+ * @param {Notice} [problem] Its entry in `machineProblems`.
+ */
+export function machineTone(machine, problem) {
+  const tone = alertTone(machine, problem);
+  return tone === "fine" && isStale(machine) ? "gone" : tone;
 }
 
 /**
@@ -141,8 +152,8 @@ export function machineTone({ severity }, problem) {
  */
 export function tallyMachines({ machines, notices }) {
   const problems = machineProblems(notices);
-  const tones = [...machines.values()].map((each) => machineTone(each, problems.get(each.name)));
-  return tally(tones.filter((tone) => tone !== "gone"));
+  const tones = [...machines.values()].map((each) => alertTone(each, problems.get(each.name)));
+  return tally(isCutOff() ? tones : tones.filter((tone) => tone !== "gone"));
 }
 
 /**
@@ -155,14 +166,18 @@ export function tallyChecks(checks) {
 }
 
 /**
- * Return the tone of the whole cluster.
+ * Return the tone of the whole cluster. It is not fine while the agent is catching up, or while a
+ * check or job is unknown, unless that is the local check of a machine that may be off.
  * @param {Cluster} cluster
  */
 export function clusterTone(cluster) {
+  const checks = [...cluster.checks.values()].filter(
+    ({ node }) => !node || cluster.machines.get(node)?.severity !== "gone",
+  );
+  const own = cluster.is_catching_up ? "gone" : "fine";
+  const tone = worstTone([own, tallyMachines(cluster).tone, tallyChecks(checks).tone]);
   // A problem has no notice until it has lasted for a while, and none if its rule is off.
-  const states = [tallyMachines(cluster).tone, tallyChecks([...cluster.checks.values()]).tone];
-  const hasProblem = states.includes("bad") || states.includes("warn");
-  return worstTone([hasProblem ? "warn" : "fine", ...cluster.notices.map(noticeTone)]);
+  return worstTone([tone === "bad" ? "warn" : tone, ...cluster.notices.map(noticeTone)]);
 }
 
 /**
@@ -191,15 +206,18 @@ export const HEALTH_STATES = {
 };
 
 /**
- * Return a text such as "1 down · 11 up".
+ * Return a text such as "1 down · 11 up", or with a `noun`, "1 check down · 11 checks up".
  * @param {Check[]} checks
+ * @param {string} [noun]
  */
-export function summarizeStates(checks) {
+export function summarizeStates(checks, noun) {
   /** @type {Map<string, number>} */
   const counts = new Map();
   for (const check of checks) {
     const label = checkState(check).label.toLowerCase();
     counts.set(label, (counts.get(label) ?? 0) + 1);
   }
-  return [...counts].map(([label, count]) => `${count} ${label}`).join(" · ");
+  return [...counts]
+    .map(([label, count]) => `${noun ? formatCount(count, noun) : count} ${label}`)
+    .join(" · ");
 }

@@ -78,8 +78,8 @@ function Effects({ effects }) {
     </span>`;
 }
 
-/** @param {Problem} problem */
-function ProblemLine({ notice, effects }) {
+/** @param {Problem & { isCause: boolean }} props */
+function ProblemLine({ notice, effects, isCause }) {
   const { title, details } = splitNotice(notice);
   const hash = noticeHash(notice);
   const isAlert = !NOT_ALERTS.includes(notice.rule);
@@ -101,10 +101,11 @@ function ProblemLine({ notice, effects }) {
     <li>
       <${Mark} tone=${noticeTone(notice)} label=${SEVERITY_LABELS[notice.severity]} />
       <div class="text">
+        ${isCause && html`<span class="soft">Cause: </span>`}
         <a class="row-link" href=${hash} title=${notice.text}><${Message} text=${title} /></a>
         ${" "}
-        ${effects.length > 0 && html`<${Effects} effects=${effects} />`}
         <span class="details"><${Message} text=${details} /></span>
+        ${effects.length > 0 && html` <${Effects} effects=${effects} />`}
       </div>
       ${notice.rule !== "agent" && html`<time title=${since}>${formatDuration(seconds)}</time>`}
       <div class="action">${action}</div>
@@ -113,15 +114,17 @@ function ProblemLine({ notice, effects }) {
 
 /**
  * With `about`, the name of a machine or check, only its silences are shown, and no text is cut
- * short. Otherwise each problem gets one line until the list is unfolded.
- * @param {{ notices: Notice[], about?: string }} props
+ * short. Otherwise each problem gets one line until the list is unfolded. `causes` are problems of
+ * something else that explain the `notices`.
+ * @param {{ notices: Notice[], causes?: Notice[], about?: string }} props
  */
-export function Problems({ notices, about }) {
+export function Problems({ notices, causes = [], about }) {
   const silences = useSilenceLines(about);
-  const problems = groupByCause(notices);
+  const problems = [...groupByCause(notices), ...groupByCause(causes)];
   const lines = [
     ...problems.map(
-      (each) => html`<${ProblemLine} key=${each.notice.id ?? each.notice.text} ...${each} />`,
+      (each) =>
+        html`<${ProblemLine} key=${each.notice.id ?? each.notice.text} ...${each} isCause=${causes.includes(each.notice)} />`,
     ),
     ...silences,
   ];

@@ -63,8 +63,9 @@ export function useSilenceLines(about) {
     const plans = maintenance.filter(
       (plan) => !plan.is_active && plan.starts_unix_seconds < horizon,
     );
-    // The remaining time is rounded, so an end on the minute could appear a minute early.
-    const endOf = (/** @type {Silence} */ { seconds }) => agentTime() + seconds + 5;
+    // The end is rounded to the nearest minute, as on the status page.
+    const endOf = (/** @type {Silence} */ { seconds }) =>
+      Math.round((agentTime() + seconds) / 60) * 60;
     return [
       ...silences.map(
         (each) => html`<${ActiveLine} key=${scopeOf(each)} silence=${each} until=${endOf(each)} />`,

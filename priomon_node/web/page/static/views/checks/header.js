@@ -39,5 +39,5 @@ export function CheckHeader({ check, description }) {
       ${!check.node && changes}
     <//>
     ${check.node && html`<p class="note">To change or remove this check, edit the settings of ${check.node}.</p>`}
-    <${Problems} notices=${[...own.map((notice) => ({ ...notice, cause: null })), ...causes]} about=${check.name} />`;
+    <${Problems} notices=${own} causes=${causes} about=${check.name} />`;
 }

@@ -65,7 +65,7 @@ export function stateCell(check) {
   const reason = check.state !== "up" && check.reason;
   return html`
     <span class="toned">${check.state === "up" ? checkState(check).label : describeCheckState(check)}</span>
-    ${reason && html`<small class="one-line" title=${reason}><${Message} text=${reason} /></small>`}`;
+    ${reason && html`<small title=${reason}><${Message} text=${reason} /></small>`}`;
 }
 
 /** @param {Check} check */
@@ -96,8 +96,10 @@ function Groups({ checks }) {
       cell: (check) => formatResponseTime(check.response_seconds),
     },
     { title: "Uptime", class: "number uptime", cell: uptimeCell },
-    { title: "Certificate", class: "number certificate", cell: certificateCell },
   ];
+  if (checks.some((check) => check.certificate_expires !== null)) {
+    columns.push({ title: "Certificate", class: "number certificate", cell: certificateCell });
+  }
   const groups = groupChecks(checks);
   return groups.map(([name, members]) => {
     const table = html`

@@ -82,7 +82,10 @@ export function IncidentTable({ incidents, period, empty }) {
       cell(incident) {
         const { node, subject, title, severity, reason } = incident;
         const href = period && (node ? machineHash(node) : subjectHash(subject));
-        return html`<${Named} tone=${toneOf(incident)} state=${severity} name=${title} href=${href}>${ENDINGS.get(reason ?? "")}<//>`;
+        return html`
+          <div class=${incident.ended === null ? "" : "ended"}>
+            <${Named} tone=${toneOf(incident)} state=${severity} name=${title} href=${href}>${ENDINGS.get(reason ?? "")}<//>
+          </div>`;
       },
     },
     {

@@ -8,7 +8,7 @@ import { Named } from "../../components/named.js";
 import { Table } from "../../components/table.js";
 import { ErrorLine } from "../../components/text.js";
 import { HeartbeatDialog } from "../../lib/admin.js";
-import { checkKey, useCluster } from "../../lib/cluster.js";
+import { agentTime, checkKey, useCluster } from "../../lib/cluster.js";
 import { html, useMemo } from "../../lib/preact.js";
 import { checkHash } from "../../lib/router.js";
 import { checkState, splitChecks, summarizeStates } from "../../lib/states.js";
@@ -33,7 +33,7 @@ export function JobsView() {
     {
       title: "Last runs",
       class: "recent",
-      cell: (job) => html`<${RunStrip} runs=${jobOf(job)?.runs} />`,
+      cell: (job) => html`<${RunStrip} check=${job} job=${jobOf(job)} />`,
     },
     {
       title: "Last run",
@@ -51,7 +51,10 @@ export function JobsView() {
     {
       title: "Next run",
       class: "number next-run",
-      cell: (job) => describeNextRun(jobOf(job)?.due),
+      cell(job) {
+        const due = jobOf(job)?.due;
+        return html`<span class=${due && due > agentTime() ? "due" : ""}>${describeNextRun(due)}</span>`;
+      },
     },
   ];
   const table = html`

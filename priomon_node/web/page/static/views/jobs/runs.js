@@ -56,15 +56,22 @@ export function describeNextRun(due) {
   return due > now ? formatRelativeTime(due, now) : `${formatDuration(now - due)} overdue`;
 }
 
-/** @param {{ runs?: Run[] }} props */
-export function RunStrip({ runs }) {
+/**
+ * A run that the job has missed gets a bar too, or the strip of a late job would be all green.
+ * @param {{ check: Check, job?: Job }} props
+ */
+export function RunStrip({ check, job }) {
+  const { runs, due } = job ?? {};
+  const missed = check.state === "down" && due && due < agentTime() ? due : null;
   return useMemo(() => {
+    /** @type {import("../../components/strip.js").Bar[]} */
     const bars = Array.from({ length: STRIP_RUNS }, (_, index) => {
       const run = runs?.[STRIP_RUNS - 1 - index];
       if (!run) return { title: "" };
       const title = `${formatTime(timeOf(run), agentTime())}: ${describeResult(run)}`;
       return { tone: RUN_TONES[run.result], title };
     });
-    return html`<${Strip} label="Last runs" bars=${bars} />`;
-  }, [runs]);
+    if (missed) bars.push({ tone: "bad", title: `${formatTime(missed, agentTime())}: missed` });
+    return html`<${Strip} label="Last runs" bars=${bars.slice(-STRIP_RUNS)} />`;
+  }, [runs, missed]);
 }

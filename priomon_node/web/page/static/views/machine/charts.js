@@ -4,7 +4,7 @@ import { ChartCard, useSpan } from "../../components/chart.js";
 import { Bar } from "../../components/meter.js";
 import { ErrorLine } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
-import { isOff, useCluster } from "../../lib/cluster.js";
+import { isStale, useCluster } from "../../lib/cluster.js";
 import { formatLatest, formatPercent, formatUsage, metricTitle } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { metricTones } from "../../lib/states.js";
@@ -43,7 +43,7 @@ export function MachineCharts({ machine, filesystems = [] }) {
     const { name, unit } = metric;
     const [reading, series] = [machine.values[index], history?.metrics[name]];
     if (!reading && !series) return null;
-    const tone = isOff(machine) ? "gone" : toneOf(machine.name, name);
+    const tone = isStale(machine) ? "gone" : toneOf(machine.name, name);
 
     let title = metricTitle(name);
     let value = reading ? formatLatest(reading, metric) : "not measured";
@@ -58,7 +58,7 @@ export function MachineCharts({ machine, filesystems = [] }) {
     }
     return html`
       <${ChartCard} key="${name} ${unit}" title=${title} metric=${metric} value=${value} tone=${tone}
-        note=${isOff(machine) ? "last known" : note} times=${history?.times} series=${series}
+        note=${isStale(machine) ? "last known" : note} times=${history?.times} series=${series}
         outages=${outages} colour=${COLOURS.get(name) ?? 4}>
         ${reading && unit === "%" && html`<${Bar} percent=${reading[0]} tone=${tone} />`}
       <//>`;

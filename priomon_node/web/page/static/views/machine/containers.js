@@ -30,8 +30,10 @@ const CHARTS = [
 /**
  * A container that is healthy but does not run must not look like one that runs.
  * @param {Container} container
+ * @param {boolean} isStale
  */
-function toneOf({ state, health }) {
+function toneOf({ state, health }, isStale) {
+  if (health === "ok" && isStale) return "gone";
   return health === "ok" && state !== "running" ? "paused" : HEALTH_STATES[health].tone;
 }
 
@@ -60,12 +62,13 @@ function ContainerCharts({ machine, container }) {
     <${ErrorLine} prefix="Cannot load the history" error=${error} />`;
 }
 
-/** @param {{ machine: string }} props */
-export function Containers({ machine }) {
+/** @param {{ machine: string, isStale: boolean }} props */
+export function Containers({ machine, isStale }) {
   const { data, error } = useApi(`v1/containers/${pathSegment(machine)}`);
   const [selected, select] = useOption("container", "");
   const { items = [], note } = data?.containers ?? {};
   if (!items.length && !note && !error) return null;
+  const isOutdated = items.length > 0 && (isStale || Boolean(error));
 
   /** @type {import("../../components/table.js").Column<Container>[]} */
   const columns = [
@@ -73,7 +76,7 @@ export function Containers({ machine }) {
       title: "Name",
       cell: (container) => html`
         <div class="named">
-          <${Mark} tone=${toneOf(container)} />
+          <${Mark} tone=${toneOf(container, isOutdated)} />
           <button type="button" class="row-link" aria-expanded=${container.name === selected}
             onClick=${() => select(container.name === selected ? "" : container.name)}>
             ${container.name}<${Icon} name="next" />
@@ -98,7 +101,7 @@ export function Containers({ machine }) {
   const detail = (/** @type {Container} */ { name }) =>
     name === selected && html`<${ContainerCharts} machine=${machine} container=${name} />`;
   return html`
-    <${Card} id="containers" title="Containers">
+    <${Card} id="containers" title="Containers" isStale=${isOutdated}>
       <${Table} label="Containers" columns=${columns} rows=${items} detail=${detail}
         rowKey=${(/** @type {Container} */ { name }) => name} />
       ${note && html`<p class="note"><${Message} text=${note} /></p>`}

@@ -89,7 +89,7 @@ export function Health({ machine, isStale, health: { counts, containers, items, 
     ? "Accept a known problem to stop its alert until it gets worse."
     : html`<${LoginLink} /> to accept a known problem.`;
   return html`
-    <${Card} id="health" title=${html`Health ${isStale && html`<small>last known</small>`}`}>
+    <${Card} id="health" title="Health" isStale=${isStale}>
       <ul class="entries">
         ${Object.entries(counts).map(
           ([kind, each]) =>

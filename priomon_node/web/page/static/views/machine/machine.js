@@ -8,7 +8,7 @@ import { ErrorLine } from "../../components/text.js";
 import { RemoveMachineDialog } from "../../dialogs/confirmations.js";
 import { SilenceDialog } from "../../dialogs/silence.js";
 import { pathSegment } from "../../lib/api.js";
-import { hostOf, isOff, useCluster } from "../../lib/cluster.js";
+import { hostOf, isOff, isStale, useCluster } from "../../lib/cluster.js";
 import { formatBytes, formatPercent, formatTags, formatUsage } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { describeMachineState, machineProblems, machineTone } from "../../lib/states.js";
@@ -21,15 +21,15 @@ import { Containers } from "./containers.js";
 import { Details } from "./details.js";
 import { Health } from "./health.js";
 
-/** @param {{ machine: Machine, filesystems: FileSystemUsage[], notices: Notice[] }} props */
-function FileSystems({ machine, filesystems, notices }) {
+/** @param {{ filesystems: FileSystemUsage[], notices: Notice[], isStale: boolean }} props */
+function FileSystems({ filesystems, notices, isStale }) {
   if (!filesystems.length) return null;
   const items = filesystems.map((filesystem) => {
     const { path, percent, size_bytes: size, used_bytes: used } = filesystem;
     const alerts = notices.filter(
       ({ subject }) => subject?.kind === "filesystem" && subject.name === path,
     );
-    const tone = isOff(machine) ? "gone" : alerts[0]?.severity; // the worst comes first
+    const tone = isStale ? "gone" : alerts[0]?.severity; // the worst comes first
     return html`
       <li key=${path}>
         <b>${path}</b><span>${formatPercent(percent)}</span>
@@ -37,7 +37,7 @@ function FileSystems({ machine, filesystems, notices }) {
         <small>${formatUsage(filesystem)}</small><small>${formatBytes(size - used)} free</small>
       </li>`;
   });
-  return html`<${Card} id="filesystems" title="File systems"><ul>${items}</ul><//>`;
+  return html`<${Card} id="filesystems" title="File systems" isStale=${isStale}><ul>${items}</ul><//>`;
 }
 
 /** @param {{ machine: Machine, facts?: { label: string, text: string }[] }} props */
@@ -62,6 +62,7 @@ export function MachineView({ machine }) {
   const { name } = machine;
   const { data, error } = useApi(`v1/nodes/${pathSegment(name)}`);
   const { facts, health, filesystems = [] } = data?.nodes.at(-1) ?? {};
+  const isOutdated = isStale(machine) || Boolean(error);
   const notices = cluster.notices.filter(({ node }) => node === name);
   const effects = cluster.notices.filter(
     ({ node, cause }) => cause && node !== name && notices.some(({ id }) => id === cause),
@@ -79,16 +80,16 @@ export function MachineView({ machine }) {
     <//>
     <${Problems} notices=${[...notices, ...effects]} about=${name} />
     <${ErrorLine} prefix="Cannot load the details" error=${error} />
-    <div class="with-sidebar">
+    <div class="with-sidebar machine">
       <div class="stack">
         <${MachineCharts} machine=${machine} filesystems=${filesystems} />
-        ${health?.containers && html`<${Containers} machine=${name} />`}
+        ${health?.containers && html`<${Containers} machine=${name} isStale=${isOutdated} />`}
         <${Busiest} machine=${name} />
         <${RecentIncidents} about=${name} />
       </div>
       <div class="stack">
-        ${health?.summary && html`<${Health} machine=${name} isStale=${isOff(machine)} health=${health} />`}
-        <${FileSystems} machine=${machine} filesystems=${filesystems} notices=${notices} />
+        ${health?.summary && html`<${Health} machine=${name} isStale=${isOutdated} health=${health} />`}
+        <${FileSystems} filesystems=${filesystems} notices=${notices} isStale=${isOutdated} />
         <${Facts} machine=${machine} facts=${facts?.rows} />
         <${Details} machine=${machine} />
       </div>

@@ -37,10 +37,8 @@ function Glance({ title, page, checks, strip, figure }) {
 
 /** @param {{ checks: Check[] }} props */
 export function CheckGlance({ checks }) {
-  const figure = (/** @type {Check} */ check) =>
-    check.response_seconds === null
-      ? checkState(check).label
-      : formatResponseTime(check.response_seconds);
+  const figure = (/** @type {Check} */ { state, response_seconds: seconds }) =>
+    state === "up" && seconds !== null ? formatResponseTime(seconds) : checkState({ state }).label;
   return html`<${Glance} title="Checks" page="checks" checks=${checks} strip=${useRecentStrips()} figure=${figure} />`;
 }
 
@@ -49,6 +47,6 @@ export function JobGlance({ jobs }) {
   const { jobOf } = useJobs();
   return html`
     <${Glance} title="Jobs" page="jobs" checks=${jobs}
-      strip=${(/** @type {Check} */ check) => html`<${RunStrip} runs=${jobOf(check)?.runs} />`}
+      strip=${(/** @type {Check} */ check) => html`<${RunStrip} check=${check} job=${jobOf(check)} />`}
       figure=${(/** @type {Check} */ check) => describeLastRun(jobOf(check))} />`;
 }

@@ -3,7 +3,7 @@
 import { Icon, Mark } from "../../components/icon.js";
 import { Bar } from "../../components/meter.js";
 import { Message } from "../../components/text.js";
-import { agentTime, hostOf, isOff } from "../../lib/cluster.js";
+import { agentTime, hostOf, isStale } from "../../lib/cluster.js";
 import {
   formatDuration,
   formatInterval,
@@ -24,7 +24,7 @@ const HEALTH_LABELS = {
   warn: "Has a warning",
   bad: "Has a problem",
   planned: "Silenced",
-  gone: "Not counted",
+  gone: "No current data",
 };
 
 /**
@@ -78,7 +78,7 @@ export function MachineRow({
 }) {
   const { name, values } = machine;
   const severity = machineTone(machine, problem);
-  const isRunning = !isOff(machine);
+  const isRunning = !isStale(machine);
   const boot = summary?.boot_unix_seconds ?? Infinity;
   const uptime = isRunning && boot <= agentTime() ? formatDuration(agentTime() - boot) : NONE;
 

@@ -146,15 +146,21 @@ export function MachineList() {
     <${Search} label="Find a machine" value=${search} onChange=${setSearch} />
     <${Choice} label="Order" options=${ORDERS} value=${order} onChange=${setOrder} />
     <${Choice} label="View" options=${LAYOUTS} value=${layout} onChange=${setLayout} />`;
+  const hasFew = machines.length <= MAX_LARGE_TILES;
+  const meters = columns.filter(
+    ({ metric, rank }) => metric.unit === "%" && rank < BUILT_IN_METRICS,
+  );
+  const legend = `Bars from the top: ${meters.map(({ metric }) => metricTitle(metric.name)).join(", ")}`;
   const found = machines.length ? `${machines.length} found` : "No name, address or tag matches";
   return html`
-    <section class="card machines ${layout} ${machines.length <= MAX_LARGE_TILES ? "few" : ""}">
+    <section class="card machines ${layout} ${hasFew ? "few" : ""}">
       <div class="toolbar">
         <h2>Machines</h2>
         <p id="found" class="note" role="status">${search && found}</p>
         ${(hasOptions || cluster.machines.size > MAX_MACHINES_WITHOUT_TOOLBAR) && toolbar}
         <${Button} icon="add" aria-label="Add a machine" onClick=${() => showDialog(InviteDialog, {})}><span>Add</span><//>
       </div>
+      ${layout === "tiles" && !hasFew && html`<p class="note legend">${legend}</p>`}
       <table id="machines" role="table" aria-label="Machines" aria-rowcount=${machines.length + 1}>
         <thead role="rowgroup">
           <tr role="row">

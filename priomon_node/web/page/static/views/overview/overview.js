@@ -3,9 +3,8 @@
 import { Figures, ViewHeader } from "../../components/layout.js";
 import { NextSteps } from "../../lib/admin.js";
 import { isOff, useCluster } from "../../lib/cluster.js";
-import { formatCount } from "../../lib/format.js";
 import { html, useMemo } from "../../lib/preact.js";
-import { clusterTone, splitChecks, tallyChecks } from "../../lib/states.js";
+import { clusterTone, splitChecks, summarizeStates } from "../../lib/states.js";
 import { MachineCharts } from "../machine/charts.js";
 import { Problems } from "../problems.js";
 import { CheckGlance, JobGlance } from "./glances.js";
@@ -31,17 +30,16 @@ function clusterFigures({ machines, metrics, summaries }) {
 }
 
 /**
- * Return a text such as "9 checks up · 4 jobs on schedule".
+ * Return a text such as "9 checks up · 1 job unknown · 3 jobs on schedule".
+ * @param {Cluster} cluster
  * @param {Check[]} checks
  * @param {Check[]} jobs
  */
-function describeHealthy(checks, jobs) {
-  const [up, onSchedule] = [tallyChecks(checks).fine, tallyChecks(jobs).fine];
-  const parts = [
-    up && `${formatCount(up, "check")} up`,
-    onSchedule && `${formatCount(onSchedule, "job")} on schedule`,
-  ];
-  return parts.filter(Boolean).join(" · ");
+function describeQuietCluster({ self, is_catching_up: isCatchingUp }, checks, jobs) {
+  if (isCatchingUp) return `${self} is still looking for problems.`;
+  return [summarizeStates(checks, "check"), summarizeStates(jobs, "job")]
+    .filter(Boolean)
+    .join(" · ");
 }
 
 export function Overview() {
@@ -49,11 +47,13 @@ export function Overview() {
   const { checks, jobs } = useMemo(() => splitChecks(cluster.checks), [cluster.checks]);
   const [onlyMachine] = cluster.machines.size === 1 ? cluster.machines.values() : [];
   const tone = clusterTone(cluster);
+  // If there are problems, their list takes the place of this line.
+  const lead = (tone === "fine" || tone === "gone") && describeQuietCluster(cluster, checks, jobs);
   // A narrow screen breaks the headline between its clauses.
   const headline = cluster.headline.split(/(?<=;) /).map((clause) => html`<span>${clause}</span> `);
   return html`
     <div class="summary" data-tone=${tone}>
-      <${ViewHeader} title=${headline} tone=${tone} lead=${tone === "fine" && describeHealthy(checks, jobs)} />
+      <${ViewHeader} title=${headline} tone=${tone} lead=${lead} />
       ${!onlyMachine && html`<${Figures} figures=${clusterFigures(cluster)} />`}
     </div>
     <${Problems} notices=${cluster.notices} />

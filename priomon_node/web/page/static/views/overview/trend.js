@@ -64,6 +64,6 @@ export function Trend({ machine }) {
       cache.set(machine, entry);
       setDrawing(entry.drawing);
     });
-  }, [machine, period]);
+  }, [machine, period, innerWidth]);
   return html`<div ref=${element}>${drawing}</div>`;
 }
