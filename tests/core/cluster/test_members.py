@@ -204,3 +204,13 @@ def test_node_without_a_majority_does_not_publish_missing_members() -> None:
             harness.cluster.run(1)
             registry.update(harness.cluster.now, harness.clock, may_share)
         assert bool(notes.find("missing", harness.cluster.now)) == may_share
+
+
+def test_identities_are_read_again_only_after_a_change(monkeypatch) -> None:
+    cluster = CoreCluster(2)
+    cluster.run(5)
+    node = cluster.members["n0"].node
+    registry = MemberRegistry(node)
+    registry.update(cluster.now, NOON)
+    monkeypatch.setattr("priomon_core.cluster.members.Member", None)  # so that building one fails
+    assert not registry.update(cluster.now, NOON)

@@ -18,7 +18,8 @@ class Alone:
 
     def __init__(self, audience=MACHINES):
         self.node = CoreCluster(1).members["n0"].node
-        self.notifier = Notifier(self.node, Outages(self.node), audience)
+        self.outages = Outages(self.node)
+        self.notifier = Notifier(self.node, self.outages, audience)
         self.log = self.notifier.log
         self.notifier.due_changes({}, 0)
         self.now = 10_000 * SECOND
@@ -186,6 +187,16 @@ def test_node_without_channels_releases_a_due_resolution_and_closes_it_much_late
         states.append(alone.log.get(A, now).state)
     assert states == [FIRING, FIRING, UNOWNED, UNOWNED, RESOLVED]
     assert alone.notifier.owned(now) == [B]
+
+
+def test_node_without_a_majority_closes_no_record():
+    alone = Alone(CLUSTER)
+    alone.outages.lacks_majority = True
+    alone.log.record({A: FIRING}, alone.now)
+    for seconds in (0, 60, 10_000):
+        alone.notifier.release_due({A: False}, alone.now + seconds * SECOND, (), (), {})
+        alone.notifier.close_abandoned({}, alone.now + seconds * SECOND)
+    assert alone.log.get(A, alone.now + 10_000 * SECOND).state == UNOWNED
 
 
 def notifiers_of(size):

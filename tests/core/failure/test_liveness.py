@@ -391,6 +391,7 @@ def test_new_generation_clears_the_state_of_the_old_one() -> None:
     node.expire(100 * SECOND)
     assert older == A and node.peer_state(A) is None and node.deadline == module.NEVER
     assert [type(event) for event in node.events] == [Suspected, Restarted]
+    assert node.claims.count == 0
     node.apply_claim(Claim(A, DEAD, 5, B), 8)
     assert node.departed == {}
 

@@ -176,12 +176,13 @@ def test_dead_node_is_pinged_about_once_per_interval_and_its_last_updates_are_re
     assert sum(isinstance(message, Delta) for message in sent) == 120
 
 
-def test_metered_node_that_has_been_silent_for_long_is_probed_in_turn():
+@pytest.mark.parametrize(("budget", "seconds"), [(50_000_000, 600), (1000, 24 * 3600)])
+def test_metered_node_that_has_been_silent_for_long_is_probed_in_turn(budget, seconds):
     node = Prober(peers=1)
-    node.keys.insert(0, introduce(node.replica, identity_of(9, budget=50_000_000)))
-    node.now = 590 * SECOND
-    assert not any(node.round() for _ in range(10))
-    assert [peer for _ in range(18) for peer, _ in node.round()].count(0) == 2
+    node.keys.insert(0, introduce(node.replica, identity_of(9, budget=budget)))
+    node.now = (seconds - 10) * SECOND
+    for rounds, probes in [(10, 0), (18, 2)]:
+        assert [peer for _ in range(rounds) for peer, _ in node.round()].count(0) == probes
 
 
 @pytest.mark.parametrize(("rate", "count"), [(0, 20), (1000, 4)])

@@ -112,6 +112,16 @@ def test_throttled_child_is_not_promised_the_next_pulse_and_syncs_when_the_limit
     assert node.last(CHILD, "pulse").pulse.busy
 
 
+@pytest.mark.parametrize(("slow", "pause"), [(2, 15), (CHILD, 60)])
+def test_anti_entropy_is_four_times_rarer_only_next_to_a_slow_node(node, slow, pause):
+    throttle(node, slow, rate=100_000)
+    node.times_of(PARTNER, "offer", 10, lambda: (node.pulses_from(PARENT)(), node.push(CHILD)))
+    times = node.times_of(
+        PARTNER, "offer", 120, lambda: (node.pulses_from(PARENT)(), node.push(CHILD))
+    )
+    assert {later - earlier for earlier, later in pairwise(times)} == {pause}
+
+
 @pytest.mark.parametrize("peer", [PARENT, CHILD])
 def test_update_that_was_waiting_when_a_link_became_throttled_is_sent(node, peer):
     node.run(0.98)

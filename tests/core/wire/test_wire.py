@@ -228,6 +228,7 @@ ONE = (7).to_bytes(4, "big") + b"\x01"  # key 7, version 1
             PUSH + bytes([1]) + bytes(4) + bytes([5, 1, 0, 1]) + bytes([1, 9, 9, 0, 0]),
             "has no base 9 versions",
         ),
+        (PUSH + bytes([1]) + bytes(4) + bytes([5, 1, 0, 1]) + bytes(5), "expected a version"),
         (PUSH + bytes([1]) + bytes(4) + bytes([5, 1, 0, 99]), "99 cannot fit"),
         (FEEDBACK + bytes([1, 3, 0b1000]), "marks: expected 3 bits, found more"),
         (FEEDBACK + b"\x01" + b"\xff" * 8 + b"\x7f", "marks: expected 1152921504606846976 B"),
