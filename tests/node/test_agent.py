@@ -28,6 +28,7 @@ from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
 from priomon_node.network.udp import UdpTransport
 from tests.support.ports import free_port
+from tests.support.virtual_cluster import VirtualCluster
 from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
@@ -639,3 +640,23 @@ def test_agent_without_a_key_is_ignored() -> None:
         assert values_of(ours, "plain") is None
 
     run(scenario, lambda index: None if index else Seal(ring(1), "test"))
+
+
+def test_rescheduling_leaves_only_one_timer(virtual_loop, monkeypatch) -> None:
+    cluster = VirtualCluster(virtual_loop)
+    cluster.start("n0")
+    agent, timers = cluster.agents["n0"], []
+    call_later = virtual_loop.call_later
+
+    def record_timer(*arguments):
+        timers.append(call_later(*arguments))
+        return timers[-1]
+
+    async def reschedule() -> None:
+        with monkeypatch.context() as patch:
+            patch.setattr(virtual_loop, "call_later", record_timer)
+            for _ in range(3):
+                agent.schedule()
+
+    virtual_loop.run_until_complete(reschedule())
+    assert [timer.cancelled() for timer in timers[:2]] == [True, True]

@@ -233,8 +233,16 @@ def test_agent_survives_running_out_of_files_and_threads(
         insecure=True,
     )
 
+    async def until_next_sample() -> None:
+        assert agent.transport is not None
+        counters = agent.transport._protocol.counters  # type: ignore[attr-defined]
+        taken = counters["samples"]
+        while counters["samples"] == taken:
+            await asyncio.sleep(0)
+
     async def go_short() -> None:
         await agent.until_said("started")
+        await until_next_sample()  # by then the agent has imported what it needs
         usual = resource.getrlimit(resource.RLIMIT_NOFILE)
         monkeypatch.setattr("priomon_node.runtime.concurrency.start_new_thread", refuse)
         resource.setrlimit(resource.RLIMIT_NOFILE, (3, usual[1]))
@@ -248,11 +256,7 @@ def test_agent_survives_running_out_of_files_and_threads(
             )
         finally:
             resource.setrlimit(resource.RLIMIT_NOFILE, usual)
-        assert agent.transport is not None
-        running = agent.transport._protocol
-        taken = running.counters["samples"]  # type: ignore[attr-defined]
-        while running.counters["samples"] == taken:  # type: ignore[attr-defined]
-            await asyncio.sleep(0)
+        await until_next_sample()
         os.kill(os.getpid(), signal.SIGTERM)
 
     agent.run(go_short)

@@ -5,6 +5,7 @@ import time
 from contextlib import closing
 from dataclasses import replace
 from itertools import pairwise
+from unittest.mock import Mock
 
 import pytest
 
@@ -770,3 +771,13 @@ def test_repeated_outages_are_not_intermittent_failures(cluster):
         cluster.until(lambda state=state: cluster.row("shop")["state"] == state, 60)
         cluster.wait(2)
     assert cluster.row("shop")["failure_rate"] == 0
+
+
+def test_votes_are_published_only_when_they_change(cluster, monkeypatch):
+    site = start(cluster, 1)
+    monkeypatch.setattr("priomon_node.checks.service.publish_votes", publish := Mock())
+    cluster.wait(3)
+    assert not publish.called
+    site.failure = Cause.STATUS
+    cluster.wait(60)
+    assert publish.called

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import socket
 import stat
 import threading
@@ -84,6 +85,16 @@ def test_join_saves_keys_in_order_and_seeds(folder: Path) -> None:
         "cluster": "home",
         "seeds": [address, *WELCOME["seeds"]],
     }
+
+
+def test_folder_that_join_creates_is_readable_for_the_service(folder: Path) -> None:
+    previous = os.umask(0o022)
+    try:
+        with inviting_agent(WELCOME) as address:
+            assert join(address, CODE).exit_code == 0
+    finally:
+        os.umask(previous)
+    assert stat.S_IMODE((folder / "config").stat().st_mode) == 0o755
 
 
 def test_joining_another_cluster_requires_the_replace_flag(folder: Path) -> None:

@@ -186,3 +186,12 @@ def test_scheduled_task_escapes_typographic_quotes(monkeypatch):
     monkeypatch.setenv("USERDOMAIN", "PC")
     monkeypatch.setenv("USERNAME", "O\u2019Neil")
     assert "-UserId 'PC\\O\u2019\u2019Neil' " in services.describe_scheduled_task([], 7946)
+
+
+def test_stopping_waits_until_launchd_has_unloaded_the_service(macos, monkeypatch):
+    (macos / "loaded").touch()
+    states = iter(["state = running", "state = stopping", "state = stopping", ""])
+    monkeypatch.setattr(launchd, "_describe_service", states.__next__)
+    monkeypatch.setattr(launchd, "POLL_SECONDS", 0)
+    launchd.stop_service()
+    assert list(states) == []

@@ -1,11 +1,14 @@
-"""Tests for ping probes, in a network namespace of their own."""
+"""Tests for ping probes, over UDP on loopback or in a network namespace of their own."""
 
 import json
+import socket
 import subprocess
 import sys
 
 import pytest
 
+from priomon_node.probes import ping
+from priomon_node.probes.connector import Endpoint
 from priomon_node.probes.ping import NOT_PERMITTED
 from tests.support.namespaces import namespaces
 from tests.support.waiting import WAIT_SECONDS
@@ -50,3 +53,21 @@ def test_ping_gives_the_expected_result_for_each_socket_type_and_failure(tmp_pat
     assert found["no route"] == ["no_route", "there is no route to 192.0.2.1"]
     assert found["forbidden"] == ["unavailable", NOT_PERMITTED]
     assert found["silent"][1].endswith("within 0.2 s")
+
+
+def test_other_packets_do_not_delay_the_reply(virtual_loop, monkeypatch):
+    token = bytes(range(ping.TOKEN_BYTES))
+    with socket.socket(type=socket.SOCK_DGRAM) as host, socket.socket(type=host.type) as own:
+        for each in (host, own):
+            each.bind(("127.0.0.1", 0))
+        monkeypatch.setattr(ping, "_open_socket", lambda family: own)
+        monkeypatch.setattr(ping.os, "urandom", lambda size: token)
+        # The request itself, the reply to another program, and the reply behind an IP header.
+        for packet in (b"\x08" + bytes(7) + token, bytes(8) + token[::-1], bytes(28) + token):
+            host.sendto(packet, own.getsockname())
+        endpoint = Endpoint(socket.AF_INET, host.getsockname())
+        virtual_loop.run_until_complete(ping.ping(endpoint))
+        request = host.recv(100)
+    assert virtual_loop.now == 0
+    assert (request[:2], request[6:]) == (b"\x08\x00", b"\x00\x01" + token)
+    assert int.from_bytes(request) % 0xFFFF == 0  # the Internet checksum
