@@ -60,7 +60,8 @@ def test_example_strategy_spreads_faster_than_scuttlebutt(run: Run, detector: st
 
 
 def test_example_filter_publishes_less(run: Run) -> None:
-    steady, usual = run("filter=examples.steady:Steady"), run()
+    same_window = "measure.after=5 s"  # the automatic warm-up differs between the runs
+    steady, usual = run(same_window, "filter=examples.steady:Steady"), run(same_window)
     assert 0 < steady["published"]["cpu"] < usual["published"]["cpu"]
     assert steady["error_in_bounds"]["cpu"]["max"] > 1  # while a change waits for the second sample
 
