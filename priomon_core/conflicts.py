@@ -41,7 +41,7 @@ from priomon_core.state.identity import (
     truncate_utf8,
 )
 from priomon_core.state.messages import MAX_INCARNATION, Claim, Correction, State
-from priomon_core.state.replica import AgentReplica
+from priomon_core.state.replica import IDENTITY_CHECKS, AgentReplica
 from priomon_core.state.table import MAX_VERSION
 from priomon_core.strategy import Peer
 
@@ -123,7 +123,9 @@ class ConflictResolver:
     def send_corrections(self, sender: int, source: Peer, now: int) -> None:
         """Send nodes the identity stored under their name, if theirs may be outdated or forged."""
         replica = self._replica
-        if replica.contested.get(sender) and self._may_correct(now):
+        checks_left = replica.contested.get(sender)
+        # The first check does not wait, because a peer outside the tree may not write again soon.
+        if checks_left == IDENTITY_CHECKS or (checks_left and self._may_correct(now)):
             slot = replica.known(sender)
             if slot is not None:  # the sender renews its identity if the stored copy is wrong
                 self._corrected_at = now
