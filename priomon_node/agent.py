@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, cast
 from priomon_core.cluster.members import MemberRegistry
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
+from priomon_core.echoes.message import Echo
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.events import Event, Forgotten, Joined, Refuted, Restarted, Stalled
 from priomon_core.filter import Publisher
@@ -67,7 +68,9 @@ Report = Callable[..., None]  # called as report(event_name, **fields); see `Log
 
 
 def _is_ping(message: Message) -> bool:
-    """Return whether a message is a direct ping."""
+    """Return whether a message is a direct ping, or an echo request, which may replace one."""
+    if isinstance(message, Echo):
+        return not message.is_answer
     return isinstance(message, Call) and message.kind == Ask.PING
 
 
