@@ -34,6 +34,8 @@ JITTERY_SAMPLES = 10  # samples of any kind that confirm it, because jitter rare
 ROUTE_CHANGE_NS = 60 * SECOND
 SAMPLE_TTL_NS = 30 * SECOND  # a sample counts for this long, plus its own length
 WITNESSES = 3  # the paths whose median delay is taken to be that of a shared line
+PEAK_HALF_LIFE_NS = 30 * SECOND  # see `peak_delay`
+MAX_PEAK_NS = 4 * SECOND
 MAX_PATHS = 64  # the least recently measured path is forgotten first
 
 
@@ -106,6 +108,7 @@ class Paths:
         self._witnesses: list[Path] = []  # the last measured paths that have or had a delay
         self._median_delay = 0  # of the witnesses
         self._longest_base = 0
+        self._peak = self._peak_at = 0
         self._congested_at = 0  # when `shared_delay` last rose above 0
 
     # Measurements
@@ -182,6 +185,8 @@ class Paths:
         # A path without a base of its own may be as long as the longest other one.
         may_be_far = not self._has_base(path) and round_trip <= self._longest_base + TARGET_DELAY_NS
         path.delay = delay if delay > TARGET_DELAY_NS and not (is_explained or may_be_far) else 0
+        if path.delay > max(BURST_DELAY_NS, self.peak_delay(now)):
+            self._peak, self._peak_at = min(path.delay, MAX_PEAK_NS), now
         self.slow.pop(key, None)
         if round_trip > TARGET_DELAY_NS:
             self.slow[key] = path
@@ -213,6 +218,13 @@ class Paths:
     def longest_delay(self) -> int:
         """The longest recent queueing delay on any path."""
         return max((path.delay for path in self.slow.values()), default=0)
+
+    def peak_delay(self, now: int) -> int:
+        """Return the longest queueing delay so far, which fades slowly after its queue has drained.
+
+        The senders then speed up again, and may refill the queue before any echo shows it.
+        """
+        return int(self._peak * 0.5 ** ((now - self._peak_at) / PEAK_HALF_LIFE_NS))
 
     @property
     def longest_round_trip(self) -> int:

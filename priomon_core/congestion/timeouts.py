@@ -57,7 +57,8 @@ def suspicion_factor(congestion: Congestion, key: int, period: int, now: int) ->
     # The accusation or the refutation may cross any queue, not only one on the direct path.
     if congestion.paths.longest_round_trip > MAX_ANSWER_TIME_NS:
         return MAX_BLOCKED_SUSPICION_FACTOR
-    answer_time = max(estimate_answer_time(congestion, key, now), congestion.paths.longest_delay)
+    queue = max(congestion.paths.longest_delay, congestion.paths.peak_delay(now))
+    answer_time = max(estimate_answer_time(congestion, key, now), queue)
     factor = min(2 * answer_time / period, MAX_SUSPICION_FACTOR)
     # Slow nodes are still being discovered. This suspect may share a line with them, or the guess
     # about it may be in transit.

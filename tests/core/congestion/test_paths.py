@@ -60,6 +60,14 @@ def test_reply_from_before_a_queue_filled_sets_the_base():
     assert measure(paths, NEAR, 1000, 1000, 1000) == 900
 
 
+def test_peak_of_a_drained_queue_fades_by_half_every_30_seconds(paths):
+    measure(paths, FAR, 900, now=0)  # one round's burst
+    assert paths.peak_delay(0) == 0
+    measure(paths, FAR, 9000, 2, now=0)
+    assert paths.longest_delay == 0
+    assert [paths.peak_delay(at * SECOND) // MS for at in (0, 30, 60)] == [4000, 2000, 1000]
+
+
 def test_one_slow_path_says_nothing_about_other_peers(paths):
     measure(paths, FAR, 5000)
     assert paths.delay_to(FAR) == 4998 * MS
