@@ -67,18 +67,21 @@ function shadeOutages(plot, outages, colour) {
   if (!outages.length) return;
   const { ctx, bbox } = plot;
   const right = bbox.left + bbox.width;
+  const spacing = HATCH_PIXELS * devicePixelRatio;
   const area = new Path2D();
+  ctx.save();
   for (const [start, end] of outages) {
     const from = Math.max(plot.valToPos(start, "x", true), bbox.left);
     const to = Math.min(plot.valToPos(end, "x", true), right);
-    if (to >= from) area.rect(from, bbox.top, Math.max(to - from, MIN_OUTAGE_PIXELS), bbox.height);
+    if (to < from) continue;
+    const width = Math.max(to - from, MIN_OUTAGE_PIXELS);
+    ctx.fillStyle = colour + (width < spacing ? "99" : "24"); // a narrow one would be easy to miss
+    ctx.fillRect(from, bbox.top, width, bbox.height);
+    area.rect(from, bbox.top, width, bbox.height);
   }
-  ctx.save();
-  ctx.fillStyle = `${colour}24`;
-  ctx.fill(area);
   ctx.clip(area);
   ctx.beginPath();
-  for (let x = bbox.left - bbox.height; x < right; x += HATCH_PIXELS * devicePixelRatio) {
+  for (let x = bbox.left - bbox.height; x < right; x += spacing) {
     ctx.moveTo(x, bbox.top + bbox.height);
     ctx.lineTo(x + bbox.height, bbox.top);
   }
