@@ -27,7 +27,12 @@ FOLDER = Path(__file__).parents[1] / "docs/pictures"
 DESKTOP = {"width": 1280, "deviceScaleFactor": 1.5, "mobile": False}
 MARGIN = 16  # pixels below a view, and around a phone
 PHONE_BACKGROUND = "#dde3ec"
-IS_CATCHING_UP_SCRIPT = 'return (await (await fetch("v1/live?once")).json()).is_catching_up'
+# Returns whether the agent has caught up, and has stored the demo's history.
+IS_READY_SCRIPT = """
+const get = async (path) => (await fetch(path)).json();
+const [live, history] = [await get("v1/live?once"), await get("v1/incidents")];
+return !live.is_catching_up && history.oldest_unix_seconds < live.unix_seconds - 3600;
+"""
 
 
 @contextmanager
@@ -44,7 +49,7 @@ def demo_cluster(visitor: Visitor, state: str) -> Iterator[None]:
             until(lambda: is_listening("127.0.0.1", port))
             visitor.site = f"http://127.0.0.1:{port}"
             log_in_as_admin(visitor, key)
-            until(lambda: not visitor.evaluate(IS_CATCHING_UP_SCRIPT))
+            until(lambda: visitor.evaluate(IS_READY_SCRIPT))
             yield
         finally:
             agent.kill()
