@@ -91,9 +91,10 @@ class Tree(Strategy):
         self._alarm_sends.reset(MAX_ALARM_SENDS)
         if self._intervals.refresh(self.links):
             self._repair.every = self.settings.repair * max(1, self._intervals.own // self._period)
-        if self._shape.check_root(now):
+        is_root = self._shape.check_root(now)
+        self._shape.search(peers, now)  # the first messages of a round serve as probes
+        if is_root:
             self._pulse_if_due(now)
-        self._shape.search(peers, now)
         self._shape.maintain_links(now)
         if self._shape.needs_parent(now):
             self._senders.push_to_children(_LOW, False, now)
