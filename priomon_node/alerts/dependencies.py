@@ -1,8 +1,8 @@
 """The dependency graph: which checks and jobs need which machines, checks and jobs.
 
 An edge comes from a name in `depends`, or from a check whose target is a member. A name that
-matches nothing gives no edge, and neither does a cycle, which two admins can create at the same
-time. In both cases the alerts are sent as if there were no dependency.
+matches nothing is taken for a machine that has left: it has no outage, but can still be silenced.
+A cycle, which two admins can create at the same time, gives no edges.
 """
 
 from __future__ import annotations
@@ -39,14 +39,16 @@ class Dependencies:
         """Rebuild the graph if it has changed. `machines` are the names of the members."""
         self._machines = machines
         declared = self._declarations()
-        used = {name for names in declared.values() for name in names if name in machines}
+        others = {each.name: each for each in declared}
+        # If a machine and a check have the same name, it means the machine.
+        named = {name for names in declared.values() for name in names}
+        used = {name for name in named if name in machines or name not in others}
         if (declared, used) == self._inputs:
             return
         self._inputs = declared, used
-        # If a machine and a check have the same name, it means the machine.
-        subjects = {each.name: each for each in declared} | {name: Subject(name) for name in used}
+        subjects = others | {name: Subject(name) for name in used}
         self._direct = {
-            subject: [subjects[name] for name in dict.fromkeys(names) if name in subjects]
+            subject: [subjects[name] for name in dict.fromkeys(names)]
             for subject, names in declared.items()
         }
         reachable = {subject: self._reachable_from(subject) for subject in declared}

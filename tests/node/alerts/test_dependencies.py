@@ -58,7 +58,7 @@ def graph(**depends):
     ("depends", "causes"),
     [
         ({"shop": "api", "api": "sql web", "sql": "db"}, ["web", "db", "sql", "api"]),
-        ({"shop": "gone"}, []),
+        ({"shop": "gone"}, ["gone"]),  # a machine that has left can still be silenced
         ({"shop": "db", "db": "web"}, ["db"]),  # the machine, not the check of the same name
         ({"shop": "api", "api": "shop web"}, ["web"]),  # two admins have made a cycle
     ],
