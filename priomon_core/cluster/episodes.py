@@ -53,6 +53,7 @@ class Episode(NamedTuple):
     is_own_view: bool = False  # whether it rests on the view of a node without a majority
     evidence: Evidence = Evidence()
     rule_version: str = ""  # the version of the rule that fired, if machines differ in it
+    threshold: str = ""  # of that version, such as "memory above 90", if it has exactly one
     rule: str = ""  # the rule's name, if it is not the incident's
     check: str = ""  # the name of the machine's own check that has failed, if any
     cause: str = ""  # the open incident that explained it when it last fired, if any
@@ -96,7 +97,7 @@ class Episode(NamedTuple):
                 bool(is_due),
                 bool(is_own_view),
                 Evidence(*map(int, evidence)),
-                *map(str, texts[:8]),
+                *map(str, texts[:9]),
             )
         except DECODE_ERRORS:
             return None
@@ -112,8 +113,8 @@ class Firing(NamedTuple):
     """The observation that a condition has held for its rule's wait time.
 
     `episode` describes it; its phase and count are ignored. `needs_majority` marks a claim that a
-    node which has just been cut off would make in error. `adopts_rule` says that no machine has the
-    version of the rule that opened the current episode.
+    node which has just been cut off would make in error. `adopts_rule` says that this node's
+    version of the rule replaces the one in the current episode.
     """
 
     episode: Episode
@@ -150,11 +151,13 @@ def fire(episode: Episode, observed: Firing, unix_now: int) -> Episode:
             times=episode.times or 1,
             is_due=episode.is_due,
         )
+    owner = new if observed.adopts_rule else episode
     return episode._replace(
         is_due=episode.is_due or new.is_due,
         cause=new.cause,
         is_own_view=episode.is_own_view and new.is_own_view,
-        rule_version=new.rule_version if observed.adopts_rule else episode.rule_version,
+        rule_version=owner.rule_version,
+        threshold=owner.threshold,
     )
 
 

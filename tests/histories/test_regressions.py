@@ -60,6 +60,19 @@ CASES = {
         History("a1 a2 a3", [("memory", "a2", 85), ("wait", 40), ("crash", "a3"), ("wait", 420)]),
         {"memory_full", "down"},
     ),
+    "the agent that raised an alert dies, and one with a stricter rule sees the recovery": (
+        History(
+            "a1 b1",
+            [
+                ("memory", "b1", 99),
+                ("wait", 25),
+                ("crash", "a1"),
+                ("memory", "b1", 40),
+                ("settle",),
+            ],
+        ),
+        {"memory_full", "down"},
+    ),
     "two of three die and then a site fails": (
         History("a1 a2 a3", [("crash", "a2"), ("crash", "a3"), ("wait", 60), ("shop", "fails")]),
         {"cut-off", "check_down"},

@@ -108,6 +108,7 @@ class EpisodeWriter:
             is_own_view=is_own_view,
             evidence=seen.evidence,
             rule_version=version,
+            threshold=self._rulebook.threshold(incident, view.members),
             rule="" if alert.rule.name == incident.rule else alert.rule.name,
             check=alert.rule.metric if alert.is_check else "",
             cause=self._recorded_cause(key),
@@ -116,7 +117,7 @@ class EpisodeWriter:
             details=self._texts.details(key, alert),
         )
         opened = self._ledger.firing.get(key, episode)
-        adopts_rule = opened.rule_version != version and not self._rulebook.is_used(
+        adopts_rule = opened.rule_version != version and self._rulebook.overrides(
             incident, opened, view.members
         )
         return Firing(episode, needs_majority and view.has_majority, adopts_rule)
@@ -139,7 +140,7 @@ class EpisodeWriter:
         if (
             depends_on_rule
             and opened.rule_version != self._rulebook.version(incident)
-            and self._rulebook.is_used(incident, opened, view.members)
+            and not self._rulebook.overrides(incident, opened, view.members)
         ):
             return None  # the machines that have the episode's version of the rule decide
         statement = self._texts.resolution(key, seen.reason, seen, alert)

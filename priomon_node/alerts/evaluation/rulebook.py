@@ -1,8 +1,9 @@
 """The rules that an agent applies, and which versions of them the other machines have.
 
-A machine's settings file can change a rule for that machine alone. Only an agent with the same
-*version* of the rule may end an episode that the rule has opened, unless no machine has that
-version any more. Machines therefore publish the versions of the rules that they have changed.
+A machine's settings file can change a rule for that machine alone. An episode belongs to the
+strictest *version* of its rule that has fired. Only an agent with that version or a stricter one
+may end it, unless no machine has the version any more. Machines therefore publish the versions of
+the rules that they have changed.
 """
 
 from __future__ import annotations
@@ -132,7 +133,27 @@ class Rulebook:
         """Return this machine's version of an incident's rule, or "" if that is unchanged."""
         return _version_of(incident.rule, self._versions)
 
-    def is_used(self, incident: Incident, episode: Episode, members: Mapping[str, Machine]) -> bool:
+    def threshold(self, incident: Incident, members: Mapping[str, Machine]) -> str:
+        """Return this machine's `Episode.threshold` for an incident."""
+        machine = members.get(incident.subject.node) or _NoMachine()
+        rule = rule_for(machine, self.named(incident.rule), incident.subject.name)
+        if rule is None or rule.within or (rule.above is None) == (rule.below is None):
+            return ""
+        if rule.above is None:
+            return f"{rule.metric} below {rule.below}"
+        return f"{rule.metric} above {rule.above}"
+
+    def overrides(
+        self, incident: Incident, episode: Episode, members: Mapping[str, Machine]
+    ) -> bool:
+        """Return whether this machine's version of a rule takes over an episode of another one."""
+        if _is_stricter(self.threshold(incident, members), episode.threshold):
+            return True
+        return not self._is_used(incident, episode, members)
+
+    def _is_used(
+        self, incident: Incident, episode: Episode, members: Mapping[str, Machine]
+    ) -> bool:
         """Return whether any member applies the version of a rule that has opened an episode."""
         machine = members.get(incident.subject.node) or _NoMachine()
         if self._is_shared(episode.rule or incident.rule, machine, incident.subject.name):
@@ -152,6 +173,19 @@ class Rulebook:
 def runs_older_release(machine: Machine) -> bool:
     """Return whether a machine is known to run a release before 0.4.0."""
     return bool(machine.version) and (machine.release or "0.1.").startswith(OLDER_RELEASES)
+
+
+def _is_stricter(threshold: str, other: str) -> bool:
+    """Return whether `threshold` is crossed before `other`. False if they cannot be compared."""
+    condition, _, limit = threshold.rpartition(" ")
+    other_condition, _, other_limit = other.rpartition(" ")
+    try:
+        margin = float(other_limit) - float(limit)
+    except ValueError:
+        return False
+    return condition == other_condition and (
+        margin > 0 if condition.endswith("above") else margin < 0
+    )
 
 
 def _setting_names(rule: str) -> Collection[str]:

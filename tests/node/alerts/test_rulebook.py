@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import Incident
 from priomon_core.metrics import BUILT_IN, CHECK_UNIT, Metric
 from priomon_node.alerts.evaluation.rulebook import Rulebook, runs_older_release
@@ -14,8 +15,8 @@ METRICS = (*BUILT_IN, Metric("blog", CHECK_UNIT, 0.5), Metric("queue", "jobs", 1
 MEMORY_FULL = next(rule for rule in BUILT_IN_RULES if rule.name == "memory_full")
 
 
-def make_rulebook(*local):
-    rulebook = Rulebook(None, (*local, *BUILT_IN_RULES))
+def make_rulebook(*local, status=None):
+    rulebook = Rulebook(status, (*local, *BUILT_IN_RULES))
     rulebook.set_metrics(METRICS)
     return rulebook
 
@@ -97,3 +98,25 @@ def test_version_covers_every_rule_that_opens_the_incident(rule, key):
 )
 def test_release_is_older_only_if_the_machine_has_been_heard_from(version, release, is_older):
     assert runs_older_release(SimpleNamespace(version=version, release=release)) == is_older
+
+
+@pytest.mark.parametrize(
+    ("limits", "threshold", "overrides"),
+    [
+        ({"above": 80}, "queue above 90", True),
+        ({"above": 90}, "queue above 90", False),
+        ({"above": 100}, "queue above 90", False),
+        ({"below": 10}, "queue below 5", True),
+        ({"below": 1}, "queue below 5", False),
+        ({"above": 1}, "queue below 5", False),
+        ({"above": 80}, "cpu above 90", False),
+        ({"above": 80, "below": 1}, "queue above 90", False),
+        ({"above": 80}, "", False),
+    ],
+)
+def test_only_a_stricter_threshold_overrides_a_version_in_use(limits, threshold, overrides):
+    status = SimpleNamespace(get=lambda name, topic: {"backlog": "other"})
+    rulebook = make_rulebook(Rule("backlog", metric="queue", **limits), status=status)
+    episode = Episode(rule_version="other", threshold=threshold)
+    members = {"web": SimpleNamespace(labels=["web"])}
+    assert rulebook.overrides(Incident.parse("backlog web"), episode, members) == overrides
