@@ -1,7 +1,5 @@
 """The limits that the reference states are those of the code."""
 
-from pathlib import Path
-
 import pytest
 
 from priomon_core import metrics
@@ -18,8 +16,8 @@ from priomon_node.inventory import publisher, tracker
 from priomon_node.web import access, configuration, endpoints, history, machines, server
 from priomon_node.web import checks as checks_api
 from priomon_node.web import heartbeats as heartbeats_api
+from tests.support.documented import find_missing
 
-REFERENCE = Path(__file__).parents[1] / "docs/reference"
 KIB = 1024
 
 PHRASES = {
@@ -42,7 +40,7 @@ PHRASES = {
         f"| {stores.CustomStore.capacity:,} entries | The oldest",
     ],
     "alert-rules.md": [
-        f"missing {members.RETURN_TIMEOUT_SECONDS / 60:g} minutes after",
+        f"missing {members.RETURN_TIMEOUT_SECONDS / 60:g} min after",
         f"come back for {outages.MAX_AWAY_NS / SECOND / 60:g} min",
     ],
     "metrics.md": [
@@ -65,7 +63,7 @@ PHRASES = {
     "health.md": [
         f"at most {tracker.MAX_LISTED_ITEMS} items",
         f"reasons longer than {health.MAX_PREDICATE_BYTES} bytes",
-        f"at most every {publisher.MINOR_CHANGE_INTERVAL_NS / SECOND / 60:g} minutes",
+        f"at most every {publisher.MINOR_CHANGE_INTERVAL_NS / SECOND / 60:g} min",
     ],
     "http-api.md": [
         f"| {endpoints.MAX_BODY_BYTES / KIB:g} KiB;",
@@ -82,5 +80,4 @@ PHRASES = {
 
 @pytest.mark.parametrize("page", PHRASES)
 def test_reference_states_the_limits_of_the_code(page):
-    text = " ".join((REFERENCE / page).read_text("utf-8").split()).replace(" three ", " 3 ")
-    assert [phrase for phrase in PHRASES[page] if phrase not in text] == []
+    assert find_missing(f"reference/{page}", PHRASES[page]) == []

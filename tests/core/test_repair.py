@@ -103,3 +103,28 @@ def test_delta_for_a_slow_peer_takes_at_most_half_a_second_and_leaves_a_backlog(
     assert 0 < delta.requests < 100
     assert delta.size <= 500
     assert congestion.backlog_of(keys[0]) > SECOND
+
+
+def test_late_request_from_an_earlier_partner_starts_a_congestion_check():
+    replica, _ = replica_with_peers(2)
+    for source, is_late in [("partner", False), ("other", True)]:
+        strategy = Scuttlebutt(replica, GossipSettings(settling=1))
+        strategy.congestion_control.is_enabled = True
+        strategy.request([replica.own], source, replica.key, 0)
+        ((_, request),) = strategy.outbox
+        strategy.round(["partner"], 0)
+        strategy.receive(request, source, SECOND)
+        assert strategy.congestion_control.is_active is is_late
+
+
+def test_equal_buckets_or_a_much_larger_peer_lead_to_a_plain_digest():
+    repair = settled(60)
+    repair.receive(Summary(1, 0, forced=True), "peer", 0)
+    ((_, buckets),) = repair.outbox
+    assert len(buckets.sums) == 8  # about eight origins each
+    answers = []
+    for peers in (60, 59, 14):
+        other = settled(peers)
+        other.receive(buckets, "peer", 0)
+        answers += [type(message).__name__ for _, message in other.outbox]
+    assert answers == ["Digest", "Selection", "Digest"]

@@ -48,3 +48,19 @@ def test_transfer_times_out_without_progress() -> None:
     _, transfer = start_transfer()
     assert transfer.next(0, (TRANSFER_TIMEOUT_PERIODS - 1) * SECOND)
     assert transfer.next(0, (TRANSFER_TIMEOUT_PERIODS + 1) * SECOND) == []
+
+
+def test_transfer_goes_on_while_origins_arrive_and_ends_when_all_have() -> None:
+    replica, transfer = start_transfer()
+    transfer.next(1, 4 * SECOND)
+    assert transfer.next(0, 9 * SECOND)
+    for slot in range(LACKING + 1):
+        replica.versions[slot] = 1
+    assert transfer.next(LACKING, 9 * SECOND) == []
+
+
+def test_batch_counts_as_lost_after_a_quarter_of_a_period() -> None:
+    _, transfer = start_transfer()
+    first = transfer.next(0, 0)
+    assert transfer.next(0, SECOND // 4 - 1) == []
+    assert transfer.next(0, SECOND // 4) == first

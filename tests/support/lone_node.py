@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from priomon_core.config import SECOND
+from collections import Counter
+from ipaddress import IPv4Address
+from random import Random
+
+from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.congestion.controller import Congestion
 from priomon_core.congestion.line_reports import LineReport
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.echoes import Echo, LineMonitor
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.metrics import BUILT_IN, Metric, Priority
+from priomon_core.repair import Scuttlebutt
+from priomon_core.shared.stores import Stores
 from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
+from priomon_core.state.messages import Ask, Call
 from priomon_core.state.replica import AgentReplica
 
 MS = SECOND // 1000
@@ -22,7 +30,8 @@ METRICS = (
 
 def identity_of(number, metrics=BUILT_IN, release=THIS_RELEASE, budget=0):
     about = format_description(metrics, release=release, budget=budget)
-    return Identity(f"n{number}", 1, Address(f"10.0.0.{number + 1}", 7946), about)
+    host = str(IPv4Address("10.0.0.1") + number)
+    return Identity(f"n{number}", 1, Address(host, 7946), about)
 
 
 def introduce(replica, identity):
@@ -40,6 +49,12 @@ def replica_with_peers(count, metrics=BUILT_IN, budget=0):
     replica.publish([(m, 0) for m in range(len(metrics))], 0)
     keys = [introduce(replica, identity_of(number + 1, metrics)) for number in range(count)]
     return replica, keys
+
+
+def lone_stores():
+    """Return the stores of the machine "me", which has no peers."""
+    replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
+    return Stores(replica, [], lambda key: None, GossipSettings(), Random(1))
 
 
 def report_of(key, rate=1000, number=1, **fields):
@@ -128,3 +143,58 @@ class LoneNode:
             for key, echo in requests
             for sent in self.receive(key, number=echo.number, is_answer=True)
         ]
+
+
+class Prober:
+    """The failure detection of a node whose peers are numbered from 0."""
+
+    def __init__(self, peers=8, seed=1, budget=0):
+        self.replica, self.keys = replica_with_peers(peers, budget=budget)
+        strategy = Scuttlebutt(self.replica, GossipSettings())
+        self.congestion = strategy.congestion_control
+        self.congestion.is_enabled = True
+        self.congestion.sharing.key_at = self.replica.key_at
+        self.detection = FailureDetection(
+            self.replica,
+            strategy,
+            self.replica,
+            GossipSettings(),
+            DetectionSettings(),
+            Random(seed),
+        )
+        self.membership = self.detection.membership
+        self.now = 100 * SECOND
+        self.partners(1)
+
+    def address(self, peer):
+        return self.replica.peer_of(self.keys[peer])
+
+    def number(self, address):
+        return self.keys.index(self.replica.key_at(address))
+
+    def partners(self, rounds):
+        peers = [self.address(peer) for peer in range(len(self.keys))]
+        chosen = (self.detection.choose_partners(peers, 1) for _ in range(rounds))
+        return Counter(self.number(address) for partners in chosen for address in partners)
+
+    def slow_down(self, peer, **fields):
+        self.congestion.add_report(report_of(self.keys[peer], **fields), self.now)
+
+    def sent(self):
+        sent = [(self.number(address), message) for address, message in self.detection.outbox]
+        self.detection.outbox.clear()
+        return sent
+
+    def receive(self, peer, kind=Ask.ACK, **fields):
+        call = Call(self.keys[peer], kind, **fields)
+        self.detection.note_sender(call.sender, self.now)
+        self.detection.receive(call, self.address(peer), self.now)
+        self.detection.after_receive(call, self.address(peer), self.now)
+        return self.sent()
+
+    def round(self):
+        """Start a round in which the last peer is the partner, and return the extra messages."""
+        self.now += SECOND
+        first = (self.address(-1), Call(self.replica.key, Ask.ACK))
+        self.detection.on_round_started([first], self.now)
+        return self.sent()

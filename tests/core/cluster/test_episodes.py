@@ -125,3 +125,19 @@ def test_cut_off_record_of_an_earlier_release_belongs_to_the_machine_that_sent_i
         ledger.store.put({"told cut-off": text}, 0, None)
         ledger.refresh(0)
         assert list(ledger.firing) == firing
+
+
+@pytest.mark.parametrize("max_bytes", [150, 301, 700])
+def test_episode_that_is_too_long_loses_only_the_end_of_its_longest_sentence(max_bytes):
+    episode = Episode(1, "warning", problem="it is full", title="it is fine", details="é" * 400)
+    text = episode.to_text(max_bytes)
+    assert max_bytes - 2 < len(text.encode()) <= max_bytes
+    read = Episode.from_text(text)
+    assert read._replace(details=episode.details) == episode
+    assert read.details.endswith("é…")
+
+
+@pytest.mark.parametrize("text", ["", "1", "[1]", "x warning 5", "1 warning x"])
+def test_damaged_episode_or_receipt_is_ignored(text):
+    assert Episode.from_text(text) is None
+    assert Receipt.from_text(text) is None

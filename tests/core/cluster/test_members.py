@@ -214,3 +214,47 @@ def test_identities_are_read_again_only_after_a_change(monkeypatch) -> None:
     registry.update(cluster.now, NOON)
     monkeypatch.setattr("priomon_core.cluster.members.Member", None)  # so that building one fails
     assert not registry.update(cluster.now, NOON)
+
+
+def lone_registry(*members: Member):
+    """Return the registry of the node n0, which has just started, and its member store."""
+    node = CoreCluster(1).members["n0"].node
+    registry = MemberRegistry(node, members)
+    registry.update(0, NOON)
+    return registry, node.stores.members
+
+
+def absent(name: str, *tags: str) -> Member:
+    return Member(name, 5, "10.0.0.9:7946", tags, NOON - 900, NOON - 600)
+
+
+@pytest.mark.parametrize(("tags", "life"), [((), 366 * 86_400), ((GUEST_TAG,), 3600 - 720)])
+def test_missing_member_is_shared_within_two_minutes_and_a_guest_only_for_its_hour(tags, life):
+    registry, store = lone_registry(absent("db", *tags))
+    registry.update(59 * SECOND, NOON + 59)
+    assert len(store) == 0
+    registry.update(120 * SECOND, NOON + 120)
+    assert [entry.life for entry in store.find("missing db", 120 * SECOND)] == [life]
+
+
+def test_removed_member_stays_removed_when_an_outdated_node_reports_it_missing():
+    registry, store = lone_registry(absent("db"))
+    assert not registry.is_last_member(0)
+    registry.remove("db", 0)
+    store.put(
+        {"missing db": absent("db").to_text(), "missing web": "1 2 3 away nowhere:1"}, 0, None
+    )
+    registry.update(SECOND, NOON + 1)
+    assert list(registry.members) == ["n0"]
+    assert store.get("missing db", SECOND) is None
+    assert [name for name in ("n0", "db", "web") if registry.is_removed(name, SECOND)] == ["db"]
+    assert registry.is_last_member(SECOND)
+    assert not lone_registry()[0].is_last_member(0)
+
+
+@pytest.mark.parametrize("tags", [(), (GUEST_TAG,)])
+def test_only_a_guest_removes_itself_when_it_leaves(tags):
+    registry, store = lone_registry()
+    registry.members["n0"] = registry.members["n0"]._replace(tags=tags)
+    registry.leave(0)
+    assert [entry.life for entry in store.find("removed n0", 0)] == [3600] * len(tags)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 
 from priomon_core.cluster.episodes import Episode
@@ -12,6 +14,7 @@ from priomon_core.cluster.outages import MAX_AWAY_NS, MAX_QUIET_PERIODS, Outages
 from priomon_core.config import SECOND
 from priomon_core.state.messages import State
 from tests.support.core_cluster import CoreCluster
+from tests.support.lone_node import Prober
 from tests.support.member_cluster import MemberCluster
 from tests.support.notifying_cluster import Inbox, settled
 
@@ -266,3 +269,21 @@ def test_machines_that_are_not_permanent_do_not_count_towards_the_majority() -> 
     inbox.cluster.split(["n0", "n1"], ["n2", "n3", "n4"])
     inbox.run(60)
     assert inbox.cut_off == ["n2", "n3", "n4"]
+
+
+@pytest.mark.parametrize(
+    ("dead", "silent", "is_confirmed"),
+    [(0, 0, True), (99, 0, True), (101, 0, False), (0, 60, True), (0, 140, False), (80, 60, False)],
+)
+def test_roll_call_of_200_nodes_asks_a_sample_and_allows_for_the_dead(dead, silent, is_confirmed):
+    peers = Prober(peers=199)
+    outages = Outages(SimpleNamespace(replica=peers.replica, detection=peers.detection))
+    for key in peers.keys[:dead]:
+        peers.detection.condemn(key, peers.now, "test")
+    assert outages.sees_all(peers.now) is (dead == 0)
+    assert not outages.confirm_majority(peers.now, peers.now)
+    pinged = [peer for peer, _ in peers.sent()]
+    assert len(set(pinged)) in (63, 64) and len(pinged) == 2 * len(set(pinged))
+    for peer in set(pinged) - set(range(dead + silent)):
+        peers.receive(peer)
+    assert outages.confirm_majority(peers.now, peers.now) is is_confirmed

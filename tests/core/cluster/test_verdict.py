@@ -80,3 +80,35 @@ def test_response_time_is_that_of_the_majority(times, median, is_slow):
     votes = [Vote(Outcome.PASSING, seconds=seconds, is_slow=seconds > 2) for seconds in times]
     verdict = Verdict(Status.UP, tuple(Ballot(str(vote.seconds), "", vote) for vote in votes))
     assert (verdict.seconds, verdict.is_slow) == (median, is_slow)
+
+
+def verdict_of(status, *votes):
+    return Verdict(status, tuple(Ballot(str(n), "", vote) for n, vote in enumerate(votes)))
+
+
+@pytest.mark.parametrize(
+    ("status", "rates", "is_flaky", "rate"),
+    [
+        (Status.UP, [0, 0, 0], False, 0),
+        (Status.UP, [0, 0, 0.5], True, 0),
+        (Status.UNKNOWN, [0.6, 0.3, 0.4], True, 0.4),
+        (Status.DOWN, [0.6, 0.3, 0.4], False, 0),
+    ],
+)
+def test_flaky_target_fails_as_often_as_the_median_machine_sees(status, rates, is_flaky, rate):
+    votes = [VOTES[s]._replace(failure_rate=r) for s, r in zip("+r-a", [*rates, 1], strict=True)]
+    verdict = verdict_of(status, *votes)
+    assert (verdict.is_flaky, verdict.failure_rate) == (is_flaky, rate)
+    assert verdict.is_reachable is (status == Status.UP)
+
+
+def test_target_may_be_public_until_all_votes_say_that_it_is_not():
+    private, public = VOTES["+"], VOTES["-"]._replace(is_public=True)
+    cases = [[None], [private, None], [private, public]]
+    assert [verdict_of(Status.UP, *votes).may_be_public for votes in cases] == [True, False, True]
+
+
+def test_latest_response_time_includes_outliers():
+    usual = Vote(Outcome.PASSING, seconds=0.1)
+    verdict = verdict_of(Status.UP, usual, *[usual._replace(outlier_seconds=3)] * 2)
+    assert (verdict.seconds, verdict.latest_seconds) == (0.1, 3)

@@ -4,6 +4,7 @@ from priomon_core.cluster.votes import (
     MAX_REASON_BYTES,
     Outcome,
     Vote,
+    is_within_error_bound,
     opted_out_machines,
     publish_opt_out,
     publish_votes,
@@ -91,3 +92,17 @@ def test_machine_can_disable_shared_checks_and_enable_them_again(status):
     for opts_out in (True, False):
         publish_opt_out(status, opts_out, 0)
         assert ("web" in opted_out_machines(status)) == opts_out
+
+
+@pytest.mark.parametrize(
+    ("short", "long", "is_within"),
+    [(2, 3, True), (2, 3.01, False), (0.01, 0.059, True), (0.01, 0.061, False)],
+)
+def test_response_time_is_republished_beyond_a_factor_and_a_difference(short, long, is_within):
+    assert is_within_error_bound(short, long) is is_within_error_bound(long, short) is is_within
+
+
+def test_optional_fields_of_a_vote_reach_the_reader(status):
+    vote = Vote(Outcome.PASSING, "", 0.1234, outlier_seconds=2.3456, failure_rate=1, member="db")
+    publish_votes(status, {"shop": (STAMP, vote)}, 0)
+    assert read_vote(status, status.own_name(), "shop", STAMP) == vote

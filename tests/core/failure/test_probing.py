@@ -1,71 +1,18 @@
 """Which nodes one node pings, and how it treats slow and metered peers."""
 
 from collections import Counter
-from random import Random
 
 import pytest
 
-from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.config import SECOND, DetectionSettings
 from priomon_core.events import Stalled
-from priomon_core.failure.detection import FailureDetection
-from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Ask, Call, Claim, Delta, State, claims_size
-from tests.support.lone_node import MS, identity_of, introduce, replica_with_peers, report_of
-
-
-class Prober:
-    """The failure detection of a node whose peers are numbered from 0."""
-
-    def __init__(self, peers=8, seed=1):
-        self.replica, self.keys = replica_with_peers(peers)
-        strategy = Scuttlebutt(self.replica, GossipSettings())
-        self.congestion = strategy.congestion_control
-        self.congestion.is_enabled = True
-        self.congestion.sharing.key_at = self.replica.key_at
-        self.detection = FailureDetection(
-            self.replica,
-            strategy,
-            self.replica,
-            GossipSettings(),
-            DetectionSettings(),
-            Random(seed),
-        )
-        self.membership = self.detection.membership
-        self.now = 100 * SECOND
-        self.partners(1)
-
-    def address(self, peer):
-        return self.replica.peer_of(self.keys[peer])
-
-    def number(self, address):
-        return self.keys.index(self.replica.key_at(address))
-
-    def partners(self, rounds):
-        peers = [self.address(peer) for peer in range(len(self.keys))]
-        chosen = (self.detection.choose_partners(peers, 1) for _ in range(rounds))
-        return Counter(self.number(address) for partners in chosen for address in partners)
-
-    def slow_down(self, peer, **fields):
-        self.congestion.add_report(report_of(self.keys[peer], **fields), self.now)
-
-    def sent(self):
-        sent = [(self.number(address), message) for address, message in self.detection.outbox]
-        self.detection.outbox.clear()
-        return sent
-
-    def receive(self, peer, kind=Ask.ACK, **fields):
-        call = Call(self.keys[peer], kind, **fields)
-        self.detection.note_sender(call.sender, self.now)
-        self.detection.receive(call, self.address(peer), self.now)
-        self.detection.after_receive(call, self.address(peer), self.now)
-        return self.sent()
-
-    def round(self):
-        """Start a round in which the last peer is the partner, and return the extra messages."""
-        self.now += SECOND
-        first = (self.address(-1), Call(self.replica.key, Ask.ACK))
-        self.detection.on_round_started([first], self.now)
-        return self.sent()
+from tests.support.lone_node import (
+    MS,
+    Prober,
+    identity_of,
+    introduce,
+)
 
 
 def test_helper_passes_a_ping_request_and_its_answer_on():
@@ -194,3 +141,35 @@ def test_message_to_a_slow_peer_carries_few_claims(rate, count):
     ((_, ack),) = node.receive(0, Ask.PING)
     assert len(ack.claims) == count
     assert ack.size == Call(0, Ask.ACK).size + claims_size(ack.claims)
+
+
+def test_node_remembers_only_its_256_latest_contacts():
+    node = Prober(peers=260)
+    for peer, key in enumerate(node.keys):
+        node.receive(peer, Ask.INDIRECT_ACK, requester=node.replica.key, target=key)
+    assert list(node.detection.direct) == list(node.detection.indirect) == node.keys[4:]
+
+
+def test_node_that_leaves_says_goodbye_to_32_live_peers_and_then_ignores_all():
+    node = Prober(peers=40)
+    for key in node.keys[:5]:
+        node.detection.condemn(key, node.now, "test")
+    node.detection.leave([node.address(peer) for peer in range(40)])
+    goodbyes = dict(node.sent())
+    assert len(goodbyes) == 32 and min(goodbyes) >= 5
+    assert {ack.claims for ack in goodbyes.values()} == {(Claim(node.replica.key, State.LEFT, 1),)}
+    assert not node.detection.note_sender(node.keys[9], node.now)
+
+
+def test_at_most_eight_departed_nodes_are_pinged_per_round():
+    node = Prober(peers=60)
+    for key in node.keys[:-1]:
+        node.detection.condemn(key, node.now, "test")
+    assert sum(isinstance(message, Call) for _, message in node.round()) == 8
+
+
+def test_node_with_a_data_budget_gossips_about_claims_only_in_a_limited_burst():
+    node = Prober(budget=50_000_000)
+    assert not node.detection.needs_to_gossip(node.now)
+    node.detection.accuse(node.keys[0], node.now, "test")
+    assert sum(node.detection.needs_to_gossip(node.now) for _ in range(80)) == 50

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from random import Random
-
 import pytest
 
 from priomon_core.compat.notes import STARTUP_ROUNDS, NoteTable
 from priomon_core.compat.notes_bridge import EXPORT_LIMITS
-from priomon_core.config import SECOND, GossipSettings
+from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_core.metrics import BUILT_IN
 from priomon_core.shared.entry import FOREVER, MAX_COUNTER, Entry
 from priomon_core.shared.filesystems import (
     FileSystem,
@@ -20,21 +17,15 @@ from priomon_core.shared.filesystems import (
 )
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_core.shared.store import StoreFullError, Writer
-from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
+from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS
 from priomon_core.state.description import Release
-from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Notes
-from priomon_core.state.replica import AgentReplica
 from tests.support.core_cluster import CoreCluster
+from tests.support.lone_node import lone_stores
 
 HOUR = 3600 * SECOND
 YEAR = 365 * 24 * HOUR
 NOON = 1_800_000_000 * SECOND
-
-
-def lone_stores():
-    replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
-    return Stores(replica, [], lambda key: None, GossipSettings(), Random(1))
 
 
 def running(size, **settings):

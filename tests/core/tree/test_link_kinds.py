@@ -287,3 +287,45 @@ def test_silent_metered_child_is_probed_and_dropped_by_its_own_interval(
     node.run(intervals * interval)
     assert node.tree.silent.count(node.keys[8]) == probes
     assert (8 in node.tree.links) is is_kept
+
+
+def test_metered_leaf_repeats_an_unanswered_graft_with_backoff():
+    node = LoneTree(budget=BUDGET)
+    node.offer(PARENT, Pulse(ROOT, 1, 3))
+    pauses = [b - a for a, b in pairwise(node.times_of(PARENT, "graft", 20))]
+    assert len(pauses) >= 3 and pauses == sorted(pauses) and pauses[-1] > pauses[0]
+
+
+def test_metered_leaf_compares_versions_with_a_new_parent_until_they_match():
+    node = LoneTree(budget=BUDGET)
+    node.offer(PARENT, Pulse(ROOT, 1, 3))
+    node.push(PARENT, begin=True, pulse=Pulse(ROOT, 1, 3))
+    assert "comparison" in to(PARENT, node.run(5))
+    node.synchronize(PARENT)
+    assert "comparison" not in to(PARENT, node.run(10))
+
+
+def test_metered_leaf_answers_an_offer_only_with_news(leaf):
+    node, _ = leaf
+    offers = [Pulse(ROOT, 0, 9), Pulse(ROOT, 1, 9), Pulse(2**32 - 2, 1, 0)]
+    answers = [to(2, node.offer(2, pulse, asks=True)) for pulse in offers]
+    assert answers == [["answer"], [], ["answer"]]
+
+
+def test_metered_leaf_prunes_a_child_that_it_took_before_it_had_a_parent():
+    node = LoneTree(budget=BUDGET)
+    node.tree.guests = 1
+    assert node.add_child(CHILD)
+    node.follow(PARENT)
+    assert "prune" in to(CHILD, node.run(1))
+    assert list(node.tree.links) == [PARENT]
+
+
+def test_alarms_on_a_metered_link_are_limited_to_a_burst(polled):
+    node, _ = polled
+    sent = []
+    for _ in range(130):
+        node.now += MS
+        sent += to(8, node.publish(CRITICAL))
+        node.push(8)
+    assert sent == ["updates"] * 100

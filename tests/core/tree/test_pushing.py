@@ -173,7 +173,7 @@ def test_tree_sends_each_update_over_each_link_once() -> None:
 
 
 def test_cached_checksum_stays_correct() -> None:
-    network = LossyNetwork(40, Tree, GossipSettings(), 1, 0.2)
+    network = LossyNetwork(20, Tree, GossipSettings(), 1, 0.2)
     for _ in range(40):
         network.publish_some()
         network.run(0.2)

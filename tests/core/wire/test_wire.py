@@ -10,7 +10,9 @@ from priomon_core.compat.notes import Note
 from priomon_core.encoding import Reader, put_identity, put_integer, put_varint
 from priomon_core.errors import SettingError, WireError
 from priomon_core.metrics import BUILT_IN
-from priomon_core.shared.sync import Sync
+from priomon_core.shared.entry import Entry
+from priomon_core.shared.ranges import Range
+from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import (
     Answer,
@@ -263,6 +265,31 @@ ONE = (7).to_bytes(4, "big") + b"\x01"  # key 7, version 1
 def test_invalid_datagram_is_refused_with_a_reason(data: bytes, reason: str) -> None:
     with pytest.raises(WireError, match=reason):
         Codec("c").decode(data, AgentReplica(ME, BUILT_IN))
+
+
+@pytest.mark.parametrize(
+    ("item", "reason"),
+    [
+        (RangeItem(0, Step.WANT, Range(8, 16**8 - 1), ()), None),
+        (RangeItem(0, Step.SPLIT, Range(7, 0), (1,) * 16), None),
+        (RangeItem(0, 4, Range(0, 0), ()), "unknown step 4"),
+        (RangeItem(0, Step.WANT, Range(9, 0), ()), "impossible range 0 at depth 9"),
+        (RangeItem(0, Step.SPLIT, Range(8, 0), (1,) * 16), "impossible range 0 at depth 8"),
+        (RangeItem(0, Step.WANT, Range(1, 16), ()), "impossible range 10 at depth 1"),
+        (RangeItem(0, Step.HASH, Range(0, 0), (1, 2)), "wrong number of hashes .*: 2"),
+        (RangeItem(0, Step.SPLIT, Range(0, 0), (1,) * 15), "wrong number of hashes .*: 15"),
+        (EntryItem(0, Entry("k", "two\nlines", 1, 1, 60)), "entry 'k': expected one line"),
+    ],
+)
+def test_sync_message_with_an_impossible_item_is_refused(item, reason) -> None:
+    codec, replica = Codec("c"), AgentReplica(ME, BUILT_IN)
+    message = Sync(1, (item,)) if isinstance(item, RangeItem) else Sync(1, (), (item,))
+    data = codec.encode(message, replica, 0)
+    if reason is None:
+        assert codec.decode(data, replica).ranges == (item,)
+    else:
+        with pytest.raises(WireError, match=reason):
+            codec.decode(data, replica)
 
 
 FRIENDS = [
