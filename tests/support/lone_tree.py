@@ -36,8 +36,8 @@ class LoneTree:
     `log` has the (time, peer, message) of everything that it has sent.
     """
 
-    def __init__(self, peers=8, budget=0, **settings):
-        self.replica, self.keys = replica_with_peers(peers, METRICS, budget)
+    def __init__(self, peers=8, budget=0, metrics=METRICS, **settings):
+        self.replica, self.keys = replica_with_peers(peers, metrics, budget)
         self.tree = Tree(self.replica, GossipSettings(**settings))
         self.tree.choose = lambda: [peers - 1]
         self.congestion = self.tree.congestion_control
@@ -70,7 +70,7 @@ class LoneTree:
                 tree.flush(due)
             sent += self._collect()
         self.now = end
-        return sent
+        return sent + self._collect()
 
     def times_of(self, peer, kind, seconds, each_second=lambda: None):
         """Advance the time, and return after how many seconds such messages were sent."""

@@ -6,6 +6,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.metrics import Metric
 from priomon_core.state.messages import Pulse
 from tests.support.lone_node import METRICS, MS, identity_of, introduce, report_of
 from tests.support.lone_tree import CRITICAL, LOW, ROOT, LoneTree
@@ -329,3 +330,31 @@ def test_alarms_on_a_metered_link_are_limited_to_a_burst(polled):
         sent += to(8, node.publish(CRITICAL))
         node.push(8)
     assert sent == ["updates"] * 100
+
+
+def test_node_reports_loss_for_two_minutes_unless_a_slow_line_explains_it(node):
+    assert not node.tree.sees_loss(node.now)
+    node.tree.links[CHILD].note_loss(node.now)
+    assert [node.tree.sees_loss(node.now + s * SECOND) for s in (119, 121)] == [True, False]
+    throttle(node, CHILD)
+    assert not node.tree.sees_loss(node.now)
+
+
+@pytest.mark.parametrize("busy", [False, True])
+def test_node_republishes_early_only_once_after_updates_arrive_in_an_idle_cluster(node, busy):
+    node.run(1)
+    node.pulses_from(PARENT, busy)()
+    assert not node.tree.batches_updates()
+    node.replica.useful += 1
+    assert [node.tree.batches_updates() for _ in range(2)] == [not busy, False]
+
+
+def test_only_an_update_that_crosses_an_alarm_threshold_skips_the_round():
+    node = LoneTree(metrics=[Metric("queue", "jobs", 1.0, alarm=5.0)])
+    node.follow(PARENT)
+    sent = []
+    for level in (10, 60, 70, 20):  # in tenths of the bound
+        node.replica.publish([(0, level)], node.now)
+        node.tree.published(node.now)
+        sent.append(to(PARENT, node.run(0)))
+    assert sent == [[], ["updates"], [], ["updates"]]
