@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import numpy as np
 import pytest
 
-from priomon_core.metrics import CPU, NETWORK
+from priomon_core.metrics import ABSENT, CPU, NETWORK
 from priomon_results import recording
 from priomon_results.measure.observer import ClusterSnapshot
 from priomon_results.measure.staleness import Publications
@@ -154,3 +156,36 @@ def test_recorder_drops_origins_during_the_run_once_it_exceeds_its_size_limit(mo
     assert recorder.arrivals.of_track(0).tolist() == [
         [version, 2, 0, version] for version in range(1, 5)
     ]
+
+
+def test_long_run_with_large_values_is_recorded_without_overflow() -> None:
+    recorder = Recorder([replace(CPU, alarm=90.0)], [0, 1, 2], [0])
+    recorder.record_snapshot(snapshot(SECOND, [[1, 1, 1]] * 3, [True] * 3), np.full((3, 1), 1e5))
+    recorder.record_arrival(6500 * SECOND, 1, 0, 0, 1)
+    publications = [([6400 * SECOND], [[ABSENT]])]
+    places, edges = [(0, 0), (1, 0), (0, -1)], [(0, 1), (0, 2)]
+    document, columns = unpack(
+        recorder.finish({**ABOUT, "duration": 6500 * SECOND}, publications, places, edges)
+    )
+    assert (document["duration"], document["tick"]) == (6500, 0.1)
+    assert (columns["learned"][0].tolist(), columns["published"].tolist()) == ([65_000], [64_000])
+    assert (columns["truth"].max(), columns["levels"].tolist()) == (200_000, [[NO_LEVEL]])
+    assert columns["places"].tolist() == [[0, 0], [32_000, 0], [0, -32_000]]
+    assert columns["edges"].tolist() == [[0, 0], [1, 2]]
+    assert document["metrics"][0]["alarm"] == CPU.level(90)
+
+
+def test_first_track_is_kept_whole_even_beyond_the_limit(monkeypatch) -> None:
+    monkeypatch.setattr(recording, "MAX_ARRIVALS", 2)
+    recorder = Recorder([CPU], [0, 1, 2], [0])
+    for version in range(1, 8):
+        recorder.record_arrival(version, 1, 0, 0, version)
+    assert recorder.arrivals.of_track(0)[:, 3].tolist() == [*range(1, 8)]
+
+
+def test_lag_in_a_large_cluster_is_the_mean_over_evenly_spaced_origins(monkeypatch) -> None:
+    monkeypatch.setattr(recording, "LAG_SAMPLE_ORIGINS", 2)
+    recorder = Recorder([CPU], [0, 1, 2], [0])
+    versions = [[3, 1, 3], [1, 3, 2], [2, 1, 3]]
+    recorder.record_snapshot(snapshot(5 * SECOND, versions, [True] * 3), np.zeros((3, 1)))
+    assert (finish(recorder)[1]["lag"] / 20).tolist() == [[0, 2.5, 2]]

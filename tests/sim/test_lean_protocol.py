@@ -247,3 +247,27 @@ def test_fanout_above_a_degree_needs_allow_disconnected(protocol, allow_disconne
     refusal = pytest.raises(PriomonError, match="node 1 of the topology has 1 neighbours")
     with refusal if is_refused else nullcontext():
         run(protocol, gossip={"fanout": 2}, topology=topology)
+
+
+def test_live_nodes_are_counted_through_overlapping_faults():
+    faults = [
+        {"kind": "pause", "at": "1.5 s", "lasts": "2 s", "nodes": "node3"},
+        {"kind": "crash", "at": "2.5 s", "back_after": "2 s", "nodes": "node4"},
+    ]
+    result = run(duration="6 s", faults=faults, measure={"every": "1 s"})
+    live = {row["t"]: row["live"] for row in result.db["sample"].rows}
+    assert [live[t] for t in range(1, 6)] == [10, 9, 8, 9, 10]
+    assert 3.5 * SECOND in logged("timer", 3)[1]  # it was due during the pause
+
+
+def test_nodes_start_together_and_then_keep_different_phases_and_peers():
+    run(gossip={"fanout": 3})
+    seconds = []
+    for node in range(10):
+        first, second, *later = logged("round", node)[1]
+        assert first == 0 and set(np.diff([second, *later])) == {SECOND}
+        seconds.append(second / SECOND)
+    assert 0.5 <= min(seconds) < 0.9 and 1.1 < max(seconds) < 1.5
+    targets, _, sources, sent = logged("arrival")
+    assert len({*zip(targets, sources, sent, strict=True)}) == len(sent)
+    assert (targets != sources).all() and set(targets) == set(range(10))

@@ -71,3 +71,12 @@ def test_scatter_plot_without_finite_points_explains_why_it_is_empty() -> None:
         plot_scatter("Tuning of edge", "", {"": MARKS[4:]}, "x", "y").reason
         == "No point has a value for both measures."
     )
+
+
+def test_error_bars_cross_at_the_point_and_a_ring_leaves_a_gap_around_it() -> None:
+    point = ScatterPoint(Estimate(1, 2, 4), Estimate(10, 20, 30), "tree", False, ring="chosen")
+    across, upright, *dots = drawn([point]).shapes
+    assert (across.x.tolist(), across.y.tolist()) == ([1, 4], [20, 20])
+    assert (upright.x.tolist(), upright.y.tolist()) == ([2, 2], [10, 30])
+    assert [dot.colour == BACKGROUND for dot in dots] == [False, True, False, True]
+    assert [dot.width for dot in dots] == sorted({dot.width for dot in dots}, reverse=True)

@@ -354,3 +354,22 @@ def test_median_interval_needs_six_values_and_has_95_percent_coverage() -> None:
         found = [median_interval(random.exponential(1 / math.log(2), count)) for _ in range(2_000)]
         inside = [low <= 1 <= high for low, high in found]
         assert sum(inside) / 2_000 >= 0.945
+
+
+@pytest.mark.parametrize("columns", [2, 31])
+def test_heat_map_cells_tile_the_grid_and_darken_with_the_value(make_sweep: MakeSweep, columns):
+    axes = {FANOUT: [*range(1, columns + 1)], LOSS: [0.0, 0.5]}
+    table = read(make_sweep(axes, lambda fanout, loss, seed: 10 * fanout + loss, seeds=1))
+    (panel,) = plot_heat_map(table, FANOUT, LOSS, ["bytes per node"]).panels
+    cells = sorted(panel.shapes, key=lambda cell: cell.opacity)
+    assert [(cell.x.min(), cell.x.max(), cell.y.min(), cell.y.max()) for cell in cells] == [
+        (x - 0.5, x + 0.5, y - 0.5, y + 0.5) for x in range(columns) for y in range(2)
+    ]
+    assert 0 < cells[0].opacity < 0.1 and 0.5 < cells[-1].opacity < 0.7  # the text stays readable
+    assert (panel.x.low, panel.x.high) == (-0.5, columns - 0.5) and len(panel.x.names) <= 8
+    legend = [cell.label for cell in cells if cell.label]
+    notes = [(round(x), round(y), text) for x, y, text in panel.notes]
+    if columns == 2:
+        assert (legend, notes) == ([], [(0, 0, "10"), (0, 1, "10.5"), (1, 0, "20"), (1, 1, "20.5")])
+    else:
+        assert (legend, notes) == (["10", "310"], [])

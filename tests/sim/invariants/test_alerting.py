@@ -44,6 +44,13 @@ def test_alerting_check_passes_with_exactly_one_notification_per_state_change(
     assert recipients.result.counts == {"messages": 2}
 
 
+def test_delay_after_a_failed_attempt_is_not_a_first_try(recipients: Recipients) -> None:
+    recipients.node_lost("b", 200 * SECOND)
+    recipients.send_failed([("down b", True)], unrecorded=False)
+    recipients.receive([("down b", True)], 225 * SECOND)
+    assert (recipients.result.delays, recipients.result.first_try_delays) == ([10, 25], [10])
+
+
 def test_notification_deadline_is_longer_after_a_power_outage(recipients: Recipients) -> None:
     recipients.node_lost("b", 200 * SECOND, in_outage=True)
     recipients.receive([("down b", True)], 390 * SECOND)
@@ -128,6 +135,32 @@ def test_small_chaos_run_injects_every_kind_of_fault_and_notices_it(monkeypatch)
     assert result.counts["messages"] == log.count("recipients get")
     assert result.delays
     assert 1 < result.max_false_ok_seconds < 30
+    check_fault_schedule([(float(line[:7]), line[8:]) for line in run.log], result)
+
+
+def check_fault_schedule(log, result) -> None:
+    """Check that faults end in time, and that the recipients' clock starts when a node is lost."""
+    lost = [at for at, text in log if text.endswith(("crashes", "cut off"))]
+    told = [at for at, text in log if text.startswith("recipients get")]
+    for delay in result.delays:
+        assert any(abs(end - start - delay) < 0.02 for start in lost for end in told)
+    due = {}
+    for at, text in log:
+        names = re.findall(r"node\d", text)
+        if text.endswith("crashes"):
+            due[names[0]] = (at + 20, at + 80)
+        elif text.endswith("upgraded"):
+            due[names[0]] = (at + 2, at + 2)
+        elif text.endswith("cut off"):
+            assert len(names) <= 2 and "partition" not in due  # a majority remains
+            due["partition"] = (at + 2, at + 60)
+        elif text == "the power fails":
+            assert at == 15 + 9 * 15
+            break
+        elif text.endswith(("restarts", "heals")):
+            earliest, latest = due.pop(names[0] if names else "partition")
+            assert earliest - 0.01 <= at <= latest + 0.01
+    assert 15 <= log[0][0] < 16
 
 
 def test_incidents_command_adds_up_its_runs(monkeypatch) -> None:

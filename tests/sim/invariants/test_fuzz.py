@@ -230,3 +230,79 @@ def test_wide_area_scenarios_cover_their_ranges_and_are_checked_for_false_deaths
         losses.add(round(cluster.loss, 2))
     assert site_counts == {1, 2, 3, 4, 5}
     assert min(losses) == 0 and max(losses) == 0.2
+
+
+def test_scenarios_stay_within_what_their_detector_is_meant_to_survive(scenarios) -> None:
+    for scenario in map(parse_scenario, scenarios.values()):
+        detection, network = scenario.detection, scenario.network
+        if network.loss.kind == "bernoulli":
+            hops = 8 if scenario.topology.role == "underlay" else 1
+            limit = 0.2 if detection.detector in ("swim", "none") else 0.01
+            assert network.loss.share * hops <= limit + 1e-9
+        if network.routers:
+            assert (detection.detector, scenario.topology.kind) == ("swim", "complete")
+            assert scenario.gossip.strategy != "demon"
+        if (
+            scenario.topology.kind not in ("complete", "sites")
+            and scenario.topology.role == "overlay"
+        ):
+            assert (scenario.gossip.fanout, scenario.faults[-1].kind) == (1, "restart")
+        assert detection.probe_timeout <= scenario.gossip.period
+
+
+def test_random_faults_follow_the_warmup_in_order_and_end_before_the_recovery(scenarios) -> None:
+    for data in scenarios.values():
+        if "period" in data["gossip"]:  # not a scenario of slow lines
+            faults = parse_scenario(data).faults
+            starts = [fault.at / SECOND for fault in faults]
+            assert starts == sorted(starts) and min(starts, default=5) >= WARMUP_SECONDS
+            for fault in faults:
+                lasts = getattr(fault, "lasts", None) or getattr(fault, "back_after", None) or 0
+                assert (fault.at + lasts) / SECOND <= WARMUP_SECONDS + 90
+
+
+@pytest.mark.parametrize(
+    ("text", "least", "most"),
+    [
+        ("'period'", 0.7, 0.9),  # the others test congestion control
+        ("'sites'", 0.02, 0.2),
+        ("'underlay'", 0.03, 0.25),
+        ("'older'", 0.1, 0.4),
+        ("'routers'", 0.03, 0.3),
+        ("'reorder'", 0.1, 0.4),
+        ("'bursts'", 0.03, 0.25),
+        ("'512 kbit/s'", 0.01, 0.2),
+        ("'sealed': False", 0.4, 0.7),
+        ("'back_after'", 0.1, 0.5),
+        ("'direction'", 0.1, 0.4),
+        ("'90000 ms'", 0.01, 0.15),  # a long partition without other faults
+    ],
+)
+def test_each_feature_occurs_in_some_scenarios_but_not_in_most(scenarios, text, least, most):
+    assert least <= sum(text in str(data) for data in scenarios.values()) / len(SEEDS) <= most
+
+
+def test_shrinking_halves_the_times_of_the_fault_that_matters_and_ends_the_run_early(
+    scenarios, monkeypatch
+) -> None:
+    violation = Violation("Converges", 30.0, "somebody is missing")
+
+    def fail_if_paused(scenario) -> CheckResult:
+        pauses = [fault for fault in scenario.faults if fault.kind == "pause"]
+        fails = any(fault.at >= 2 * SECOND and fault.lasts >= SECOND for fault in pauses)
+        return CheckResult(violation if fails and scenario.nodes >= 3 else None, None, 0)
+
+    monkeypatch.setattr("priomon_sim.invariants.fuzz.check_scenario", fail_if_paused)
+    pause = {"kind": "pause", "at": "8 s", "lasts": "4 s", "nodes": "1"}
+    others = [{"kind": "skew", "at": "1 s", "nodes": "1", "rate": 1.2}] * 2
+    data = {"nodes": 8, "duration": "99 s", "faults": [*others, pause, *others]}
+    data |= {"topology": {"kind": "ring"}, "gossip": {}, "workload": {"kind": "synthetic"}}
+    data |= {"network": {"loss": "1%"}, "detection": {"detector": "swim", "suspicion": 5}}
+    assert shrink(data, violation)[0] == data | {
+        "nodes": 3,
+        "duration": "31 s",
+        "faults": [pause | {"at": "2000 ms", "lasts": "1000 ms"}],
+        "topology": {"kind": "complete"},
+        "network": {},
+        "detection": {"detector": "swim"},
+    }

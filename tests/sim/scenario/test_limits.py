@@ -25,6 +25,24 @@ WALK = "workload={{kind: synthetic, cpu: {{model: ornstein-uhlenbeck, deviation:
         ("topology={{kind: barabasi-albert, attach: {}}}", 7, 8, "attach"),
         ("faults=[{{kind: skew, at: 1 s, nodes: all, rate: {}}}]", 0.51, 0.5, "rate"),
         ("faults=[{{kind: skew, at: 1 s, nodes: all, rate: {}}}]", 1.99, 2, "rate"),
+        ("seed={}", 0, -1, "seed"),
+        ("seed={}", 2**63 - 1, 2**63, "seed"),
+        ("gossip.burst={}", 1, 0, "burst"),
+        ("measure.spread_origins={}", 1, 0, "spread_origins"),
+        ("metrics.cpu.bound={}", 0.001, 0, "bound"),
+        ("metrics.network.floor={}", 0.001, 0, "floor"),
+        ("queries={{rate: {}}}", 0.001, 0, "rate"),
+        ("queries={{rate: {}}}", 100_000, 100_001, "rate"),
+        ("network.latency={{kind: lognormal, median: 1 ms, sigma: {}}}", 0.01, 0, "sigma"),
+        ("network.latency={{kind: lognormal, median: 1 ms, sigma: {}}}", 2, 2.01, "sigma"),
+        ("topology={{kind: watts-strogatz, degree: {}}}", 2, 0, "degree"),
+        ("topology={{kind: barabasi-albert, attach: {}}}", 1, 0, "attach"),
+        ("topology={{kind: grid, rows: {}}}", 1, 0, "rows"),
+        ("topology={{kind: grid, columns: {}}}", 1, 0, "columns"),
+        ("topology={{kind: sites, remote: [{{nodes: {}}}]}}", 1, 0, "nodes"),
+        ("sweep={{grid: {{nodes: [2]}}, seeds: {}}}", 1, 0, "seeds"),
+        ("sweep={{grid: {{nodes: [2]}}, seeds: {}}}", 10_000, 10_001, "seeds"),
+        ("sweep={{grid: {{nodes: {{from: 2, to: 4, points: {}}}}}}}", 2, 1, "points"),
         (WALK, "low: 20, mean: 20", "low: 20, mean: 19.9", "mean"),
         (WALK, "high: 60, mean: 60", "high: 60, mean: 60.1", "mean"),
         (WALK, "low: 49.9, high: 50, mean: 50", "low: 50, high: 50, mean: 50", "high"),
@@ -46,3 +64,21 @@ def test_recorded_percentage_is_refused_only_if_it_is_far_above_100(scenario, tm
     plan(200)
     with pytest.raises(PriomonError, match="memory is far above 100%"):
         plan(201)
+
+
+OFF = "{enabled: false}"
+
+
+@pytest.mark.parametrize(
+    ("settings", "message"),
+    [
+        (["data=1 GB/month", "gossip.strategy=rumor"], "a data budget needs gossip.strategy: tree"),
+        (["data={budget: 1 GB/month, nodes: rome}", "gossip.strategy=tree"], "nodes: .*rome"),
+        (["network.loss={kind: bursts, apart: 9 s, lasts: 1 s, of: [rome]}"], "loss.of: .*rome"),
+        ([f"metrics={{cpu: {OFF}, memory: {OFF}, network: {OFF}, storage: {OFF}}}"], "found 0 en"),
+        (["nodes=70000", "gossip.strategy=nowhere:Protocol"], "nowhere"),
+    ],
+)
+def test_settings_that_conflict_are_refused_by_name(scenario, settings, message):
+    with pytest.raises(ScenarioError, match=message):
+        scenario(*settings)

@@ -1,0 +1,121 @@
+"""The sentences and rows that describe a run's network and its bottleneck."""
+
+from dataclasses import replace
+
+import pytest
+
+from priomon_results.overview import overview_rows, sentences
+
+
+@pytest.fixture
+def run(make_run):
+    return make_run(seconds=2, nodes=8).run
+
+
+def changed(run, **summary):
+    return replace(run, summary=run.summary | summary)
+
+
+@pytest.mark.parametrize(
+    ("network", "conditions"),
+    [
+        ({"loss": {"kind": "bernoulli", "share": "0 %"}}, " and no packet loss"),
+        ({"loss": {"kind": "bernoulli", "share": "20 %"}}, " and 20% packet loss"),
+        ({"loss": {"kind": "bursts"}}, " and packet loss in bursts"),
+        ({"latency": {"low": "1 ms", "high": "9 ms"}}, " and 1 ms to 9 ms of latency"),
+        ({"latency": {"mean": "5 ms", "low": "0 s"}}, " and 5 ms of latency"),
+        ({"latency": {"median": "5 ms"}, "bandwidth": "none"}, " and 5 ms of latency"),
+        (
+            {"latency": {"value": "1 s"}, "bandwidth": "500 B/s"},
+            ", 1 s of latency and 4 kbit/s links",
+        ),
+        ({"bandwidth": "2 kB/s"}, " and 16 kbit/s links"),
+        ({"bandwidth": "2 MB/s"}, " and 16 Mbit/s links"),
+        ({"bandwidth": "3 kbit/s"}, " and 3 kbit/s links"),
+    ],
+)
+def test_first_sentence_describes_the_network(run, network, conditions):
+    first = sentences(replace(run, parameters={"network": network}))[0]
+    assert first == f"8 nodes gossiped for 2 s with the scuttlebutt strategy{conditions} (seed 1)."
+
+
+def link(**fields):
+    busy = {"node": "oslo", "direction": "upload", "bits_per_second": 8000, "utilization": 0.7}
+    return busy | {"queue_loss": 0, "saturated": True} | fields
+
+
+def delivery(run, **priorities):
+    usual = {"count": 9, "rate": 1.0, "p50": 2.0, "p99": 3.0, "longest": 30.0}
+    by_priority = {name: usual | fields for name, fields in priorities.items()}
+    return run.summary["delivery"] | {"by_priority": by_priority}
+
+
+BUSY = "the 8 kbit/s upload of oslo was busy 70% of the time"
+ON_TIME = {"late_share": 0, "longest_delay_seconds": 0}
+DROPS = "full queues dropped 5% of the datagrams"
+
+
+@pytest.mark.parametrize(
+    ("bottleneck", "signs", "has_row"),
+    [
+        (link(saturated=False), "", True),
+        (link(), BUSY, True),
+        (link(queue_loss=0.05), f"{BUSY}, and {DROPS}", True),
+        (link(node=None, queue_loss=0.05), DROPS, False),
+    ],
+)
+def test_saturated_link_is_named_with_its_signs(run, bottleneck, signs, has_row):
+    run = changed(run, bottleneck=bottleneck, delivery=delivery(run))
+    assert sentences(run)[4:] == [f"Bandwidth was the bottleneck: {signs}."] * bool(signs)
+    assert (("Line utilization", "70%") in [row[:2] for row in overview_rows(run)]) is has_row
+
+
+@pytest.mark.parametrize(
+    ("priorities", "starts"),
+    [
+        ({"critical": {"rate": 0.9}}, ["Critical updates took 2 s."]),
+        ({"critical": {"rate": 0.89}}, ["Even critical updates did not fit: only 89% arrived"]),
+        ({"high": {}, "low": {"count": 0}}, ["High-priority values were 2 s behind"]),
+        ({"critical": {}, "low": {"p50": None}}, ["Low-priority values were over 30 s", "Crit"]),
+    ],
+)
+def test_bottleneck_is_followed_by_its_effect_on_each_priority(run, priorities, starts):
+    effects = sentences(changed(run, bottleneck=link(), delivery=delivery(run, **priorities)))[5:]
+    assert [text[: len(start)] for text, start in zip(effects, starts, strict=True)] == starts
+
+
+@pytest.mark.parametrize(
+    ("summary", "text"),
+    [
+        ({"narrowest_line": {"where": "to oslo", "bits_per_second": 64e3}}, "oslo, has 64 kbit/s."),
+        ({"timers": ON_TIME | {"skipped_snapshots": 1200}}, "skipped 1,200 of their snapshots"),
+        ({"faults": 2}, "strategy and 2 faults (seed 1)"),
+        ({"within_bound": {"share": 0.95}}, ", and 95% of the nodes' values were within"),
+        ({"saving_vs_baseline": None}, "90 times less than the baseline"),
+        ({"spreads_metrics": False, "step_seconds": 0.01}, "in steps of 10 ms;"),
+    ],
+)
+def test_sentence_appears_only_with_its_measure(run, summary, text):
+    assert text in " ".join(sentences(changed(run, **summary)))
+    assert text not in " ".join(sentences(run))
+
+
+def test_cluster_that_started_converged_has_no_convergence_time(run):
+    known = changed(run, start="known")
+    assert [text for text in sentences(run) if text not in sentences(known)] == [
+        "Every node knew every other node after 14 s."
+    ]
+    assert overview_rows(known) == overview_rows(run)[1:]
+
+
+@pytest.mark.parametrize(
+    ("share", "largest", "blames_latency"), [(0.9, 1.0, True), (0.9, 1.1, False), (1, 1, False)]
+)
+def test_errors_are_blamed_on_latency_only_if_the_filter_kept_the_bound(
+    run, share, largest, blames_latency
+):
+    accuracy = {"share": share, "by_metric": {"cpu": share}}
+    settled = {"cpu": {"max": largest}, "memory": {"max": None}}
+    rows = overview_rows(changed(run, within_bound=accuracy, settled_error_in_bounds=settled))
+    (meaning,) = [row.meaning for row in rows if row.name == "Accuracy"]
+    assert ("latency" in meaning, "cpu" in meaning) == (blames_latency, False)

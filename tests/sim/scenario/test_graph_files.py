@@ -1,0 +1,53 @@
+"""What a graph file's reader refuses, and what it says that it has ignored."""
+
+import gzip
+
+import networkx as nx
+import pytest
+
+from priomon_core.errors import PriomonError
+from priomon_sim.scenario import graph_files
+from priomon_sim.scenario.graph_files import read_graph
+from priomon_sim.scenario.graph_import import import_graph
+
+LATENCY = {"latency": "delay"}
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "message"),
+    [
+        ("g.txt.gz", b"0 1\n", "not a gzip file"),
+        ("g.txt.gz", gzip.compress(b"0 1\n" * 26, mtime=0), "the limit for a graph"),
+        ("g.gml", b"graph [ node", "not GML"),
+        ("g.txt", b"0 1\n" * 25, "no edge has the attribute 'delay'"),
+        ("g.txt", b"0 1 {'delay': 'soon'}\n", "edge from node0 to node1: delay: "),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_bad_graph_file_is_explained(tmp_path, monkeypatch, name, content, message):
+    monkeypatch.setattr(graph_files, "MAX_FILE_BYTES", 100)
+    (tmp_path / name).write_bytes(content)
+    with pytest.raises(PriomonError, match=message):
+        read_graph(tmp_path / name, 2, LATENCY)
+
+
+def test_numbered_vertices_are_named_after_their_labels(tmp_path):
+    nodes = 'node [ id 0 label "New York" ] node [ id 1 label "Rome" ]'
+    (tmp_path / "g.gml").write_text(f"graph [ {nodes} edge [ source 0 target 1 ] ]")
+    assert list(read_graph(tmp_path / "g.gml", 2).names) == ["New_York", "Rome"]
+
+
+@pytest.mark.parametrize(
+    ("edges", "note"),
+    [
+        ([(0, 1, 0.999)], ""),
+        ([(0, 1, 1)], "a number without a unit means seconds"),
+        ([(0, 1, 0.1), (0, 1, 5), (0, 1, 5)], "the first of each pair was used: 2"),
+        ([(0, 1, 0.1), (1, 1, 5)], "self-loops in the topology were ignored: 1"),
+    ],
+)
+def test_doubtful_edges_get_a_note(edges, note):
+    source = nx.MultiGraph([(a, b, {"delay": delay}) for a, b, delay in edges])
+    graph = import_graph(source, 2, "graph", LATENCY)
+    assert [text.endswith(note) for text in graph.notes] == [True] * bool(note)
+    assert graph.conditions[1, 0] == {"latency": round(edges[0][2] * 1e9)}
