@@ -8,7 +8,7 @@ This adds the following to the overview of `priomon_node.cluster.overview.build_
   not count against a machine.
 - `summaries`: the uptime, free space and other facts of the machines (see summaries.py). A partial
   overview has only those that changed.
-- The number of failing checks and jobs, at the end of `headline`.
+- The number of failing or unknown checks and jobs, at the end of `headline`.
 """
 
 from __future__ import annotations
@@ -93,13 +93,14 @@ class Overview:
 
 
 def summarize_checks(checks: Sequence[CheckView]) -> str:
-    """Return a phrase with the number of checks and jobs that are down, or else have a warning.
+    """Return a phrase with the number of checks and jobs in the worst state, or "" if all is well.
 
-    Return "" if none is down or has a warning.
+    An unknown state counts, because the headline would otherwise say that everything is fine.
     """
     for state, singular, plural in (
         ("down", "is failing", "are failing"),
         ("warning", "has a warning", "have warnings"),
+        ("unknown", "has no result", "have no result"),
     ):
         counts = Counter(
             "job" if check["kind"] == "heartbeat" else "check"

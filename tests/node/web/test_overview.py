@@ -29,9 +29,10 @@ def test_checks_with_problems_come_first(agent):
     ("states", "ending"),
     [
         ([], ""),
-        (["up", "paused", "unknown"], ""),
+        (["up", "paused"], ""),
         (["down", "warning"], "; 1 check is failing"),
         (["down", "down", "up"], "; 2 checks are failing"),
+        (["up", "unknown"], "; 1 check has no result"),
         (["warning"], "; 1 check has a warning"),
         (["warning", "warning"], "; 2 checks have warnings"),
     ],
