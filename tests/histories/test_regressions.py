@@ -73,6 +73,19 @@ CASES = {
         ),
         {"memory_full", "down"},
     ),
+    "the agent with the stricter rule dies, and another one sees the recovery": (
+        History(
+            "a1 a2 a3",
+            [
+                ("memory", "a1", 99),
+                ("wait", 25),
+                ("crash", "a3"),
+                ("memory", "a1", 40),
+                ("settle",),
+            ],
+        ),
+        {"memory_full", "down"},
+    ),
     "two of three die and then a site fails": (
         History("a1 a2 a3", [("crash", "a2"), ("crash", "a3"), ("wait", 60), ("shop", "fails")]),
         {"cut-off", "check_down"},

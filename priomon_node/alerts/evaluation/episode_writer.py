@@ -98,7 +98,6 @@ class EpisodeWriter:
         is_own_view = needs_majority and not view.has_majority
         # What a machine without a majority believed is no news once it is back.
         is_summarized = incident.rule != CUT_OFF and not is_own_view
-        version = self._rulebook.version(incident)
         episode = Episode(
             severity=max(
                 (alert.rule.severity, *(each.severity for each in effects)), key=severity_rank
@@ -107,8 +106,8 @@ class EpisodeWriter:
             is_due=is_summarized and not evaluation.is_silenced(key),
             is_own_view=is_own_view,
             evidence=seen.evidence,
-            rule_version=version,
-            threshold=self._rulebook.threshold(incident, view.members),
+            rule_version=self._rulebook.version(incident),
+            threshold=str(self._rulebook.threshold(incident, view.members) or ""),
             rule="" if alert.rule.name == incident.rule else alert.rule.name,
             check=alert.rule.metric if alert.is_check else "",
             cause=self._recorded_cause(key),
@@ -117,9 +116,7 @@ class EpisodeWriter:
             details=self._texts.details(key, alert),
         )
         opened = self._ledger.firing.get(key, episode)
-        adopts_rule = opened.rule_version != version and self._rulebook.overrides(
-            incident, opened, view.members
-        )
+        adopts_rule = self._rulebook.takes_over(incident, opened, view.members)
         return Firing(episode, needs_majority and view.has_majority, adopts_rule)
 
     def _recorded_cause(self, key: str) -> str:
@@ -137,11 +134,7 @@ class EpisodeWriter:
         depends_on_rule = seen.reason == Reason.RULE_OFF or (
             has_threshold and seen.reason == Reason.RECOVERED
         )
-        if (
-            depends_on_rule
-            and opened.rule_version != self._rulebook.version(incident)
-            and not self._rulebook.overrides(incident, opened, view.members)
-        ):
+        if depends_on_rule and not self._rulebook.may_end(incident, opened, view.members):
             return None  # the machines that have the episode's version of the rule decide
         statement = self._texts.resolution(key, seen.reason, seen, alert)
         held_at = (seen.last_held, None if alert is None else alert.last_held)

@@ -71,7 +71,7 @@ class AlertEvaluator:
         self._agent = agent
         self._report = report
         self._absences = Absences(agent, self.rulebook, self.freshness)
-        self._metric_rules = MetricRules(self.rulebook, stores.status, read_history)
+        self._metric_rules = MetricRules(self.rulebook, self.ledger, stores.status, read_history)
         self.outages = self._absences.outages
         self.observer = Observer(
             agent, self.rulebook, self.ledger, self.freshness, self._absences, self._metric_rules

@@ -8,6 +8,7 @@ from functools import partial
 
 from priomon_core.cluster.episodes import Evidence
 from priomon_core.cluster.incidents import DOWN, FILESYSTEM, Incident, Subject
+from priomon_core.cluster.ledger import Ledger
 from priomon_core.config import SECOND
 from priomon_core.metrics import ABSENT
 from priomon_core.shared import filesystems
@@ -32,10 +33,15 @@ class MetricRules:
     rules = ()  # it evaluates every rule that no other source has
 
     def __init__(
-        self, rulebook: Rulebook, status: StatusStore, read_history: SeriesReader | None
+        self,
+        rulebook: Rulebook,
+        ledger: Ledger,
+        status: StatusStore,
+        read_history: SeriesReader | None,
     ) -> None:
         self.forecasts = None if read_history is None else Forecasts(read_history)
         self._rulebook = rulebook
+        self._ledger = ledger
         self._status = status
         self._conditions = Conditions({}, (), (), (), 0)
         self._unmeasured_since: dict[str, int] = {}  # by incident
@@ -135,6 +141,8 @@ class MetricRules:
             return Unknown("the machine's data is out of date")
 
         key = incident.key
+        if episode := self._ledger.firing.get(key):
+            rule = self._rulebook.tighten(rule, incident, episode, view.members)
         if incident.subject.kind == FILESYSTEM:
             observation = self._observe_filesystem(rule, key, machine, filesystem)
         elif rule.is_per_filesystem:

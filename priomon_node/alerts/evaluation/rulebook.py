@@ -1,9 +1,10 @@
 """The rules that an agent applies, and which versions of them the other machines have.
 
 A machine's settings file can change a rule for that machine alone. An episode belongs to the
-strictest *version* of its rule that has fired. Only an agent with that version or a stricter one
-may end it, unless no machine has the version any more. Machines therefore publish the versions of
-the rules that they have changed.
+strictest *version* of its rule that has fired, and records that version's threshold. While the
+episode is open, every agent applies this threshold. If the versions differ in other ways, only an
+agent with the episode's version may end it. Both hold only while some machine has that version, so
+machines publish the versions of the rules that they have changed.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from priomon_core.cluster.episodes import Episode
 from priomon_core.cluster.incidents import DOWN, Incident
 from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_node.alerts.evaluation.threshold import Threshold
 from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import (
     ALARM,
@@ -133,21 +135,40 @@ class Rulebook:
         """Return this machine's version of an incident's rule, or "" if that is unchanged."""
         return _version_of(incident.rule, self._versions)
 
-    def threshold(self, incident: Incident, members: Mapping[str, Machine]) -> str:
-        """Return this machine's `Episode.threshold` for an incident."""
+    def threshold(self, incident: Incident, members: Mapping[str, Machine]) -> Threshold | None:
+        """Return the threshold of this machine's version of an incident's rule."""
         machine = members.get(incident.subject.node) or _NoMachine()
-        rule = rule_for(machine, self.named(incident.rule), incident.subject.name)
-        if rule is None or rule.within or (rule.above is None) == (rule.below is None):
-            return ""
-        if rule.above is None:
-            return f"{rule.metric} below {rule.below}"
-        return f"{rule.metric} above {rule.above}"
+        return Threshold.of(rule_for(machine, self.named(incident.rule), incident.subject.name))
 
-    def overrides(
+    def tighten(
+        self, rule: Rule, incident: Incident, episode: Episode, members: Mapping[str, Machine]
+    ) -> Rule:
+        """Return an incident's rule with the threshold of its open episode, if that is stricter."""
+        recorded = Threshold.parse(episode.threshold)
+        if recorded is None or not recorded.is_stricter(Threshold.of(rule)):
+            return rule
+        is_foreign = episode.rule_version != self.version(incident)
+        if is_foreign and self._is_used(incident, episode, members):
+            return recorded.applied_to(rule)
+        return rule
+
+    def takes_over(
         self, incident: Incident, episode: Episode, members: Mapping[str, Machine]
     ) -> bool:
-        """Return whether this machine's version of a rule takes over an episode of another one."""
-        if _is_stricter(self.threshold(incident, members), episode.threshold):
+        """Return whether an episode passes to this machine's version of its rule, if that fires."""
+        if episode.rule_version == self.version(incident):
+            return False
+        own = self.threshold(incident, members)
+        if own is not None and own.is_stricter(Threshold.parse(episode.threshold)):
+            return True
+        return not self._is_used(incident, episode, members)
+
+    def may_end(self, incident: Incident, episode: Episode, members: Mapping[str, Machine]) -> bool:
+        """Return whether this machine can tell that the rule of an episode no longer holds."""
+        if episode.rule_version == self.version(incident):
+            return True
+        own = self.threshold(incident, members)
+        if own is not None and own.is_comparable(Threshold.parse(episode.threshold)):
             return True
         return not self._is_used(incident, episode, members)
 
@@ -173,19 +194,6 @@ class Rulebook:
 def runs_older_release(machine: Machine) -> bool:
     """Return whether a machine is known to run a release before 0.4.0."""
     return bool(machine.version) and (machine.release or "0.1.").startswith(OLDER_RELEASES)
-
-
-def _is_stricter(threshold: str, other: str) -> bool:
-    """Return whether `threshold` is crossed before `other`. False if they cannot be compared."""
-    condition, _, limit = threshold.rpartition(" ")
-    other_condition, _, other_limit = other.rpartition(" ")
-    try:
-        margin = float(other_limit) - float(limit)
-    except ValueError:
-        return False
-    return condition == other_condition and (
-        margin > 0 if condition.endswith("above") else margin < 0
-    )
 
 
 def _setting_names(rule: str) -> Collection[str]:

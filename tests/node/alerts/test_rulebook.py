@@ -101,22 +101,28 @@ def test_release_is_older_only_if_the_machine_has_been_heard_from(version, relea
 
 
 @pytest.mark.parametrize(
-    ("limits", "threshold", "overrides"),
+    ("limits", "recorded", "applied", "takes_over", "may_end"),
     [
-        ({"above": 80}, "queue above 90", True),
-        ({"above": 90}, "queue above 90", False),
-        ({"above": 100}, "queue above 90", False),
-        ({"below": 10}, "queue below 5", True),
-        ({"below": 1}, "queue below 5", False),
-        ({"above": 1}, "queue below 5", False),
-        ({"above": 80}, "cpu above 90", False),
-        ({"above": 80, "below": 1}, "queue above 90", False),
-        ({"above": 80}, "", False),
+        ({"above": 80}, "queue above 90", {}, True, True),
+        ({"above": 90}, "queue above 90", {}, False, True),
+        ({"above": 100}, "queue above 90", {"above": 90}, False, True),
+        ({"below": 10}, "queue below 5", {}, True, True),
+        ({"below": 1}, "queue below 5", {"below": 5}, False, True),
+        ({"above": 1}, "queue below 5", {}, False, False),
+        ({"above": 80}, "cpu above 90", {}, False, False),
+        ({"above": 80, "below": 1}, "queue above 90", {}, False, False),
+        ({"above": 80}, "", {}, False, False),
     ],
 )
-def test_only_a_stricter_threshold_overrides_a_version_in_use(limits, threshold, overrides):
-    status = SimpleNamespace(get=lambda name, topic: {"backlog": "other"})
-    rulebook = make_rulebook(Rule("backlog", metric="queue", **limits), status=status)
-    episode = Episode(rule_version="other", threshold=threshold)
-    members = {"web": SimpleNamespace(labels=["web"])}
-    assert rulebook.overrides(Incident.parse("backlog web"), episode, members) == overrides
+@pytest.mark.parametrize("is_used", [True, False])
+def test_episode_has_the_strictest_threshold_while_its_version_is_in_use(
+    limits, recorded, applied, takes_over, may_end, is_used
+):
+    rule = Rule("backlog", metric="queue", **limits)
+    status = SimpleNamespace(get=lambda name, topic: {"backlog": "other"} if is_used else {})
+    rulebook = make_rulebook(rule, status=status)
+    episode = Episode(rule_version="other", threshold=recorded)
+    case = Incident.parse("backlog web"), episode, {"web": SimpleNamespace(labels=["web"])}
+    assert rulebook.tighten(rule, *case) == (replace(rule, **applied) if is_used else rule)
+    assert rulebook.takes_over(*case) == (takes_over or not is_used)
+    assert rulebook.may_end(*case) == (may_end or not is_used)
