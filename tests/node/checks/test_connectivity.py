@@ -1,9 +1,11 @@
 """How an agent decides whether its own network is to blame for a failed probe."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
+from priomon_core.state.identity import Address, origin_key
 from priomon_node.checks.connectivity import (
     Connectivity,
     ConnectivityTester,
@@ -131,3 +133,71 @@ def test_silent_private_target_needs_no_reference(virtual_loop):
 )
 def test_default_route_is_missing_only_without_a_route_to_public_ipv4(cause, address, expected):
     assert lacks_default_route(result(cause, address)) == expected
+
+
+class Member(Network):
+    """A machine whose peers, at these public addresses, answer pings only if they are `heard`."""
+
+    def __init__(self, loop, peers=(), heard=(), answered_calls=0):
+        machines = {
+            name: SimpleNamespace(
+                name=name, generation=1, version=1, is_live=True, tags={}, address=Address(name, 1)
+            )
+            for name in (public(1), *peers)
+        }
+        self.pinged, self.roll_calls = [], 0
+        names = {origin_key(name, 1): name for name in peers}
+        direct = {}
+
+        def ping(key):
+            self.pinged.append(names[key])
+            direct[key] = FAILED_AT - (names[key] not in heard)
+
+        def confirm_majority(since, now):
+            self.roll_calls += 1
+            return self.roll_calls == answered_calls
+
+        self.agent = Mock(now_ns=lambda: FAILED_AT, identity=machines[public(1)])
+        self.agent.node.detection = SimpleNamespace(direct=direct, ping=ping)
+        outages = SimpleNamespace(lacks_majority=False, confirm_majority=confirm_majority)
+        self.tester = ConnectivityTester(
+            self.agent, outages, bool, lambda: machines, lambda _: [], None
+        )
+        self._loop = loop
+
+
+REMOTE = [f"11.0.{number}.1" for number in range(1, 5)]
+
+
+@pytest.mark.parametrize(
+    ("peers", "heard", "expected"),
+    [
+        ([public(2), PRIVATE], [public(2), PRIVATE], Connectivity.UNTESTABLE),
+        (REMOTE, REMOTE[2:], Connectivity.CONNECTED),
+        (REMOTE, REMOTE[3:], Connectivity.UNTESTABLE),
+    ],
+)
+def test_answer_from_one_of_three_members_in_other_networks_proves_the_connection(
+    virtual_loop, peers, heard, expected
+):
+    member = Member(virtual_loop, peers, heard)
+    assert member.test(result(Cause.TIMEOUT, public(9))) == expected
+    assert sorted(member.pinged) == sorted(2 * REMOTE[:3] if peers == REMOTE else [])
+    assert member.agent.flush.called is bool(member.pinged)
+
+
+@pytest.mark.parametrize(
+    ("calls", "expected", "seconds"),
+    [(6, Connectivity.CONNECTED, 2.5), (7, Connectivity.CUT_OFF, 3)],
+)
+def test_machine_is_cut_off_if_no_majority_answers_for_three_seconds(
+    virtual_loop, calls, expected, seconds
+):
+    member, start = Member(virtual_loop, answered_calls=calls), virtual_loop.time()
+    failure = result(Cause.TIMEOUT, PRIVATE)
+    testing = member.tester.test(define("shop.test:80"), failure, FAILED_AT, True, True)
+    assert virtual_loop.run_until_complete(testing) == expected
+    assert (virtual_loop.time() - start, member.agent.flush.call_count) == (
+        pytest.approx(seconds),
+        6,
+    )

@@ -323,3 +323,46 @@ def test_answers_ping_helper_distinguishes_open_from_closed_ports(
         return answered, await answers_ping(agent, Address("127.0.0.1", free_port()))
 
     assert asyncio.run(ask()) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("status", "findings"),
+    [
+        (
+            {
+                "unmeasured": [
+                    {"what": w, "why": "none", "broken": w == "cpu"} for w in ("cpu", "gpu")
+                ]
+            },
+            [(None, "Not measuring gpu: none → ")],
+        ),
+        (
+            {"nodes": 30, "data": {"smallest_bytes": 12_000_000}},
+            [(False, "The data budget is too small for 30 machines → give it at least --data 12")],
+        ),
+    ],
+)
+def test_missing_sources_are_doubts_and_a_small_budget_is_a_failure(run_doctor, status, findings):
+    found = [each for each in run_doctor({"/v1/status": HEALTHY | status}) if not each[0]]
+    assert [(fine, text[: len(findings[0][1])]) for fine, text in found] == findings
+
+
+@pytest.mark.parametrize(
+    ("others", "text"),
+    [
+        ([], "No other machine is known"),
+        ([NODES[1] | {"state": "dead", "state_seconds": 9, "severity": "gone"}], "a is off, and"),
+        ([NODES[1] | {"state": "suspect", "state_seconds": 9}], "a is not responding"),
+    ],
+)
+def test_lone_machine_and_permitted_absence_are_not_failures(run_doctor, others, text):
+    findings = run_doctor({"/v1/overview": {"nodes": [NODES[0], *others], "notices": []}})
+    assert [(fine, each[: len(text)]) for fine, each in findings if not fine] == [(None, text)]
+
+
+@pytest.mark.parametrize(
+    ("system", "advice"), [("IS_WINDOWS", "-LocalPort 7946"), ("IS_MACOS", "System Settings")]
+)
+def test_firewall_advice_fits_the_system(run_doctor, monkeypatch, system, advice):
+    monkeypatch.setattr(doctor, system, True)
+    assert advice in run_doctor(others={"/v1/reach/me": {"reached": False}})[-1][1]

@@ -9,6 +9,7 @@ from priomon_node.display.checks import (
     format_response_time,
     format_uptime,
     natural_check_width,
+    natural_detail_width,
     render_check,
     render_checks,
 )
@@ -95,3 +96,26 @@ def test_uptime_is_rounded_down(uptime, text):
 )
 def test_response_time_has_a_suitable_unit(seconds, text):
     assert format_response_time(seconds) == text
+
+
+def test_bar_of_a_day_grows_below_99_9_and_below_95_percent():
+    check = sample_checks()[1] | {"days": [None, 0.999, 0.9989, 0.95, 0.9499]}
+    assert "·▂▅▅▇" in plain_text(render_checks([check], 200)[1])
+
+
+def test_columns_return_in_the_order_of_their_importance_as_the_screen_widens():
+    checks, titles = sample_checks(), {}
+    for width in range(40, natural_check_width(checks) + 1):
+        header, *lines = map(plain_text, render_checks(checks, width))
+        assert max(map(display_width, (header, *lines))) <= width
+        titles |= dict.fromkeys(re.split(r" {2,}", header.strip()))
+    assert ", ".join([*titles][2:]) == "response, 30 days, machines, 1 day, 90 days, daily uptime"
+
+
+@pytest.mark.parametrize(
+    "changes", [{}, {"reason": "y" * 90}, {"target": "x" * 200}, {"group": "g" * 120}]
+)
+def test_check_at_its_natural_width_is_not_truncated(changes):
+    check = sample_checks()[0] | changes
+    lines = render_check(check, natural_detail_width(check))
+    assert "…" not in "".join(map(plain_text, lines))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Any
+from unittest.mock import MagicMock, Mock
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -11,6 +12,7 @@ from hypothesis import strategies as st
 
 from priomon_node.display.table import View, render_page
 from priomon_node.display.text import BAD, WARN, display_width, line_formatter, plain_text
+from priomon_node.top import screen
 from priomon_node.top.keys import handle_key
 from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import Details, RecentHistory, Snapshot
@@ -217,3 +219,77 @@ def test_screen_without_checks_does_not_mention_them(make_overview: Make) -> Non
     overview = make_overview(12) | {"checks": []}
     assert handle_key("c", START, overview, 10) == START
     assert "check" not in "\n".join(render(Snapshot(overview), View(first_check=3)))
+
+
+WEB_3 = View(opened=True, selected=("web-3", "10.0.0.3:7946"))
+
+
+@pytest.mark.parametrize(
+    ("view", "footer"),
+    [
+        (View(filter="web-1", typing=True), " /web-1_ 4 of 12 machines  Enter done"),
+        (View(filter="web-1"), " /web-1 4 of 12 machines  ↑↓ select"),
+        (View(help=True), " any key back"),
+        (WEB_3, " Esc all machines  ↑↓ next machine"),
+    ],
+)
+def test_footer_shows_the_keys_of_the_current_view(make_overview: Make, view, footer) -> None:
+    lines = render(Snapshot(make_overview(12)), view)
+    assert lines[-1].startswith(footer)
+    assert any("time since the latest sample" in line for line in lines) is view.help
+
+
+def test_opened_machine_shows_only_its_own_notices_and_its_disks(make_overview: Make) -> None:
+    disk = {"path": "/srv", "percent": 91.2, "used_bytes": 456e9, "size_bytes": 500e9}
+    text = "\n".join(render(Snapshot(make_overview(12), Details("web-3", disks=[disk])), WEB_3))
+    assert "web-3 uses 93%" in text and "web-2" not in text
+    assert "/srv  91% full, 456.0 of 500.0 GB" in text
+
+
+@pytest.mark.parametrize(("columns", "per_row"), [(77, 1), (78, 2)])
+@pytest.mark.parametrize("rows", [32, 41, 70])
+def test_charts_grow_to_eight_rows_and_leave_room_for_all_panels_and_notes(
+    make_overview: Make, columns, per_row, rows
+) -> None:
+    history = RecentHistory(3600, {"cpu": [100.0] * 80})
+    details = Details("web-3", explanation=["the last note"], history=history)
+    lines = render(Snapshot(make_overview(12), details), WEB_3, columns, rows)
+    captions = [line.count("last 60 min") for line in lines if "last 60 min" in line]
+    assert captions == [per_row] * (4 // per_row) and " the last note" in lines
+    height = sum("█" in line for line in lines)
+    spare_rows = rows - 3 - lines.index(" the last note")
+    assert height == 8 or (height < 8 and 0 <= spare_rows < len(captions))
+
+
+@pytest.mark.parametrize(
+    ("unit", "value", "is_full"),
+    [("%", 50, False), ("B/s", 50e3, False), ("B/s", 200e3, True), ("jobs", 0.5, True)],
+)
+def test_chart_is_scaled_to_its_maximum_except_for_percentages_and_little_traffic(
+    make_overview: Make, unit, value, is_full
+) -> None:
+    overview = make_overview(1) | {"metrics": [{"name": "m", "unit": unit}]}
+    overview["nodes"][0]["values"] = [[value, value, value]]
+    details = Details("web-1", history=RecentHistory(3600, {"m": [0.0, value]}))
+    chart = [line for line in render(Snapshot(overview, details), rows=40) if "█" in line]
+    assert (len(chart), {line.index("█") for line in chart}) == (8 if is_full else 4, {78})
+
+
+@pytest.mark.parametrize(("rows", "checks"), [(15, 0), (16, 2), (20, 4)])
+def test_checks_take_a_fifth_of_a_screen_that_is_tall_enough(make_overview: Make, rows, checks):
+    overview = make_overview(12) | {"checks": sample_checks()}
+    text = "\n".join(render(Snapshot(overview), rows=rows))
+    assert sum(check["name"] in text for check in sample_checks()) == checks
+
+
+def test_screen_follows_the_opened_machine_until_the_user_quits(make_overview: Make, monkeypatch):
+    overview = make_overview(12)
+    terminal, poller = MagicMock(size=(80, 24)), Mock(latest=Snapshot(overview))
+    terminal.__enter__.return_value = terminal
+    terminal.wait_for_keys.side_effect = [["/", "q", "escape"], ["down", "enter"], ["q"]]
+    monkeypatch.setattr(screen, "full_screen", lambda *_: terminal)
+    monkeypatch.setattr(screen, "Poller", lambda *_: poller)
+    monkeypatch.setattr(screen, "sys", Mock(stdout=Mock(encoding="utf-8")))
+    screen.run_screen(Mock(), overview)
+    assert [call.args[0] for call in poller.follow.call_args_list] == [None, None, ("web-2", 37)]
+    assert [len(call.args[0]) for call in terminal.draw.call_args_list] == [24] * 3
