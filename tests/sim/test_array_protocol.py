@@ -245,3 +245,33 @@ class Idle(sim.ArrayProtocol):
 def test_protocol_without_rounds_fails_instead_of_sending_nothing():
     with pytest.raises(NotImplementedError):
         run(Idle)
+
+
+class Mixed(sim.ArrayProtocol):
+    """Node 0 sends two messages in each round, with a size and a column for each or for both."""
+
+    second = ([7],)
+
+    def begin(self, nodes, peers):
+        if 0 in nodes:
+            self.send([0], [1], [5], size=[10])
+            self.send([0], [2], *self.second, size=20)
+
+    def received(self, nodes, peers, values):
+        self.count_event("sum", int(values.sum()))
+
+
+def test_batches_for_one_handler_are_joined_and_must_have_the_same_columns(monkeypatch):
+    result = run(Mixed, nodes=3, duration="1500 ms", together=True, measure={"every": "500 ms"})
+    assert result.custom_measures["sum"]["total"] == 12
+    assert (result.events, result.busiest_node_bytes_per_second) == (3 + 2, (30 + 2 * 28) / 1.5)
+    monkeypatch.setattr(Mixed, "second", ([7], [8]))
+    with pytest.raises(PriomonError, match="differ in their number of columns"):
+        run(Mixed, nodes=3)
+
+
+@pytest.mark.parametrize(("latency", "steps"), [("0 s", 1), ("74 ms", 1), ("75 ms", 2)])
+def test_latency_is_rounded_to_at_least_one_step(latency, steps):
+    run(nodes=2, duration="1 s", network={"latency": latency})
+    at, _, _, sent = arrivals()
+    assert set(at - sent) == {steps * 50_000_000}

@@ -125,3 +125,12 @@ def test_warmup_ends_before_the_first_planned_or_injected_fault(planned, noted) 
     for seconds in noted:
         windows.note_fault(seconds * SECOND)
     assert windows.split().warmup.end / SECOND == pytest.approx(8, abs=1)
+
+
+def test_traffic_since_an_earlier_time_subtracts_every_counter() -> None:
+    def counters(n: int) -> Traffic:
+        return Traffic(
+            [n], [2 * n], [3 * n], 4 * n, 5 * n, 6 * n, {"cpu": (7 * n, 8 * n)}, 9 * n, n
+        )
+
+    assert counters(5).since(counters(2)) == counters(3)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import gc
+import re
+from itertools import count
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -10,6 +13,7 @@ import pytest
 from priomon_results.store import Store
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.runner import bench
+from tests.support.sim_cli import invoke
 
 
 def assert_time_per_event_adds_up(figures: dict) -> None:
@@ -24,6 +28,8 @@ def test_exchange_benchmark_converges_and_is_deterministic() -> None:
     assert figures["events_per_second"] * figures["wall_seconds"] == pytest.approx(
         figures["events"]
     )
+    assert 10 < figures["bytes_per_node_per_second"] / 40 < 15  # about one update of each origin
+    assert 20 < figures["peak_memory_mb"] < 20_000
     rounds = 40 * 20
     # Each round is one timer and up to three messages.
     assert rounds + 0.8 * rounds * 0.9 < figures["events"] < 4 * rounds
@@ -45,6 +51,7 @@ def test_store_benchmark_writes_every_row_in_both_modes(tmp_path: Path) -> None:
     figures = bench.store(nodes=5, seconds=4, folder=tmp_path)
     assert figures["row_by_row"]["commits"] == 5 * 4 + 1  # and the end of the run
     assert figures["batched"]["commits"] < 5
+    assert figures["rows"] == 20
     for name in ("batched", "row_by_row"):
         with Store(tmp_path / f"{name}.db", readonly=True) as stored:
             rows = stored.rows(1, "node_sample")
@@ -57,3 +64,11 @@ def test_exchange_benchmark_has_latencies_from_10_to_100_ms(monkeypatch) -> None
     monkeypatch.setattr(bench, "LinkModel", spy := Mock(wraps=bench.LinkModel))
     bench.exchange(nodes=4, seconds=1, loss=0)
     assert spy.call_args.args[0] == (UNIFORM, 10_000_000, 90_000_000)  # the start and the width
+
+
+@pytest.mark.parametrize("name", ["exchange", "clock", "store"])
+def test_command_prints_a_line_for_each_figure_and_times_only_the_run(name, monkeypatch) -> None:
+    monkeypatch.setattr(bench, "time", Mock(perf_counter=count(100, 1.5).__next__))
+    lines = invoke("bench", name, "--nodes", 3, "--seconds", 1).output.splitlines()
+    times = [line for line in lines if re.search(r"wall.seconds\W+1\.5\b", line)]
+    assert len(times) == (2 if name == "store" else 1) and gc.isenabled()

@@ -1,0 +1,57 @@
+"""The tables that the simulator prints."""
+
+import re
+
+import pytest
+
+import priomon_sim as sim
+from priomon_results.formatting import PLACEHOLDER, Section
+from priomon_sim.cli.tables import print_details, print_section
+
+
+@pytest.fixture(scope="module")
+def summary():
+    run = sim.run(nodes=3, duration="2 s", workload={"kind": "synthetic"}, quiet=True)
+    return run.summary | {"notes": ["the same note"]}
+
+
+def cells(capsys):
+    rows = [re.split("[│┃]", line)[1:-1] for line in capsys.readouterr().out.splitlines()]
+    return [row for row in rows if row]
+
+
+def test_table_omits_empty_columns_and_aligns_text_left_and_numbers_right(capsys):
+    rows = [["a", "", "b", "1", "x"], ["[b]", PLACEHOLDER, "c", "2", "y"]]
+    headings = ["name", "empty", "text", "number", "extra"]
+    print_section(Section("", headings, rows, text_columns=3, terminal_columns=3))
+    assert cells(capsys)[1:] == [[" a    ", " b    ", "      1 "], [" [b]  ", " c    ", "      2 "]]
+
+
+@pytest.mark.parametrize(
+    ("p50", "settled", "text"),
+    [
+        (None, None, "no data"),
+        (0.25, None, "0.25, 0.9"),
+        (0.25, 0.99, "0.25, 0.9; at most 0.99 once all updates have arrived"),
+    ],
+)
+def test_details_show_the_effect_of_the_filter(summary, capsys, p50, settled, text):
+    cpu = {
+        "published": 1000,
+        "filtered": 3000,
+        "error_in_bounds": {"p50": p50, "p99": 0.9, "max": 2},
+        "settled_error_in_bounds": {"p50": 0, "p99": 0, "max": settled},
+    }
+    print_details([summary | {key: summary[key] | {"cpu": value} for key, value in cpu.items()}])
+    rows = {name.strip(): value.strip() for name, value in cells(capsys)}
+    assert rows["cpu: published"] == "1,000 of 4,000 (25.0%)"
+    assert rows["cpu: error in bounds (p50, p99)"] == text
+
+
+@pytest.mark.parametrize("settled", [True, False, None])
+def test_seeds_share_one_table_and_each_warning_appears_once(summary, capsys, settled):
+    print_details([summary | {"seed": seed, "settled": settled} for seed in (1, 2)])
+    output = capsys.readouterr().out
+    assert output.count("notebook: 3 nodes") == 1 and "median" in output
+    *warnings, note = output.rpartition("┘\n")[2].splitlines()
+    assert (len(warnings), note) == (settled is False, "note: the same note")
