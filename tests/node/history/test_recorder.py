@@ -172,3 +172,21 @@ def test_every_agent_records_the_values_of_its_peers(virtual_loop: VirtualLoop) 
         assert [mean for *_, mean, _ in found["cpu"]] == [10, 80, 30]
         assert [end - begin for begin, end, *_ in found["cpu"][1:2]] == [pytest.approx(10, abs=0.3)]
         assert [mean for *_, mean, _ in found["memory"]] == [50]
+
+
+@pytest.mark.parametrize(
+    ("peak", "pause", "expected"),
+    [
+        (None, 300, [(10, 300, 5), (300, 310, 5)]),
+        (4, 300, [(10, 300, 5), (300, 310, 5)]),
+        (50, 300, [(9.9, 10, 50), (10, 300, 5), (300, 310, 5)]),
+        (None, 900, [(10, 300, 5)]),  # after a suspend, its value is unknown
+    ],
+)
+def test_check_is_recorded_with_its_peak_until_it_is_removed(recording, peak, pause, expected):
+    recording.wait(10)
+    recording.recorder.record_subjects(BUILT_IN[:1], {"b": [5]}, {"b": [peak]})
+    recording.wait(pause)
+    recording.recorder.record_subjects(BUILT_IN[:1], {}, {})
+    recording.wait(300)
+    assert [(round(begin, 1), *rest) for begin, *rest in recording.known()] == expected
