@@ -352,11 +352,15 @@ class Membership:
     def final_checks(self, now: int) -> list[int]:
         """Return the suspects that are about to time out, and queue their claims again.
 
-        A node that has seen a refutation then replies with it. Only the oldest few suspects are
-        checked: if half of a cluster is suspected, the suspicions are unlikely to be false.
+        A node that has seen a refutation then replies with it. On a slow link, that takes up to as
+        many periods as the suspicion's factor. Only the oldest few suspects are checked: if half of
+        a cluster is suspected, the suspicions are unlikely to be false.
         """
-        horizon = now + FINAL_CHECK_PERIODS * self.period
-        due = (key for key, suspicion in self._suspects.items() if suspicion.deadline <= horizon)
+        due = (
+            key
+            for key, suspicion in self._suspects.items()
+            if suspicion.deadline - now <= max(FINAL_CHECK_PERIODS, suspicion.factor) * self.period
+        )
         keys = list(islice(due, MAX_FINAL_CHECKS))
         for key in keys:
             self.rebroadcast(key)

@@ -440,6 +440,14 @@ def test_accusation_is_rebroadcast_shortly_before_the_suspicion_times_out() -> N
     assert node.claims.take(100, 10) == [Claim(A, SUSPECT, 0, ME)]
 
 
+def test_extended_suspicion_is_rebroadcast_early_enough_for_a_slow_reply() -> None:
+    node = new_membership()
+    node.suspect(A, 0, "silent")
+    node.extend_suspicions(lambda key: 10)
+    assert node.final_checks(node.deadline - 11 * SECOND) == []
+    assert node.final_checks(node.deadline - 10 * SECOND) == [A]
+
+
 def test_last_chance_probes_of_suspects_are_limited_per_round() -> None:
     node = new_membership()
     for key in KEYS[1:]:
