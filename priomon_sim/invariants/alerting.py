@@ -124,6 +124,7 @@ class Recipients:
         self._reported_down: set[str] = set()
         self._down_reports: Counter[str] = Counter()
         self._lost_in_outage: set[str] = set()
+        self._down_before_outage: set[str] = set()  # these may be reported until they return
         self._left_gracefully: set[str] = set()
         # By incident.
         self._unrecorded: set[str] = set()  # the sender could not record whether it was sent
@@ -148,6 +149,7 @@ class Recipients:
         """Record a power outage of all nodes, and stop expecting the notifications not yet sent."""
         for name in self._unreachable_since.keys() - self._reported_down:
             del self._unreachable_since[name]
+            self._down_before_outage.add(name)
 
     def node_returned(self, name: str, now: int) -> None:
         """Record that a node is reachable again, and check that its absence was reported."""
@@ -158,6 +160,7 @@ class Recipients:
         if needs_report and now - since > deadline:
             self._add_flaw("lost", name, since)
         self._lost_in_outage.discard(name)
+        self._down_before_outage.discard(name)
         self._left_gracefully.discard(name)
 
     def finish(self, now: int) -> None:
@@ -175,12 +178,12 @@ class Recipients:
         """Check a delivered notification against the real faults.
 
         `unrecorded` means that the sender is cut off from the majority of the nodes, and therefore
-        cannot share the record that the notification was sent.
+        can neither share nor receive the record that the notification was sent.
         """
         self.result.counts["messages"] += 1
         for incident, firing in changes:
             if rule_of(incident) == DOWN:
-                self._check_change(incident, firing, now)
+                self._check_change(incident, firing, now, unrecorded)
                 if unrecorded:
                     self._unrecorded.add(incident)
 
@@ -199,14 +202,15 @@ class Recipients:
         if unrecorded:
             self._unrecorded |= incidents
 
-    def _check_change(self, incident: str, firing: bool, now: int) -> None:
+    def _check_change(self, incident: str, firing: bool, now: int, is_cut_off: bool) -> None:
         name = incident.partition(" ")[2]
         since = self._unreachable_since.get(name)
         if firing == (name in self._reported_down):
-            flaw = "twice, unnoted" if incident in self._unrecorded else "twice"
+            flaw = "twice, unnoted" if is_cut_off or incident in self._unrecorded else "twice"
             self._add_flaw(flaw if firing else f"end {flaw}", name, now)
         elif since is None:
-            if firing and now - self._returned_at.get(name, 0) > DETECTION_GRACE_NS:
+            is_up = name not in self._down_before_outage
+            if firing and is_up and now - self._returned_at.get(name, 0) > DETECTION_GRACE_NS:
                 self._add_flaw("false", name, now)
         elif firing:
             self._add_delay(incident, name, (now - since) / SECOND)

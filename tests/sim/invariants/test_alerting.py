@@ -60,6 +60,20 @@ def test_notification_deadline_is_longer_after_a_power_outage(recipients: Recipi
     assert recipients.result.findings == ["seed 1, 200.0 s, c: lost"]
 
 
+def test_node_that_was_down_before_a_power_outage_may_be_reported_after_it(recipients):
+    for name in "bc":
+        recipients.node_lost(name, 200 * SECOND)
+    recipients.power_failed()
+    recipients.node_returned("c", 300 * SECOND)
+    recipients.receive([("down b", True), ("down c", True)], 320 * SECOND)
+    assert recipients.result.findings == ["seed 1, 320.0 s, c: false"]
+
+
+def test_duplicate_from_a_sender_that_is_cut_off_is_counted_separately(recipients):
+    recipients.receive([("down a", True)], 112 * SECOND, unrecorded=True)
+    assert recipients.result.findings == ["seed 1, 112.0 s, a: twice, unnoted"]
+
+
 def test_duplicate_false_and_missing_notifications_are_found(recipients: Recipients) -> None:
     recipients.receive([("down a", True), ("down b", True)], 111 * SECOND)
     recipients.send_failed([("down a", True)], unrecorded=True)
