@@ -8,6 +8,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon import PriomonError
+from priomon_sim.engine.generations import SOCKET_BUFFER_BYTES
 from priomon_sim.network.links import CABLE, link_id
 
 SECOND = 10**9
@@ -86,6 +87,20 @@ def test_paused_node_handles_its_backlog_when_it_resumes():
     _, at, counts = logged("round", 3)
     assert at[(at > 2 * SECOND) & (at <= 5 * SECOND)].tolist() == [5 * SECOND]
     assert (np.diff(counts) == 1).all()
+
+
+class Flooder(Logger):
+    """Sends small messages for two seconds, and then ones that fill half of a socket's buffer."""
+
+    def begin(self, peers):
+        size = 10 if self.now < 2 * SECOND else SOCKET_BUFFER_BYTES // 2
+        self.send(peers[0], self.now, size)
+
+
+def test_paused_node_drops_the_messages_that_exceed_its_buffer():
+    pause = {"kind": "pause", "at": "3 s", "lasts": "5 s", "nodes": "node1"}
+    run(Flooder, nodes=2, faults=[pause])
+    assert (logged("arrival", 1)[1] == 8 * SECOND).sum() == 2
 
 
 def test_skewed_node_has_more_rounds():

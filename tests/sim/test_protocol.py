@@ -104,6 +104,25 @@ def test_saved_results_include_the_custom_protocol_source_and_can_be_rerun(tmp_p
     assert (tmp_path / "results/again/inputs/own.py").is_file()
 
 
+class Asker(sim.Protocol):
+    """Logs the size of every digest that it receives."""
+
+    sizes: ClassVar[list[int]] = []
+
+    def begin(self, peers):
+        self.ask(peers[0])
+
+    def asked(self, peer, known):
+        self.sizes.append(known.size)
+        self.tell(peer, known)
+
+
+def test_digests_of_a_protocol_shrink_once_all_nodes_are_known() -> None:
+    Asker.sizes.clear()
+    sim.run(nodes=8, duration="20 s", start="cold", gossip={"strategy": Asker}, quiet=True)
+    assert Asker.sizes[-1] < 0.7 * max(Asker.sizes)
+
+
 class TimerProtocol(sim.Protocol):
     """A protocol that sets three timers in its first round and cancels one of them."""
 

@@ -16,7 +16,7 @@ from priomon_core.cluster.episodes import (
     resolve_delay,
 )
 from priomon_core.cluster.incidents import CLUSTER, MACHINES
-from priomon_core.cluster.ledger import RESOLVED_TTL_NS, Ledger
+from priomon_core.cluster.ledger import RESOLVED_TTL_NS, Ledger, firing_age
 from priomon_core.cluster.receipts import Kind, Receipt, owed
 from priomon_core.config import SECOND
 from priomon_core.shared.store import Writer
@@ -118,6 +118,13 @@ def test_record_of_an_earlier_release_is_the_receipt_of_its_scope(ledger, state,
     ledger.put_episodes({"disk n1": ENDED}, 0)
     expire_records(ledger.store, ledger.firing, 0)
     assert ledger.store.dump(RESOLVED_TTL_NS) == []
+
+
+@pytest.mark.parametrize("key", ["told down n1", "cluster told down n1"])
+@pytest.mark.parametrize(("state", "age"), [("firing", 7 * SECOND), ("over", None)])
+def test_record_of_an_earlier_release_says_how_long_an_incident_has_fired(ledger, key, state, age):
+    ledger.store.put({key: f"{state} 1 critical {NOON}"}, 0, None)
+    assert firing_age(ledger.store, "down n1", 7 * SECOND) == age
 
 
 def test_cut_off_record_of_an_earlier_release_belongs_to_the_machine_that_sent_it(ledger):

@@ -189,6 +189,18 @@ def test_node_without_channels_releases_a_due_resolution_and_closes_it_much_late
     assert alone.notifier.owned(now) == [B]
 
 
+def test_old_record_is_closed_only_an_hour_after_this_node_found_it_overdue():
+    alone = Alone(CLUSTER)
+    alone.log.record({A: UNOWNED}, 0)
+    states = []
+    for seconds in (0, 60, 59 + 3600, 60 + 3600):
+        now = alone.now + seconds * SECOND
+        alone.notifier.release_due({A: False}, now, (), (), {})
+        alone.notifier.close_abandoned({A: 0}, now)
+        states.append(alone.log.get(A, now).state)
+    assert states == [UNOWNED, UNOWNED, UNOWNED, RESOLVED]
+
+
 def test_node_without_a_majority_closes_no_record():
     alone = Alone(CLUSTER)
     alone.outages.lacks_majority = True

@@ -4,9 +4,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.state.identity import Address, Identity
-from priomon_core.state.messages import Delta
+from priomon_core.state.messages import Delta, Push
 from priomon_core.state.replica import LatestValues, Replica
 from priomon_core.state.table import Row, row_of
+from priomon_core.state.update_log import INTRODUCED
+from tests.support.datagrams import entries_of
 
 ME = Identity("me", 1, Address("10.0.0.1", 7946))
 GENERATIONS = [
@@ -66,6 +68,13 @@ def test_newer_generation_permanently_replaces_the_older_one() -> None:
         (GENERATIONS[0].key, GENERATIONS[2].key),
         (GENERATIONS[1].key, GENERATIONS[2].key),
     ]
+
+
+def test_push_replaces_an_older_generation_too() -> None:
+    node = replica()
+    learn(node, {FIRST: 5})
+    node.take(Push(1, 1, 0, 0, 0, False, entries_of([(SECOND, 0, 1, INTRODUCED)]), 30), 0, 0)
+    assert held(node) == [0, 1, 0]
 
 
 def test_forgotten_origin_is_refused_until_it_is_readmitted() -> None:

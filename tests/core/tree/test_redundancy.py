@@ -73,6 +73,19 @@ def test_copies_pause_if_many_critical_pushes_are_still_resent(resent_every, is_
     assert not redundancy.is_paused(120 * SECOND)
 
 
+def test_retransmissions_of_critical_pushes_pause_the_copies():
+    network, member = pair(2)
+    network.loss = 0.7
+    for _ in range(60):
+        network.publish(member, [CRITICAL])
+        network.run(1)
+    network.loss = 0
+    network.run(30)
+    (link,) = member.node.strategy.links.values()
+    link.note_loss(network.now)
+    assert pushes_for(network, member, CRITICAL) == 1
+
+
 def test_critical_updates_rarely_wait_for_a_retransmission_at_20_percent_loss():
     network = LossyNetwork(12, Tree, GossipSettings(), seed=1, loss=0.2)
     for _ in range(30):

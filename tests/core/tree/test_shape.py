@@ -118,6 +118,11 @@ def test_node_that_is_pruned_by_its_parent_searches_at_once_and_then_backs_off(n
     assert node.times_of(PARTNER, "offer", 3) == [0.1, 0.16, 0.29, 0.54, 1.04, 1.1, 2.1]
 
 
+def test_answer_to_an_offer_is_not_a_probe(node):
+    node.offer(PARTNER, Pulse(NO_ROOT, 0, 0), asks=True)
+    assert not node.last(PARTNER, "answer").probe
+
+
 def test_node_without_a_parent_asks_another_peer_if_one_is_full():
     node = LoneTree()
     full = Pulse(ROOT, 1, NO_FREE_LINK_HOPS)

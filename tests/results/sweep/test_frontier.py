@@ -66,6 +66,10 @@ def test_measure_with_a_wide_range_gets_a_log_axis(largest: float, log: bool) ->
     )
 
 
+def test_single_scatter_panel_has_the_whole_width() -> None:
+    assert plot_scatter("Tuning of edge", "", {"": MARKS}, "x", "y").columns == 1
+
+
 def test_scatter_plot_without_finite_points_explains_why_it_is_empty() -> None:
     assert (
         plot_scatter("Tuning of edge", "", {"": MARKS[4:]}, "x", "y").reason

@@ -14,6 +14,7 @@ from pyarrow import parquet
 
 from priomon_core.errors import SettingError
 from priomon_results.files import write_columns
+from priomon_results.plots.chart import PALETTE
 from priomon_results.stats.quantiles import interval_name, median_interval
 from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_heat_map, plot_measure, plot_overview
@@ -275,6 +276,14 @@ def test_sweep_over_an_error_bound_shows_the_error_in_the_unit_of_the_metric(
         make_sweep({"metrics.cpu.bound": [5, 10]}, lambda bound, seed: 100.0 / bound, change=errors)
     )
     assert main_measures(table) == ["bytes per node", "cpu: error p99"]
+
+
+@pytest.mark.parametrize(("extra", "is_heat_map"), [(0, False), (1, True)])
+def test_sweep_plot_becomes_a_heat_map_when_the_colours_run_out(make_sweep, extra, is_heat_map):
+    axes = {FANOUT: [*range(1, len(PALETTE) + extra + 1)], LOSS: [0.0, 0.5]}
+    table = read(make_sweep(axes, lambda fanout, loss, seed: fanout + loss, seeds=1))
+    (panel,) = plot_measure(table, LOSS, "bytes per node", FANOUT).panels
+    assert panel.y.label.startswith("bytes per node") != is_heat_map
 
 
 def test_unknown_setting_or_measure_is_reported(table: SweepTable) -> None:

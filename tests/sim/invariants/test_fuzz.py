@@ -97,6 +97,12 @@ def test_scenario_lasts_until_the_convergence_deadline(
         assert scenario.duration / 1e9 >= last / 1e9 + recovery_seconds(scenario) - 0.01
 
 
+def test_invariants_are_checked_at_least_once_per_second(
+    scenarios: dict[int, dict[str, Any]],
+) -> None:
+    assert max(parse_scenario(data).measure.every for data in scenarios.values()) == SECOND
+
+
 def test_generated_scenarios_give_the_demon_strategy_enough_bandwidth() -> None:
     """It has no congestion control, so on slower lines every probe would fail."""
     data = random_scenario(335)

@@ -129,6 +129,12 @@ def test_false_positive_count_takes_pauses_partitions_and_refutations_into_accou
     assert dispatcher.verdicts.detections()[0].first == 1.0
 
 
+def test_declaring_a_paused_node_dead_is_not_a_false_positive() -> None:
+    dispatcher = make_dispatcher((1, PauseNode(2)))
+    dispatch(dispatcher, 25, (20, B, died(C)))
+    assert not dispatcher.verdicts.false_positives
+
+
 def test_fault_table_includes_only_faults_that_have_already_happened() -> None:
     dispatcher = make_dispatcher((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(2, True)))
     dispatch(dispatcher, 3)

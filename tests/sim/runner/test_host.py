@@ -3,6 +3,7 @@
 import os
 import sys
 from contextlib import closing
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -19,10 +20,11 @@ def test_usable_cores_falls_back_to_the_cpu_count(monkeypatch):
 @pytest.mark.skipif(sys.platform != "linux", reason="compares Linux's unit with that of macOS")
 def test_peak_memory_is_in_bytes_on_linux_and_macos(monkeypatch):
     resident = psutil.Process().memory_info().rss
-    on_linux = host.peak_memory_bytes()
-    assert on_linux > resident / 2
+    assert host.peak_memory_bytes() > resident / 2
+    monkeypatch.setattr("resource.getrusage", lambda _: SimpleNamespace(ru_maxrss=1024))
+    assert host.peak_memory_bytes() == 2**20
     monkeypatch.setattr(sys, "platform", "darwin")
-    assert host.peak_memory_bytes() == pytest.approx(on_linux / 1024, rel=0.1)
+    assert host.peak_memory_bytes() == 1024
 
 
 def test_free_swap_is_zero_if_it_cannot_be_read(monkeypatch):
