@@ -75,10 +75,10 @@ def busy_mesh(bandwidth: str, nodes: int = 100, queue: str = "4 kB") -> Settings
     return mesh(nodes, bandwidth=bandwidth, queue=queue) | FREQUENT_CRITICAL | {"duration": "180 s"}
 
 
-def slow_nodes(*names: str) -> Settings:
+def slow_nodes(*names: str, queue: str = "4 kB") -> Settings:
     """Return 50 nodes, of which the named ones have lines of 4 kbit/s."""
     ends = [pair for name in names for pair in ((name, "*"), ("*", name))]
-    links = [{"from": a, "to": b, "bandwidth": "4 kbit/s", "queue": "4 kB"} for a, b in ends]
+    links = [{"from": a, "to": b, "bandwidth": "4 kbit/s", "queue": queue} for a, b in ends]
     return mesh(50, links=links)
 
 
@@ -201,6 +201,7 @@ NETWORKS: dict[str, Settings] = {
     "crash-1M": busy_mesh("1 Mbit/s") | CRASH,
     "crash-8k": busy_mesh("8 kbit/s") | CRASH,
     "slow-minority": slow_nodes("node03", "node17", "node31", "node40", "node44"),
+    "deep-queues": slow_nodes("node03", "node17", queue="16 kB"),
     "symmetric": slow_uplinks("8 kbit/s"),
     "asymmetric": slow_uplinks("1 Mbit/s"),
     "satellite": mesh(50, latency="600 ms", loss="1%"),
@@ -210,9 +211,13 @@ NETWORKS: dict[str, Settings] = {
     "outage": star([25, 25], "64 kbit/s")
     | faults("partition", 70, site=1, lasts=30)
     | {"duration": "180 s"},
+    "late-outage": star([30, 30], "32 kbit/s")
+    | faults("partition", 200, site=1, lasts=30)
+    | {"duration": "300 s"},
     "overloaded": star([20, 4], "16 kbit/s") | OVERLOAD,
     "crowded-start": random_network(1005),  # 51 nodes start cold on a chain of four sites
-    "crowded-outage": random_network(61),  # a line of 32 kbit/s between 50 nodes fails early
+    "power-cuts": random_network(177),  # sites of 10 and 15 nodes restart behind 32 kbit/s
+    "long-chain": random_network(530),  # 47 nodes start cold on a chain of 19 lines of 32 kbit/s
     "branches": star([4] * 13, "32 kbit/s"),
     **{name: network | RARE_CRITICAL for name, network in WITH_RARE_CRITICAL.items()},
 }
@@ -226,20 +231,21 @@ def nothing(*_: object) -> int:
 # For each heuristic, a name in priomon_core and the replacement that switches the heuristic off.
 HEURISTICS: dict[str, tuple[str, Any]] = {
     "budget": ("congestion.budget.ControlBudget.note_delay", nothing),
-    "own-line": ("congestion.controller.OWN_LINE_SENDERS", 0),
     "slow-start": ("congestion.Congestion.note_outage_ended", nothing),
     "few-links": ("congestion.interface.PAIRS_PER_LINK", 1),
     "path-limits": ("congestion.path_limits.rate_at", lambda delay: 10**9),
     "blocking": ("congestion.controller.Controller.is_blocked", nothing),
-    "draining": ("congestion.controller.Controller._update_long_delay", nothing),
+    "draining": ("congestion.budget.ControlBudget.drain_rate", nothing),
     "jitter-test": ("congestion.controller.MAX_JITTER_NS", 0),
     "capacity": ("congestion.capacity.Capacity._downlink", 10**9),
-    "fast-increase": ("congestion.controller.FAST_INCREASE_FACTOR", 1.1),
+    "harmless-rate": ("congestion.controller.HARMLESS_BYTES", 0),
     "trains": ("congestion.capacity.Capacity.needs_train", nothing),
     "shapers": ("congestion.capacity.Capacity.note_queue", nothing),
     "hearsay": ("congestion.timeouts.note_slow_suspect", nothing),
     "peak-delay": ("congestion.paths.Paths.peak_delay", nothing),
-    "slow-join": ("congestion.Congestion.note_joining", nothing),
+    "start-grace": ("failure.detection.START_ROUNDS", 0),
+    "local-first": ("tree.sites.NEW_ROUNDS", 0),
+    "nearer-sites": ("tree.sites.NEARER_FACTOR", math.inf),
     "stepping-down": ("congestion.Congestion.is_slower_than_peers", nothing),
     "copy-breaker": ("tree.redundancy.Redundancy.is_paused", nothing),
 }

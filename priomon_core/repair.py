@@ -143,8 +143,6 @@ class Scuttlebutt(Strategy):
         All strategies understand digests and deltas, so any other message is answered with a
         digest.
         """
-        if self.replica.roster_size == 1:
-            self._core_congestion.note_joining(now)
         if isinstance(message, Digest):
             self._answer_digest(message, source, now)
         elif isinstance(message, Delta):

@@ -12,6 +12,7 @@ Each line below imports only from the lines under it:
     path_limits     limits the tree's links across queues that are further away
     paths           the round trips to individual peers, split into distance and queueing delay
     capacity        measures the capacity of the node's own link
+    backlogs        how long updates have waited for a rate limit
     meter           counts the bytes on a network link
     line_reports    the reports in which nodes publish their rate limits
 """

@@ -19,6 +19,7 @@ from priomon_core.state.messages import (
 )
 from priomon_core.state.peers import Outbox, Peer
 
+STRANGER = -1  # in place of the key of a node that is not known yet
 _REPAIRS = (Buckets, Delta, Digest, Selection)
 
 
@@ -50,7 +51,7 @@ def fits_budget(controller: Controller, peer: Peer, message: Message, now: int) 
     budget, sharing = controller.budget, controller.sharing
     key = sharing.key_at(peer)
     if key is None:
-        return True  # one of the two nodes is trying to join
+        key = STRANGER
     is_linked = peer in sharing.linked_peers
     size = message.size + DATAGRAM_OVERHEAD
     kind = request_kind(message)
@@ -58,8 +59,8 @@ def fits_budget(controller: Controller, peer: Peer, message: Message, now: int) 
         # Without a tree, anti-entropy is the only way for updates.
         if sharing.neighbours and not is_linked and isinstance(message, _REPAIRS):
             return budget.admit(Kind.REPAIR, key, size, now)
-        is_stale = budget.delay > MAX_ANSWER_TIME_NS and isinstance(message, Call | Summary | Push)
-        if is_stale and not is_linked:
+        can_wait = _REPAIRS if is_linked else (Call, Summary, Push)
+        if budget.delay > MAX_ANSWER_TIME_NS and isinstance(message, can_wait):
             return budget.admit(Kind.ANSWER, key, size, now)
         return True
     if not budget.has_room(kind, key, is_linked, now):

@@ -11,7 +11,8 @@ The budget applies only to the peers that may be behind the queue:
   as long as the peer stays prompt. Nodes therefore gossip mostly within their site, and a budget
   that began without need costs little.
 - A neighbour in the tree gets one request of each kind per `LINK_SPACING` delays, so that a site
-  can catch up through the few links that leave it.
+  can catch up through the few links that leave it. Behind a long queue, these links also slow
+  their updates; see `drain_rate`.
 
 All times are in ns.
 """
@@ -30,7 +31,9 @@ LINK_SPACING = 2
 PROMPT_DELAY_NS = 2 * TARGET_DELAY_NS  # the longest queueing delay of a prompt answer
 LOCAL_ROUND_TRIP_NS = SECOND // 200  # a peer that is this near is prompt from the start
 MAX_LOCAL_PEERS = 32
+MAX_DELAY_NS = 12 * SECOND  # almost nothing is sent then, so more would only slow the recovery
 HALF_LIFE_NS = 5 * SECOND  # of the delay that the budget assumes; it ends at `PROMPT_DELAY_NS`
+FINAL_HALF_LIFE_NS = 20 * SECOND  # below `BURST_DELAY_NS`, so that nodes do not all resume at once
 
 
 class Kind(IntEnum):
@@ -53,43 +56,47 @@ class ControlBudget:
 
     Attributes:
         delay: The longest recent queueing delay, or 0 while the budget does not apply.
+        local: The keys of some peers on the node's local network.
         round_at: When the current round began, while the budget applies.
     """
 
     def __init__(self, paths: Paths) -> None:
         self.delay = 0
         self._paths = paths
-        self._local: set[int] = set()
+        self.local: set[int] = set()
         self._reset(0)
 
     def _reset(self, now: int) -> None:
         self.round_at = now
         self._tokens = [float(BURST_BYTES)] * len(Kind)
         self._unanswered: dict[int, _Request] = {}  # the oldest request to each peer, by key
-        self._prompt = set(self._local)
-        self._late: set[int] = set()  # the peers whose last timed answer was not prompt
-        self._link_free_at: dict[tuple[int, Kind], int] = {}
+        self._prompt = set(self.local)
+        self._late: dict[int, int] = {}  # the delay of each last timed answer that was not prompt
+        self._echo_owed_since: dict[int, int] = {}  # by tree neighbour
+        self._link_used_at: dict[tuple[int, Kind], int] = {}
 
     def note_delay(self, delay: int, now: int) -> None:
         """Start or tighten the budget if a queueing delay is too long for a harmless burst."""
         if delay >= BURST_DELAY_NS:
             if not self.delay:
                 self._reset(now)
-            self.delay = max(self.delay, delay)
+            self.delay = max(self.delay, min(delay, MAX_DELAY_NS))
 
     def note_round_trip(self, key: int, round_trip: int) -> None:
         """Record whether the node `key` is prompt. Only a timed answer can prove that."""
-        if round_trip < LOCAL_ROUND_TRIP_NS and len(self._local) < MAX_LOCAL_PEERS:
-            self._local.add(key)
+        if round_trip < LOCAL_ROUND_TRIP_NS and len(self.local) < MAX_LOCAL_PEERS:
+            self.local.add(key)
         if not self.delay:
             return
-        if round_trip > self._paths.base_to(key) + PROMPT_DELAY_NS:
+        self._echo_owed_since.pop(key, None)
+        delay = round_trip - self._paths.base_to(key)
+        if delay > PROMPT_DELAY_NS:
             self._prompt.discard(key)
-            self._late.add(key)
+            self._late[key] = delay
             return
         self._prompt.add(key)
         if key in self._late:  # a queue has drained
-            self._late.remove(key)
+            del self._late[key]
             self.delay = max(self.delay // 2, PROMPT_DELAY_NS)
 
     def note_answer(self, key: int, now: int) -> None:
@@ -105,17 +112,38 @@ class ControlBudget:
     def start_round(self, senders: int, now: int) -> None:
         """Add the share of one of `senders` since the last round, and let the delay fade."""
         elapsed, self.round_at = now - self.round_at, now
-        earned = CLUSTER_BYTES * elapsed / self.delay / senders
-        earned *= min(LONG_DELAY_NS / self.delay, 1)
+        earned = _rate_at(self.delay) * elapsed / SECOND / senders
         self._tokens = [min(tokens + earned, BURST_BYTES) for tokens in self._tokens]
-        self._link_free_at = {link: at for link, at in self._link_free_at.items() if at > now}
+        cutoff = now - LINK_SPACING * MAX_DELAY_NS
+        self._link_used_at = {link: at for link, at in self._link_used_at.items() if at > cutoff}
+        self._echo_owed_since = {k: at for k, at in self._echo_owed_since.items() if at > cutoff}
         for key, request in list(self._unanswered.items()):
             if now > request.due + 2 * self.delay:  # the request or its answer was lost
                 del self._unanswered[key]
                 self._prompt.discard(key)
-        self.delay = int(self.delay * 0.5 ** (elapsed / HALF_LIFE_NS))
+        is_ending = self._late and self.delay <= BURST_DELAY_NS  # of a queue that was measured
+        half_life = FINAL_HALF_LIFE_NS if is_ending else HALF_LIFE_NS
+        self.delay = int(self.delay * 0.5 ** (elapsed / half_life))
         if self.delay < PROMPT_DELAY_NS:
             self.delay = 0
+
+    def delay_to(self, key: int) -> int:
+        """Return the queueing delay to expect on the path to any peer, or 0 for none."""
+        is_behind = self.delay > BURST_DELAY_NS and not self.is_free(key, self.round_at)
+        return max(self._paths.own_delay(key), self.delay if is_behind else 0)
+
+    def drain_rate(self, key: int) -> int:
+        """Return the bytes per second for updates to a tree neighbour behind a long queue, or 0.
+
+        An overdue echo counts as delay. A queue that grows quickly would otherwise be noticed only
+        once an answer has crossed it.
+        """
+        if self.is_free(key, self.round_at):
+            return 0
+        measured = min(self._late.get(key, self.delay), self.delay)
+        waited = self.round_at - self._echo_owed_since.get(key, self.round_at)
+        delay = max(measured, min(waited - self._paths.base_to(key), MAX_DELAY_NS))
+        return int(_rate_at(delay)) if delay > LONG_DELAY_NS else 0
 
     def is_free(self, key: int, now: int) -> bool:
         """Return whether messages to the node `key` are exempt from the budget."""
@@ -137,8 +165,10 @@ class ControlBudget:
         if self.is_free(key, now):
             size = 0
         elif is_linked and self._is_links_turn(kind, key, now):
-            self._link_free_at[key, kind] = now + LINK_SPACING * self.delay
+            self._link_used_at[key, kind] = now
             size = 0
+        if is_linked and kind is Kind.ECHO:
+            self._echo_owed_since.setdefault(key, now)
         self._tokens[kind] -= size
         due = now + self._paths.base_to(key) + PROMPT_DELAY_NS
         self._unanswered.setdefault(key, _Request(due, kind, size))
@@ -153,4 +183,9 @@ class ControlBudget:
         return True
 
     def _is_links_turn(self, kind: Kind, key: int, now: int) -> bool:
-        return now >= self._link_free_at.get((key, kind), -NEVER)
+        return now >= self._link_used_at.get((key, kind), -NEVER) + LINK_SPACING * self.delay
+
+
+def _rate_at(delay: int) -> float:
+    """Return the bytes per second that suit a queueing delay."""
+    return CLUSTER_BYTES * SECOND / delay * min(LONG_DELAY_NS / delay, 1)

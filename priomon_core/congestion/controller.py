@@ -14,6 +14,7 @@ path_limits.py deals with it. In both cases, budget.py limits the control traffi
     LIMITED   three late echoes in a row                      LIMITED, at a lower rate
     LIMITED   an echo returns in time, and the rate is used   LIMITED, at a higher rate
     LIMITED   the delay is distance, and the link is fast     OPEN
+    LIMITED   a first peer on the local network answers       OPEN
     LIMITED   no queue and no delayed updates for minutes     OPEN
 
 An OPEN node has no rate limit and does not count its traffic, so on fast networks the protocol runs
@@ -34,6 +35,7 @@ from typing import Any
 
 from priomon_core.activity import Activity
 from priomon_core.config import NEVER, SECOND
+from priomon_core.congestion.backlogs import Backlogs
 from priomon_core.congestion.budget import ControlBudget
 from priomon_core.congestion.capacity import Capacity
 from priomon_core.congestion.line_reports import (
@@ -65,12 +67,11 @@ SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause between checks while a node i
 
 # Adjusting the rate
 MIN_RATE = 150  # bytes per second
+HARMLESS_BYTES = 2 * TYPICAL_DATAGRAM  # a node may always keep this much in a queue
 START_FACTOR = 0.7  # the first rate limit, as a fraction of the incoming throughput
 MAX_CAPACITY_RATIO = 10  # a capacity above this multiple of the throughput is not trusted
 DECREASE_FACTOR = 0.8  # per `LATE_ECHOES` late echoes
 INCREASE_FACTOR = 1.1  # per timely echo
-FAST_INCREASE_FACTOR = 1.25  # the same, if the measured capacity prevents an overshoot
-OWN_LINE_SENDERS = 4  # a link whose capacity is below this many rate limits is hardly shared
 CAPACITY_SHARE = 0.95  # the rate limit does not rise above this share of the measured capacity
 # A rate limit ends after going unneeded this long; the time grows on each recurrence.
 MIN_HOLD_NS = 120 * SECOND
@@ -78,11 +79,6 @@ MAX_HOLD_NS = 1920 * SECOND
 
 # Measurements for timeouts.py
 ROUND_TRIP_TTL_NS = 60 * SECOND
-SLOW_JOIN_NS = SECOND  # a join that takes longer suggests an overloaded seed
-
-# The status that users see
-STATUS_MEMORY_NS = 35 * SECOND  # how long a backlog stays in the status
-CRITICAL_DEADLINE_NS = 5 * SECOND  # a link is overloaded if a critical update waits longer
 
 
 class State(Enum):
@@ -109,6 +105,7 @@ class Controller:
         measure_late_peer: `LineMonitor.measure_late_peer`, once `GossipNode` has set it.
         sharing: Divides the rate limits among the node's messages.
         budget: Limits the control traffic while there is a queue anywhere.
+        backlogs: How long updates have waited.
     """
 
     def __init__(self, replica: Replica, activity: Activity) -> None:
@@ -119,8 +116,9 @@ class Controller:
         self.paths = Paths()
         self.measure_late_peer: Callable[[int, int], bool] = _measure_nothing
         self.capacity = Capacity()
-        self.sharing = RateSharing(replica, self.reports, self.paths)
         self.budget = ControlBudget(self.paths)
+        self.sharing = RateSharing(replica, self.reports, self.budget)
+        self.backlogs = Backlogs()
         self._replica = replica
 
         # Checks
@@ -130,25 +128,16 @@ class Controller:
         # Delay
         self._round_trips: list[int] = []  # the last three
         self._measured_at = 0
-        self._last_delay = 0  # of the last echo, unless the two before it were shorter
         self._late: list[int] = []  # the delays of the late echoes since the last decision
         # The send times of the echoes since the last decision that have not returned in time.
         self._unconfirmed: list[int] = []
         self._decided_at = 0  # echoes sent before this time are ignored
         self._stalled_at = 0
-        self._join_began_at = NEVER
-        self._slow_join_at = -NEVER
         self._clear_at = -NEVER  # when an echo last returned in time
 
         # Rate
         self._needed_at = 0  # when the limit last had an effect, or a queue was seen
         self._hold_time = MIN_HOLD_NS
-
-        # Status
-        self._held_back_at = -NEVER
-        self._overloaded_at = -NEVER
-        # By neighbour: how long updates had waited, and when that was recorded.
-        self._backlogs: dict[int, tuple[int, int]] = {}
 
     @property
     def rate(self) -> int:
@@ -177,17 +166,6 @@ class Controller:
     def _reset_meters(self, now: int) -> None:
         self.sharing.sent = Meter(now)
         self.sharing.received = Meter(now)
-
-    def note_joining(self, now: int) -> None:
-        """Record that a message arrived while this node knew no other node.
-
-        A join takes two round trips. If the join takes much longer, the seed node's network link is
-        probably overloaded. The joining node cannot measure that yet, because round trips are
-        measured only to known nodes.
-        """
-        self._join_began_at = min(self._join_began_at, now)
-        if now - self._join_began_at > SLOW_JOIN_NS:
-            self._slow_join_at = now
 
     @property
     def unanswered(self) -> int:
@@ -225,17 +203,19 @@ class Controller:
         if sent_at < self._stalled_at:
             return None
         old_base = self.paths.base
+        expected = self.budget.delay_to(key)
         delay = self.paths.record(key, now - sent_at, now, self.sharing.explains_delay(key))
         if not self.paths.is_undecided(key, now):
             self.back_off(delay, now)
-        self.budget.note_round_trip(key, now - sent_at)
+        self._note_timed(key, now - sent_at, now)
         is_distance = self.paths.base > old_base + TARGET_DELAY_NS
         if self.rate and is_distance and self.capacity.is_ample(self._throughput(now)):
             self._open(now)
         if self.paths.slow:
             self._activity.is_active = True
         if key in self.sharing.neighbours and not self.paths.is_undecided(key, now):
-            self.sharing.path_limits.adjust(key, self.backlog_of(key) > 0)
+            self.sharing.path_limits.start(key, min(delay, expected))  # one echo may be an outlier
+            self.sharing.path_limits.adjust(key, delay, self.backlogs.of(key) > 0)
         return delay
 
     def note_reply(self, key: int, round_trip: int, now: int) -> None:
@@ -243,9 +223,17 @@ class Controller:
         self.paths.note_estimate(key, round_trip)
         if round_trip > BURST_DELAY_NS:
             self.note_overdue(key, now - round_trip, now)
+        if round_trip > TARGET_DELAY_NS and not self.sharing.explains_delay(key):
+            self.paths.note_peak(round_trip, now)
         if round_trip > 2 * TARGET_DELAY_NS and self.paths.is_outlier(key, round_trip):
             self.back_off(max(round_trip, BURST_DELAY_NS), now)
+        self._note_timed(key, round_trip, now)
+
+    def _note_timed(self, key: int, round_trip: int, now: int) -> None:
+        was_alone = not self.budget.local
         self.budget.note_round_trip(key, round_trip)
+        if self.rate and was_alone and self.budget.local:
+            self._open(now)  # all late echoes went to other sites, so they proved nothing
 
     def note_overdue(self, key: int, since: int, now: int) -> None:
         """Record that the node `key` is running, but has owed an answer since `since`."""
@@ -258,6 +246,8 @@ class Controller:
         """Limit the control traffic to suit a queueing delay."""
         if self.is_enabled:
             self.budget.note_delay(delay, now)
+            if delay > BURST_DELAY_NS:
+                self.note_trouble(now, True)  # the queue may be on this node's own link
             self._update_activity()
 
     def note_round_trip(self, key: int, delay: int, sent_at: int, now: int) -> int:
@@ -267,12 +257,13 @@ class Controller:
         """
         self._round_trips = [*self._round_trips[-2:], now - sent_at]
         self._measured_at = now
-        self._last_delay = min(delay, median_low(self._round_trips) - self.paths.base)
         is_late = self._is_late(delay)
         if self.state is State.OPEN and is_late:
             self.note_trouble(now, True)
         if self.state is State.OPEN or sent_at < self._decided_at:
             return 0
+        if self.rate:
+            self._allow_harmless_rate(delay)
         if not is_late:
             self._clear_at = now
             self._forget_echoes(sent_at)
@@ -315,11 +306,10 @@ class Controller:
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
         """Record how long the oldest update to or from the node `key` has waited; 0 if none has."""
-        self._backlogs[key] = waited, now
+        self.backlogs.note(key, waited, now)
         if self.state is State.LIMITED and waited:
-            self._held_back_at = self._needed_at = now
-            if critical_waited > CRITICAL_DEADLINE_NS:
-                self._overloaded_at = now
+            self._needed_at = now
+            self.backlogs.note_held_back(critical_waited, now)
 
     def expire(self, now: int) -> None:
         """Drop stale data and lift an unneeded rate limit. Called each round while `is_active`."""
@@ -331,14 +321,11 @@ class Controller:
             self._hold_time = min(4 * self._hold_time, MAX_HOLD_NS)
             self._open(now)
         if self.budget.delay:
-            self.budget.start_round(self._count_senders(now), now)
-        self._update_long_delay(now)
+            self.budget.start_round(max(self._replica.roster_size, 1), now)
         self.reports.expire(now)
         self.paths.expire(now)
         self.sharing.expire(now)
-        for key, (_, noted_at) in list(self._backlogs.items()):
-            if now - noted_at >= STATUS_MEMORY_NS:
-                del self._backlogs[key]
+        self.backlogs.expire(now)
         self._update_activity()
 
     def add_report(self, report: LineReport, now: int) -> bool:
@@ -352,20 +339,6 @@ class Controller:
         return is_new
 
     # Transitions
-
-    def _count_senders(self, now: int) -> int:
-        """Return how many nodes may be sending through the queue that this node has found."""
-        nodes = max(self._replica.roster_size, 1)
-        used = self.rate or self._throughput(now)
-        fills_own_line = 0 < self.capacity.rate < OWN_LINE_SENDERS * used
-        return min(nodes, OWN_LINE_SENDERS) if fills_own_line else nodes
-
-    def _update_long_delay(self, now: int) -> None:
-        """Make the node drain a long queue, through which echoes would adjust the rate too late."""
-        delay = self._last_delay if self.rate else 0
-        if self.is_blocked(now):
-            delay = max(delay, now - self._unconfirmed[0] - self.paths.base)
-        self.sharing.long_delay = delay if delay > LONG_DELAY_NS else 0
 
     def _update_activity(self) -> None:
         has_slow_paths = self.paths.slow or self.sharing.path_limits.rates or self.budget.delay
@@ -411,7 +384,7 @@ class Controller:
 
     def _open(self, now: int) -> None:
         self.state = State.OPEN
-        self.sharing.rate = self.sharing.long_delay = 0
+        self.sharing.rate = 0
         self._update_activity()
         self.sharing.sent = self.sharing.received = IDLE
         self._checked_at = now
@@ -438,8 +411,13 @@ class Controller:
     def _decrease(self, now: int) -> None:
         """Lower the rate after late echoes."""
         if self.rate == MIN_RATE:
-            self._overloaded_at = now
+            self.backlogs.overloaded_at = now
         self._set_lower_rate(DECREASE_FACTOR * self.rate, now)
+
+    def _allow_harmless_rate(self, delay: int) -> None:
+        """Raise a limit that is too low to have caused the delay. Other nodes fill that queue."""
+        harmless = HARMLESS_BYTES * SECOND // max(delay, TARGET_DELAY_NS)
+        self.sharing.rate = max(self.rate, min(harmless, int(CAPACITY_SHARE * self.capacity.rate)))
 
     def _set_lower_rate(self, rate: float, now: int) -> None:
         self.capacity.note_queue(now)
@@ -460,13 +438,11 @@ class Controller:
         throughput = self._throughput(now)
         if not self.capacity.is_ample(throughput):
             self._needed_at = now  # without the limit, any burst would fill the queue again
-        was_held_back = now - self._held_back_at < WINDOW_NS
+        was_held_back = now - self.backlogs.held_back_at < WINDOW_NS
         if throughput <= self.rate / (4 if was_held_back else 2):
             return
-        is_capacity_known = self.capacity.rate < MAX_CAPACITY_RATIO * self.rate
-        factor = FAST_INCREASE_FACTOR if is_capacity_known else INCREASE_FACTOR
         ceiling = max(self.rate, int(CAPACITY_SHARE * self.capacity.rate))
-        self.sharing.rate = min(int(self.rate * factor), ceiling, MAX_RATE)
+        self.sharing.rate = min(int(self.rate * INCREASE_FACTOR), ceiling, MAX_RATE)
 
     # The state of the node's network link
 
@@ -480,7 +456,7 @@ class Controller:
 
     def has_congested_paths(self) -> bool:
         """Return whether the node holds back traffic to some peers, for a queue beyond its link."""
-        return self.paths.shared_delay > 0 or bool(self.sharing.path_limits.rates)
+        return self.budget.delay > LONG_DELAY_NS or bool(self.sharing.path_limits.rates)
 
     def is_blocked(self, now: int) -> bool:
         """Return whether the node receives messages while its echoes go unanswered.
@@ -504,46 +480,12 @@ class Controller:
         """Return whether random packet loss is still the best explanation for missing echoes."""
         return self._was_clear(now) and not self._late and self.unanswered < LATE_ECHOES
 
-    def has_joined_slowly(self, now: int) -> bool:
-        """Return whether the node's join was recent and slow, and no timely echo has followed."""
-        return self._clear_at < self._slow_join_at and now - self._slow_join_at < ROUND_TRIP_TTL_NS
-
     def round_trip(self, now: int) -> int:
         """Return the typical round trip to other nodes, or 0 if none was measured recently."""
         if not self._round_trips or now - self._measured_at > ROUND_TRIP_TTL_NS:
             return 0
         return median_low(self._round_trips)
 
-    # The status that users see
-
-    def backlog_of(self, key: int) -> int:
-        """Return how long the oldest update to or from a node had waited, when last recorded."""
-        return self._backlogs.get(key, (0, 0))[0]
-
     def status(self, now: int) -> LineStatus:
         """Return the status of this node's network link."""
-        if self.state is not State.LIMITED:
-            return LineStatus()
-        is_overloaded = now - self._overloaded_at < STATUS_MEMORY_NS
-        is_bottleneck = is_overloaded or now - self._held_back_at < STATUS_MEMORY_NS
-        behind = max((waited for waited, _ in self._backlogs.values()), default=0)
-        return LineStatus(self.rate, is_bottleneck, is_overloaded, behind)
-
-    def slow_lines(self, now: int) -> dict[int, LineStatus]:
-        """Return the link status of every rate-limited node, including this one, by node key.
-
-        A limit on the path to a neighbour is included while it delays updates. Only the node that
-        has such a limit knows of it.
-        """
-        lines = {}
-        for key, report in self.reports.limited.items():
-            is_confirmed = report.number != HEARSAY and key != self._replica.key
-            if is_confirmed and self._replica.known(key) is not None:
-                lines[key] = report.status
-        if self.rate:
-            lines[self._replica.key] = self.status(now)
-        elif rates := self.sharing.path_limits.rates:
-            key = max(rates, key=self.backlog_of)
-            if behind := self.backlog_of(key):
-                lines[self._replica.key] = LineStatus(rates[key], True, False, behind)
-        return lines
+        return self.backlogs.status(self.rate, now) if self.rate else LineStatus()

@@ -9,12 +9,12 @@ from priomon_core.compat.congestion import ControllerAttributes
 from priomon_core.congestion import timeouts
 from priomon_core.congestion.budget import Kind
 from priomon_core.congestion.controller import Controller
-from priomon_core.congestion.line_reports import LineStatus
+from priomon_core.congestion.line_reports import HEARSAY, LineStatus
 from priomon_core.congestion.paths import LONG_DELAY_NS
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
 
-PAIRS_PER_LINK = 4  # see `has_room_to_link`
+PAIRS_PER_LINK = 8  # see `has_room_to_link`
 MAX_CLAIMS_BYTES = 44  # of forwarded membership claims in a message that may meet a queue
 
 
@@ -45,18 +45,21 @@ class Congestion(Activity, ControllerAttributes):
         """Report the round trip of a request to the node `key`."""
         self.controller.note_reply(key, round_trip, now)
 
-    def note_joining(self, now: int) -> None:
-        """Report that a message arrived while this node knew no other node."""
-        self.controller.note_joining(now)
-
     def note_slow_suspect(self, key: int, since: int, now: int) -> None:
         """Report that a node still sends, but has not refuted a suspicion from the time `since`."""
+        since = max(since, now - LONG_DELAY_NS)  # the node may also be unable to receive
         self.controller.note_overdue(key, since, now)
         timeouts.note_slow_suspect(self.controller, key, now)
 
     def note_outage_ended(self, now: int) -> None:
         """Start slowly after an outage, because all nodes are about to catch up at once."""
-        self.controller.back_off(LONG_DELAY_NS, now)
+        was_ever_slow = self.controller.paths.was_ever_slow
+        self.controller.back_off((2 if was_ever_slow else 1) * LONG_DELAY_NS, now)
+
+    def note_site_restarting(self, now: int) -> None:
+        """Report that a node has restarted while several others are missing."""
+        if self.controller.paths.was_ever_slow:
+            self.note_outage_ended(now)
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
         """Report how long the oldest update for the node `key` has waited; 0 if none has."""
@@ -108,8 +111,23 @@ class Congestion(Activity, ControllerAttributes):
         return self.controller.status(now)
 
     def slow_lines(self, now: int) -> dict[int, LineStatus]:
-        """Return the status of every rate-limited node's network link, by node key."""
-        return self.controller.slow_lines(now)
+        """Return the link status of every rate-limited node, including this one, by node key.
+
+        A limit on the path to a neighbour is included while it delays updates. Only the node that
+        has such a limit knows of it.
+        """
+        lines = {}
+        for key, report in self.controller.reports.limited.items():
+            is_confirmed = report.number != HEARSAY and key != self._replica.key
+            if is_confirmed and self._replica.known(key) is not None:
+                lines[key] = report.status
+        if self.rate:
+            lines[self._replica.key] = self.status(now)
+        elif rates := self._sharing.path_limits.rates:
+            key = max(rates, key=self.controller.backlogs.of)
+            if behind := self.controller.backlogs.of(key):
+                lines[self._replica.key] = LineStatus(rates[key], True, False, behind)
+        return lines
 
     # Room
 
@@ -125,13 +143,15 @@ class Congestion(Activity, ControllerAttributes):
         """Return whether the budget for control traffic allows a ping to a node."""
         return self._budget.has_room(Kind.PROBE, key, key in self._sharing.neighbours, now)
 
-    def has_room_to_link(self, key: int) -> bool:
-        """Return whether a node that has a parent may ask the node `key` for another tree link.
+    def has_room_to_link(self, key: int, is_same_tree: bool) -> bool:
+        """Return whether a node that has links may ask the node `key` for another tree link.
 
         One link joins two trees, but all nodes learn of the better tree before that link opens. So
-        only some pairs of nodes may link across a queue.
+        only some pairs may link across a queue, the fewer the larger the site. Within one tree,
+        another link would only lengthen the queue that has delayed the root's heartbeat.
         """
-        is_chosen = (self._replica.key + key) % PAIRS_PER_LINK == 0
+        pairs = min(1 + len(self._budget.local), PAIRS_PER_LINK)
+        is_chosen = not is_same_tree and (self._replica.key + key) % pairs == 0
         return is_chosen or self._budget.is_free(key, self._budget.round_at)
 
     def is_backing_off(self) -> bool:
@@ -144,7 +164,7 @@ class Congestion(Activity, ControllerAttributes):
 
     def has_backlog(self, key: int) -> bool:
         """Return whether updates to or from a node are waiting for room."""
-        return self.controller.backlog_of(key) > 0
+        return self.controller.backlogs.of(key) > 0
 
     def max_bulk_bytes(self, peer: Peer) -> int:
         """Return the maximum size of an anti-entropy message to a peer, or `NO_LIMIT`."""

@@ -13,10 +13,6 @@ with the same queue.
     neither yet                                 undecided: measure again
     stay late for `ROUTE_CHANGE_NS`             a new route, since lower rates did not help
 
-One slow path may be the peer's fault. Two slow paths suggest a line that more paths share, such as
-the one between two sites. The last three paths that had a queue serve as *witnesses*, and their
-median delay as the estimate for all peers that are not known to be in front of that line.
-
 All times are in ns.
 """
 
@@ -33,7 +29,6 @@ STEADY_SAMPLES = 3  # consecutive samples near a path's minimum that confirm it
 JITTERY_SAMPLES = 10  # samples of any kind that confirm it, because jitter rarely repeats a minimum
 ROUTE_CHANGE_NS = 60 * SECOND
 SAMPLE_TTL_NS = 12 * SECOND  # a sample counts for this long, plus its own length
-WITNESSES = 3  # the paths whose median delay is taken to be that of a shared line
 PEAK_HALF_LIFE_NS = 30 * SECOND  # see `peak_delay`
 MAX_PEAK_NS = 4 * SECOND
 OUTLIER_RATIO = 8  # of a round trip to the shortest one
@@ -96,21 +91,16 @@ class Paths:
     Attributes:
         base: The base of the path to the nearest peer, and so a lower bound for all others.
         slow: The paths whose last round trip is recent and longer than `TARGET_DELAY_NS`.
-        shared_delay: The queueing delay on a line that several paths share, or 0.
     """
 
     def __init__(self) -> None:
         self.base = USUAL_BASE_NS
         self.slow: dict[int, Path] = {}
-        self.shared_delay = 0
         self._paths: dict[int, Path] = {}
         self._nearest = Path()
         self._nearby = NEVER, 0  # see `note_estimate`
-        self._witnesses: list[Path] = []  # the last measured paths that have or had a delay
-        self._median_delay = 0  # of the witnesses
         self._longest_base = 0
         self._peak = self._peak_at = 0
-        self._congested_at = 0  # when `shared_delay` last rose above 0
 
     # Measurements
 
@@ -150,12 +140,15 @@ class Paths:
         if round_trip < self._nearby[0]:
             self._nearby = round_trip, key
 
+    def note_peak(self, delay: int, now: int) -> None:
+        """Record a queueing delay, or a long round trip that may include one."""
+        if delay > self.peak_delay(now):
+            self._peak, self._peak_at = min(delay, MAX_PEAK_NS), now
+
     def expire(self, now: int) -> None:
         """Stop counting slow samples that are too old."""
-        if self.slow or self._witnesses:
+        if self.slow:
             self.slow = {key: path for key, path in self.slow.items() if path.is_recent(now)}
-            self._witnesses = [path for path in self._witnesses if path.is_recent(now)]
-            self._estimate_shared_delay(now)
 
     def _touch(self, key: int) -> Path:
         """Return the path to a peer, creating it if necessary, and mark it as recently used."""
@@ -180,29 +173,17 @@ class Paths:
         """Store a round trip or a lower bound for it, and return its queueing delay."""
         path = self._paths[key]
         delay = round_trip - (path.shortest if self._has_base(path) else self.base)
-        had_delay = self.own_delay(key) > 0
         path.latest = round_trip
         path.measured_at = now
         # A path without a base of its own may be as long as the longest other one.
         may_be_far = not self._has_base(path) and round_trip <= self._longest_base + TARGET_DELAY_NS
         path.delay = delay if delay > TARGET_DELAY_NS and not (is_explained or may_be_far) else 0
-        if path.delay > max(BURST_DELAY_NS, self.peak_delay(now)):
-            self._peak, self._peak_at = min(path.delay, MAX_PEAK_NS), now
+        if path.delay > BURST_DELAY_NS:
+            self.note_peak(path.delay, now)
         self.slow.pop(key, None)
         if round_trip > TARGET_DELAY_NS:
             self.slow[key] = path
-        is_lower_bound = path.echoed_at != now
-        if (path.delay or had_delay) and not (is_lower_bound and path.delay < self.shared_delay):
-            others = [each for each in self._witnesses if each is not path]
-            self._witnesses = [*others[1 - WITNESSES :], path]
-            self._estimate_shared_delay(now)
         return delay
-
-    def _estimate_shared_delay(self, now: int) -> None:
-        if not self.shared_delay:
-            self._congested_at = now
-        self._median_delay = sorted([0, 0, *(path.delay for path in self._witnesses)])[-2]
-        self.shared_delay = self._median_delay if self._median_delay > BURST_DELAY_NS else 0
 
     def _is_nearest_late(self, now: int) -> bool:
         """Return whether the path to the nearest peer has recently been found to have a queue."""
@@ -226,6 +207,15 @@ class Paths:
         The senders then speed up again, and may refill the queue before any echo shows it.
         """
         return int(self._peak * 0.5 ** ((now - self._peak_at) / PEAK_HALF_LIFE_NS))
+
+    @property
+    def was_ever_slow(self) -> bool:
+        """Whether any path has had a noticeable delay since the node started."""
+        return self._peak > 0
+
+    def was_slow(self, now: int) -> bool:
+        """Return whether any path has had a noticeable delay in the last minute or two."""
+        return self.peak_delay(now) > TARGET_DELAY_NS
 
     @property
     def longest_round_trip(self) -> int:
@@ -252,30 +242,13 @@ class Paths:
         """Return whether a round trip is too long for both the known distances and jitter."""
         return round_trip > max(OUTLIER_RATIO * self._nearby[0], 2 * self.base_to(key))
 
-    def echoed_at(self, key: int) -> int:
-        """Return when an echo from a peer last returned, or 0."""
-        return self._paths[key].echoed_at if key in self._paths else 0
-
     def own_delay(self, key: int) -> int:
         """Return the recent queueing delay that was measured on the path to a peer, or 0."""
         return self.slow[key].delay if key in self.slow else 0
-
-    def delay_to(self, key: int) -> int:
-        """Return the queueing delay to expect on the path to any peer, or 0 for none."""
-        return max(self.own_delay(key), 0 if self.is_clear(key) else self.shared_delay)
-
-    def is_clear(self, key: int) -> bool:
-        """Return whether a peer is known to be in front of the shared line's queue, if any."""
-        if not self.shared_delay:
-            return True
-        path = self._paths.get(key)
-        return path is not None and path.measured_at >= self._congested_at and not path.delay
 
     def expected_round_trip(self, key: int) -> int:
         """Return a cautious estimate of the round trip to a peer, or 0 if there is no basis.
 
         A peer that was never measured may be as far away as any other.
         """
-        expected = self.slow[key].latest if key in self.slow else self.base_to(key)
-        is_exempt = not self._median_delay or (self.shared_delay and self.is_clear(key))
-        return expected if is_exempt else max(expected, self.base + self._median_delay)
+        return self.slow[key].latest if key in self.slow else self.base_to(key)

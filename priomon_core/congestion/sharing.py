@@ -20,10 +20,11 @@ from collections.abc import Callable, Container
 from typing import Any
 
 from priomon_core.config import NO_LIMIT, SECOND
+from priomon_core.congestion.budget import ControlBudget
 from priomon_core.congestion.line_reports import LineReports
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, Meter
 from priomon_core.congestion.path_limits import PathLimits, rate_at
-from priomon_core.congestion.paths import Paths
+from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS
 from priomon_core.state.replica import Replica
 
 LINK_SHARE = 0.8  # the share of the rate for non-critical updates on all tree links together
@@ -54,7 +55,6 @@ class RateSharing:
     Attributes that the controller sets:
         rate: The node's own limit in bytes per second, or 0 for none.
         limited_at: When the node last went from no limit to a limit.
-        long_delay: The delay on the node's own network link if it is very long, and otherwise 0.
         sent, received: The traffic on the node's network link.
 
     Other attributes:
@@ -65,18 +65,17 @@ class RateSharing:
         key_at: Maps a peer's address to its node key. `GossipNode` sets it.
     """
 
-    def __init__(self, replica: Replica, reports: LineReports, paths: Paths) -> None:
+    def __init__(self, replica: Replica, reports: LineReports, budget: ControlBudget) -> None:
         self.rate = 0
         self.limited_at = 0
-        self.long_delay = 0
         self.sent = self.received = IDLE
         self.reports = reports
-        self.path_limits = PathLimits(paths)
+        self.path_limits = PathLimits()
         self.neighbours: list[int] = []
         self.linked_peers: Container[Any] = ()
         self.key_at: Callable[[Any], int | None] = _no_key
         self._replica = replica
-        self._paths = paths
+        self._budget = budget
         self._reserved_until = 0
         self._bulk_sent = Meter(0)
         self._bulk_to: dict[int, Meter] = {}
@@ -89,8 +88,8 @@ class RateSharing:
 
     def expire(self, now: int) -> None:
         """Forget former neighbours, and the bulk messages that have had time to arrive."""
-        unexplained = [key for key in self.neighbours if not self.explains_delay(key)]
-        self.path_limits.start_round(unexplained)
+        if self.path_limits.rates:
+            self.path_limits.keep_only(list(filter(self.may_fill_path, self.neighbours)))
         self._bulk_to = {key: meter for key, meter in self._bulk_to.items() if meter.backlog(now)}
 
     # Sending
@@ -157,7 +156,25 @@ class RateSharing:
 
     def _path_rate(self, key: int | None) -> int:
         """Return the limit on the path to a peer, which applies unless this node has its own."""
-        return 0 if key is None or self.rate else self.path_limits.rate_to(key)
+        if key is None or self.rate:
+            return 0
+        if key in self.path_limits.rates:
+            return self.path_limits.rates[key]
+        delay = self._budget.delay_to(key)
+        return rate_at(delay) if delay > BURST_DELAY_NS else 0
+
+    def _link_share(self, key: int) -> int:
+        """Return a tree link's share of the rate limit at its slower end, or `NO_LIMIT`."""
+        shares = []
+        if self.rate:
+            shares.append(self.rate / _share_count(len(self.neighbours)))
+        if (report := self.reports.confirmed(key)) is not None:
+            shares.append(report.rate / _share_count(report.links))
+        return max(int(LINK_SHARE * min(shares)), 1) if shares else NO_LIMIT
+
+    def may_fill_path(self, key: int) -> bool:
+        """Return whether a tree link may need a limit besides those of its two ends."""
+        return self._link_share(key) > rate_at(LONG_DELAY_NS)
 
     def link_rate(self, key: int) -> int:
         """Return the bytes per second allowed to a broadcast tree neighbour, or 0 for no limit.
@@ -165,17 +182,9 @@ class RateSharing:
         Each end divides its rate limit among its tree links, and the smaller share applies,
         unless the path between them has a lower limit.
         """
-        shares = []
-        if self.rate:
-            shares.append(self.rate / _share_count(len(self.neighbours)))
-        if (report := self.reports.confirmed(key)) is not None:
-            shares.append(report.rate / _share_count(report.links))
-        rates = [max(int(LINK_SHARE * share), 1) for share in shares]
-        if self.long_delay:
-            rates.append(rate_at(self.long_delay * max(len(self.neighbours), 1)))
-        if key in self.path_limits.rates:
-            rates.append(self.path_limits.rates[key])
-        return min(rates, default=0)
+        path_rate = self.path_limits.rates.get(key, NO_LIMIT)
+        rate = min(self._link_share(key), path_rate, self._budget.drain_rate(key) or NO_LIMIT)
+        return rate if rate < NO_LIMIT else 0
 
     def line_rate(self, key: int | None) -> int:
         """Return the lower of two nodes' rate limits, or else that of the path, or 0 for none."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 from priomon_core.config import SECOND
 from priomon_core.congestion.controller import MIN_RATE, TYPICAL_DATAGRAM, Controller
 from priomon_core.congestion.line_reports import HEARSAY, LineReport
+from priomon_core.congestion.paths import BURST_DELAY_NS
 from priomon_core.state.messages import decode_age, encode_age
 
 MAX_ANSWER_TIME_NS = 4 * SECOND
@@ -17,8 +18,14 @@ MAX_BLOCKED_SUSPICION_FACTOR = 15.0  # if the refutation may be in a queue of un
 
 
 def _expect_round_trip(controller: Controller, key: int, now: int) -> int:
-    """Return the round trip to a peer, which may be behind any queue unless it answers promptly."""
+    """Return the round trip to a peer, which may be behind any queue unless it answers promptly.
+
+    Any peer beyond the local network may be as slow as another recently was. Otherwise the first
+    probe of each would time out, and send a dozen more messages into the queue.
+    """
     queue = 0 if controller.rate or controller.budget.is_free(key, now) else controller.budget.delay
+    if key not in controller.budget.local:
+        queue = max(queue, min(controller.paths.peak_delay(now), BURST_DELAY_NS))
     return max(controller.paths.expected_round_trip(key), queue)
 
 
@@ -45,7 +52,11 @@ def may_be_stuck(controller: Controller, key: int, now: int) -> bool:
 
 def is_congested(controller: Controller, key: int, now: int) -> bool:
     """Return whether slow answers from the node `key` are due to a queue rather than distance."""
-    has_queue = controller.sharing.line_rate(key) or controller.paths.delay_to(key)
+    has_queue = (
+        controller.sharing.line_rate(key)
+        or controller.paths.own_delay(key)
+        or controller.paths.was_slow(now)
+    )
     return has_queue > 0 or not controller.budget.is_free(key, now) or controller.is_blocked(now)
 
 
@@ -53,8 +64,6 @@ def suspicion_factor(controller: Controller, key: int, period: int, now: int) ->
     """Return how many times longer than usual a node gets to refute a suspicion."""
     if may_be_stuck(controller, key, now):
         return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
-    if controller.has_joined_slowly(now):
-        return MAX_BLOCKED_SUSPICION_FACTOR
     report = controller.reports.limited.get(key)
     if report is not None and report.number == HEARSAY:
         # The suspect has no rate limit yet. The accusation and the refutation may each have

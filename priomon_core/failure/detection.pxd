@@ -34,7 +34,7 @@ cdef class FailureDetection(Receiver):
     cdef Activity _congestion
     cdef PeerRotation _rotation
     cdef TokenBucket _contact_bucket
-    cdef long long _datagram_limit, _catch_up_at, _reconnect_interval
+    cdef long long _datagram_limit, _catch_up_at, _greet_at, _rounds, _reconnect_interval
     cdef double _reconnects_per_period
     cdef dict _contested
     cdef tuple _reply_claims

@@ -51,8 +51,11 @@ MAX_SILENCE_NS = 24 * 3600 * SECOND  # caps that time for a node with a tiny dat
 MAX_RECONNECTS = 8  # pings to departed nodes per round
 RECONNECTS_AFTER_ISOLATION = 32  # pings per round, shared by the nodes that are cut off together
 CATCH_UP_PERIODS = 10  # interval between requests for the final updates of departed nodes
+GREET_PERIODS = 3  # between digests to unknown senders, each of which may answer with all it knows
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
 MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
+START_ROUNDS = 10  # several suspects this soon after the start get more time, by this factor:
+START_SUSPICION_FACTOR = 4
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -154,6 +157,8 @@ class FailureDetection(Receiver):
         self._rotation = PeerRotation(random)
         self._contact_bucket = TokenBucket(CONTACT_BURST)
         self._catch_up_at = 0
+        self._greet_at = 0
+        self._rounds = 0
         self._contested: dict[int, None] = {}  # departed nodes that a peer considers alive
         self._reply_claims: tuple[Peer, tuple[Claim, ...]] | None = None  # see `attach_claims`
         self._ack = Call(replica.key, _ACK)
@@ -237,10 +242,11 @@ class FailureDetection(Receiver):
 
     def on_round_started(self, messages: Outbox, now: int) -> None:
         """Use a gossip round's first messages as liveness probes, and ping doubtful nodes."""
+        self._rounds += 1
         for peer, message in messages:
             message.probe = self.detector.probes
             key = self._directory.key_at(peer)
-            if key is not None:
+            if key is not None and not (self.membership.is_active and self._is_accused(key)):
                 self.detector.contacted(key, now)
         if self.relays.any_behind_nat or self.replica.metered:
             self._probe_silent_node(now)
@@ -248,8 +254,7 @@ class FailureDetection(Receiver):
             return
         questions: tuple[Claim, ...] = ()
         if self.membership.has_suspected_or_departed:
-            self.membership.repeat_unconfirmed(now)
-            self._ping_expiring_suspects(now)
+            self._ping_suspects(now)
             questions = self._ping_departed(now)
         if not messages:
             return
@@ -258,6 +263,12 @@ class FailureDetection(Receiver):
             self._catch_up_at = now + CATCH_UP_PERIODS * self.membership.period
             self._catch_up(partner, now)
         self._reply_claims = (partner, questions)
+
+    def _is_accused(self, key: int) -> bool:
+        """Return whether a node is suspected, and another failed probe would add nothing."""
+        peer = self.membership.peer_state(key)
+        suspicion = None if peer is None else peer.suspicion
+        return suspicion is not None and not suspicion.needs(self.replica.key)
 
     def _probe_silent_node(self, now: int) -> None:
         """Probe a node that has published nothing for a long time.
@@ -278,8 +289,10 @@ class FailureDetection(Receiver):
         if replica.values.age(slot, version, now) > max_age:
             self.probe(key, now)
 
-    def _ping_expiring_suspects(self, now: int) -> None:
-        for key in self.membership.final_checks(now):
+    def _ping_suspects(self, now: int) -> None:
+        """Ping the suspects that have a single accuser or little time left, so they can refute."""
+        due = self.membership.repeat_unconfirmed(now) + self.membership.final_checks(now)
+        for key in dict.fromkeys(due):
             if self._budget_allows(key, self.membership.period) and self._may_recheck(key, now):
                 self.ping(key)
 
@@ -374,8 +387,12 @@ class FailureDetection(Receiver):
         congestion = self._congestion
         period = self.membership.period
 
+        # A starting cluster can fill a queue before this node has received any answer through it.
+        is_starting = self._rounds < START_ROUNDS and self.membership.suspect_count > 1
+        least = START_SUSPICION_FACTOR if is_starting else 1
+
         def factor_of(key: int) -> float:
-            return congestion.suspicion_factor(key, period, now)
+            return max(congestion.suspicion_factor(key, period, now), least)
 
         if self.membership.is_unsettled():
             congestion.note_trouble(now, True)  # an echo may show that a suspect is only slow
@@ -421,9 +438,10 @@ class FailureDetection(Receiver):
         """Handle a ping or an ack."""
         assert isinstance(message, Call)
         self._handle_call(message, source, now)
-        if self.replica.known(message.sender) is None:
+        if now >= self._greet_at and self.replica.known(message.sender) is None:
             # Both nodes may have restarted during a partition, so that no other node knows both.
             self._strategy.greet(source, now)
+            self._greet_at = now + GREET_PERIODS * self.membership.period
 
     def _handle_call(self, call: Call, source: Peer, now: int) -> None:
         me = self.replica.key
@@ -493,7 +511,10 @@ class FailureDetection(Receiver):
     def _drain_replica_events(self, now: int) -> None:
         for identity in self.replica.arrived:
             self.events.append(Joined(now, identity.key, identity.name))
+        missing = self.membership.suspect_count + len(self.membership.departed)
         for key, newer in self.replica.superseded:
+            if missing >= MANY_SUSPECTS:
+                self._congestion.note_site_restarting(now)
             self.membership.on_superseded(key, newer, now)
         self.replica.arrived.clear()
         self.replica.superseded.clear()
@@ -506,6 +527,8 @@ class FailureDetection(Receiver):
         replies: dict[Claim, None] = {}  # an ordered set
         has_refutation = False
         for claim in claims:
+            if claim.state == State.DEAD and self._may_be_from_other_side(claim.key, now):
+                continue
             stronger = membership.apply_claim(claim, now)
             if stronger is not None:
                 replies[stronger] = None
@@ -519,6 +542,17 @@ class FailureDetection(Receiver):
         if has_refutation and all(peer != source for peer, _ in self.outbox):
             self.outbox.append((source, self._ack))  # the refutation needs a message to ride on
         return tuple(replies)
+
+    def _may_be_from_other_side(self, key: int, now: int) -> bool:
+        """Return whether the report of a node's death may come from beyond a failed line.
+
+        Probes are slow near a queue, so the line may return before this node has suspected the
+        accuser. A real death is reported again; see `_find_contested`.
+        """
+        membership = self.membership
+        is_sudden = key != self.replica.key and membership.peer_state(key) is None
+        has_outage = membership.suspect_count >= MANY_SUSPECTS
+        return is_sudden and has_outage and bool(self._congestion.is_congested(key, now))
 
     def _note_slow_suspect(self, sender: int, now: int) -> None:
         """Tell congestion control about a suspect that still sends but is slow to refute."""
@@ -657,6 +691,8 @@ class FailureDetection(Receiver):
 
     def helpers(self, target: int, count: int) -> list[int]:
         """Return up to `count` random live nodes to probe `target`, except metered or slow ones."""
+        if self.membership.suspect_count >= MANY_SUSPECTS:
+            count = min(count, 1)  # every node has failing probes then
         suitable = [
             key
             for key in self._sample_live_keys(count)

@@ -366,19 +366,23 @@ class Membership:
             self.rebroadcast(key)
         return keys
 
-    def repeat_unconfirmed(self, now: int) -> None:
+    def repeat_unconfirmed(self, now: int) -> list[int]:
         """Queue the claims about suspects that no second node has accused. Call once per round.
 
         The first announcement may have been withheld or ignored, because its accuser had just been
         cut off. Without confirmations, a real crash would be detected only at the maximum timeout.
+
+        Returns the suspects that this node has accused, because they may not have heard of it.
         """
         due = []
         for key, suspicion in self._suspects.items():
             rounds = (now - suspicion.began) // self.period
             if rounds > 0 and rounds % REPEAT_PERIODS == 0 and not suspicion.confirmations:
                 due.append(key)
-        for key in due[:MAX_FINAL_CHECKS]:
+        del due[MAX_FINAL_CHECKS:]
+        for key in due:
             self.rebroadcast(key)
+        return [key for key in due if self._peers[key].accuser == self.replica.key]
 
     def doubt_itself(self, now: int) -> None:
         """Stop announcing other nodes as suspect or dead for a while: this node may be cut off."""
@@ -395,6 +399,7 @@ class Membership:
     def extend_suspicions(self, factor_of: Callable[[int], float]) -> None:
         """Make each suspicion last `factor_of(key)` times as long, to allow for slow links."""
         for key, suspicion in self._suspects.items():
+            suspicion.allow_for(self.live_count - 2)
             suspicion.extend(factor_of(key))
         self._update_deadline()
 

@@ -39,14 +39,24 @@ class Suspicion:
         """The number of accusers after the first."""
         return len(self.accusers) - 1
 
+    def needs(self, accuser: int) -> bool:
+        """Return whether an accusation by this node would shorten the timeout."""
+        return accuser not in self.accusers and self.confirmations < self.needed
+
     def confirm(self, accuser: int, now: int) -> bool:
         """Record an accuser. Return whether it is new and shortened the timeout."""
-        if accuser in self.accusers or self.confirmations >= self.needed:
+        if not self.needs(accuser):
             return False
         self.accusers[accuser] = now
         # With a deadline in the past, the node would conclude that it had stalled.
         self.deadline = max(self.began + self._timeout(), now)
         return True
+
+    def allow_for(self, possible: int) -> None:
+        """Wait for more confirmations if `possible` has grown, as it does while a node joins."""
+        if self.needed < min(MAX_CONFIRMATIONS, possible):
+            self.needed = min(MAX_CONFIRMATIONS, possible)
+            self.deadline = max(self.deadline, self.began + self._timeout())
 
     def postpone(self, by: int) -> None:
         """Delay the deadline by `by` ns, during which this node could not receive a refutation."""

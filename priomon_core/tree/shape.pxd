@@ -26,7 +26,7 @@ cdef class Shape:
     cdef Senders _senders
     cdef Sites _sites
     cdef RateLimit _early_sends
-    cdef long long _parent_changed_at, _search_at, _search_pause
+    cdef long long _exploring_since, _search_at, _search_pause
     cdef int _next_link_index
     cdef bint _is_slow_minority
 
@@ -52,6 +52,8 @@ cdef class Shape:
     cdef Pulse _offered_pulse(self, long long peer_root)
     @cython.locals(offered=Pulse, link=Link, round_trip=cython.longlong, is_better=bint)
     cdef receive_offer(self, Summary message, object peer, long long now)
+    @cython.locals(neighbours=Neighbours, link=Link)
+    cdef bint _may_graft(self, Pulse offered, long long key, long long round_trip) except -1
     cdef bint _is_shortcut(self, Pulse offered, long long now) except -1
     @cython.locals(replica=Replica, own=Pulse, is_newer=bint, outbox=list)
     cdef _answer_offer(self, Pulse offered, long long sender, object peer)

@@ -53,7 +53,7 @@ class Shape:
         self._sites = Sites(neighbours)
         self._early_sends = early_sends
         self._next_link_index = 1
-        self._parent_changed_at = 0
+        self._exploring_since = 0
         self._search_at = 0  # the next search for a parent, if it is due before the next round
         self._search_pause = neighbours.period // FIRST_SEARCH_DIVISOR
         self._is_slow_minority = False  # this node has a rate limit, and most others have none
@@ -68,7 +68,7 @@ class Shape:
             return False
         self._neighbours.parent = None
         if not was_root:
-            self._parent_changed_at = now
+            self._exploring_since = now
         return True
 
     def _set_pulse_period(self) -> None:
@@ -99,7 +99,7 @@ class Shape:
             self.offer_to(nearby, now, compares=False)
         if not partners:
             periods = MEASURE_PERIODS if self._sites.needs_samples() else EXPLORE_PERIODS
-            is_exploring = now - self._parent_changed_at < periods * self._neighbours.period
+            is_exploring = now - self._exploring_since < periods * self._neighbours.period
             if (is_exploring or nearby) and self._may_search(now):
                 # This offer is not a probe, because every probe risks a false suspicion.
                 for peer in self._strategy.choose():
@@ -176,9 +176,11 @@ class Shape:
             link.ack_timeout = max(self._neighbours.ack_timeout, round_trip * 3 // 2)
         is_better = self._is_better(offered, message.sender, now)
         if is_better and self._is_shortcut(offered, now):
-            is_better = self._sites.is_near(round_trip)
-        if is_better and link is None and self._congestion.is_active and not self.needs_parent(now):
-            is_better = self._pulses.is_root() or self._congestion.has_room_to_link(message.sender)
+            is_better = self._sites.is_near(round_trip) or self._sites.is_nearer(round_trip)
+        if is_better and link is None:
+            if offered.root != self._pulses.pulse.root:
+                self._exploring_since = now  # keep asking until the two trees have merged
+            is_better = self._may_graft(offered, message.sender, round_trip)
         if is_better and link is not None and link.interval:
             self.receive_pulse(offered, link, now)  # the link's next pulse may be minutes away
         elif is_better and link is None:
@@ -192,6 +194,26 @@ class Shape:
                 self.offer_to(others, now)
         elif message.asks:
             self._answer_offer(offered, message.sender, peer)
+
+    def _may_graft(self, offered: Pulse, key: int, round_trip: int) -> bool:
+        """Return whether to ask the node `key` for a link. `round_trip` is 0 if it is unknown.
+
+        Each new link across a slow line repeats all updates there, and delays the other grafts.
+        """
+        neighbours = self._neighbours
+        is_backing_off = self._congestion.is_active and self._congestion.is_backing_off()
+        can_judge = round_trip > 0 or not is_backing_off
+        if self._intervals.own or (can_judge and self._sites.is_quick(round_trip)):
+            return True
+        if offered.number > EXPLORE_PERIODS and self._sites.is_new():
+            return False  # the node's whole site may have restarted, and needs only one such link
+        for link in neighbours.links.values():
+            if not link.is_open():
+                return False  # an earlier graft is unanswered
+        if not is_backing_off or not neighbours.links:
+            return True
+        is_same_tree = neighbours.parent is not None and offered.root == self._pulses.pulse.root
+        return bool(self._congestion.has_room_to_link(key, is_same_tree))
 
     def _is_shortcut(self, offered: Pulse, now: int) -> bool:
         """Return whether a better pulse would only shorten a working path to the same root.
@@ -247,7 +269,7 @@ class Shape:
         """
         old_parent = self._neighbours.parent
         self._neighbours.parent = link
-        self._parent_changed_at = now
+        self._exploring_since = now
         self._sites.restart()
         self._set_pulse_period()
         self._neighbours.flow.promote_child(link.index)
@@ -348,6 +370,8 @@ class Shape:
             self._send_prune(peer, 0)
             return None
         link = self._add_link(peer, push.sender, push.number + 1, now)
+        if old is not None and not old.round_trip:
+            link.created_at = old.created_at  # the peer's next push may answer the first acceptance
         if old is not None and old is self._neighbours.parent:
             self._neighbours.parent = link
         self._senders.of(link).begin(link, now)

@@ -7,13 +7,15 @@ from priomon_core.tree.neighbours cimport Neighbours
 
 cdef int FAR_FACTOR, MAX_NEAR_PEERS, MIN_SAMPLES, ANSWER_TIMEOUT_PERIODS
 cdef int ATTEMPT_PERIODS, CONFIRM_PERIODS, MAX_PAUSE_PERIODS
-cdef long long FAR_MARGIN_NS
+cdef int QUICK_DIVISOR
+cdef long long FAR_MARGIN_NS, NEVER
 
 cdef class Sites:
     cdef Neighbours _neighbours
-    cdef dict _asked_at, _near
+    cdef dict _asked_at, _overdue, _near
     cdef set _asked_twice
-    cdef long long _period, _max_near_round_trip, _longest_round_trip, _samples, _attempt_at, _pause
+    cdef long long _period, _max_near_round_trip, _longest_round_trip, _samples, _rounds, _attempt_at, _pause
+    cdef long long _parent_round_trip
 
     # Measuring
     cpdef note_offer(self, object peer, long long now)
@@ -26,8 +28,10 @@ cdef class Sites:
     cpdef forget_unanswered(self, long long now)
     cdef _update_site(self)
     cpdef bint is_far(self, long long round_trip) except -1
+    cpdef bint is_nearer(self, long long round_trip) except -1
+    cpdef bint is_quick(self, long long round_trip) except -1
     cpdef bint is_near(self, long long round_trip) except -1
-    @cython.locals(candidates=list, round_trip=cython.longlong, is_busy=bint)
+    @cython.locals(candidates=list, round_trip=cython.longlong)
     cpdef list near_candidates(self)
 
     # Gateways

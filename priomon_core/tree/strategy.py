@@ -165,8 +165,6 @@ class Tree(Strategy):
         """Handle a push or an anti-entropy message, then forward alarms and new origins."""
         link = self.links.get(source)
         known = self.replica.roster_size
-        if known == 1:
-            self._core_congestion.note_joining(now)
         if isinstance(message, Push):
             self._receive_push(message, source, link, now)
         else:

@@ -147,7 +147,11 @@ class ThrottledSender(Sender):
 
         start = len(self._strategy.outbox)
         group.acknowledge(link.acked)
-        if throttle.lost is not None and throttle.try_again("retransmission", now):
+        if (
+            throttle.lost is not None
+            and throttle.has_tokens()
+            and throttle.try_again("retransmission", now)
+        ):
             after, upto = throttle.lost
             throttle.lost = None
             self.retransmit(link, after, upto, now)

@@ -102,7 +102,7 @@ def test_delta_for_a_slow_peer_takes_at_most_half_a_second_and_leaves_a_backlog(
     ((_, delta),) = strategy.outbox
     assert 0 < delta.requests < 100
     assert delta.size <= 500
-    assert congestion.backlog_of(keys[0]) > SECOND
+    assert congestion.backlogs.of(keys[0]) > SECOND
 
 
 def test_late_request_from_an_earlier_partner_starts_a_congestion_check():

@@ -21,7 +21,7 @@ from priomon_core.congestion.echoes.reporter import Reporter
 from priomon_core.congestion.echoes.sender import EchoSender
 from priomon_core.congestion.line_reports import MANY_GUESSES
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
-from priomon_core.congestion.paths import BURST_DELAY_NS, SAMPLE_TTL_NS, TARGET_DELAY_NS
+from priomon_core.congestion.paths import BURST_DELAY_NS, TARGET_DELAY_NS
 from priomon_core.state.messages import HEADER_BYTES, Message, Push, decode_age
 from priomon_core.state.peers import Directory, Outbox, Peer
 from priomon_core.state.replica import Replica
@@ -31,7 +31,6 @@ ECHO_SHARE = 0.03  # share of a node's rate for its own echoes; replies take abo
 ROUND_TRIPS_BETWEEN_ECHOES = 8  # a minimum, because the peers' links may be slow too
 MAX_ECHO_INTERVAL_NS = 5 * SECOND
 SETTLED_ECHO_INTERVAL_NS = 15 * SECOND
-MAX_PATH_ECHO_INTERVAL_NS = 15 * SECOND  # between echoes over the path with the longest queue
 MEASURE_BACK_NS = 30 * SECOND  # between echoes to a neighbour just because it has sent one
 LINK_ECHO_INTERVAL_NS = SECOND * 3 // 2  # the minimum, over a tree link that has a queue
 
@@ -60,7 +59,7 @@ class LineMonitor:
         self.reporter = Reporter(replica, controller, self._sender)
         self._sharing.key_at = directory.key_at
         controller.measure_late_peer = self.measure_late_peer
-        self._measured_at = self._path_measured_at = -NEVER
+        self._measured_at = -NEVER
         self._may_spread = True  # whether urgent reports may still be spread in this round
 
     def round(self, now: int) -> None:
@@ -79,8 +78,7 @@ class LineMonitor:
             if is_failing and not controller.is_loss_likely(now):
                 for _ in range(BLOCKED_ECHOES - controller.unanswered):
                     self._test_line(now)
-        if not controller.rate:
-            self._watch_paths(now)
+        self._watch_paths(now)
         if controller.reports.has_hearsay() and self._has_fast_line(now):
             self.reporter.verify_hearsay(now)
         self.reporter.expire_denial(now)
@@ -102,7 +100,8 @@ class LineMonitor:
             if source in self._sharing.linked_peers:
                 self._measure_back(message.sender, now)
         is_urgent = is_urgent and controller.reports.count_hearsay() < MANY_GUESSES
-        if is_urgent and self._may_spread and self._has_fast_line(now):
+        stays_local = controller.state is State.OPEN and len(controller.budget.local) > 0
+        if is_urgent and self._may_spread and (stays_local or self._has_fast_line(now)):
             self._may_spread = False
             for _ in range(HEARSAY_FANOUT):
                 self._test_line(now)
@@ -127,22 +126,26 @@ class LineMonitor:
         _, sent_at, tests_line = request
         key = answer.sender
         old_rate = controller.rate or NO_LIMIT
-        old_delay = self._paths.own_delay(key)
         delay = controller.note_path(key, sent_at, now)
         if delay is None:
             return
         controller.note_train_answer(answer.number, now)
         if tests_line:
             self._judge_line(key, delay, sent_at, now)
-        if self._paths.is_undecided(key, now):
-            is_wanted = tests_line or not self._sharing.explains_delay(key)
-            if is_wanted and self._sender.has_room(key, now):
-                self._sender.request(source, key, now, tests_line)
-        elif 2 * delay < old_delay and self._paths.shared_delay > delay:
-            self._measure_worst_path(now)  # the other paths are probably clearing too
+        if self._needs_another_echo(key, tests_line, now) and self._sender.has_room(key, now):
+            self._sender.request(source, key, now, tests_line)
         if 0 < controller.rate < old_rate:
             self.reporter.publish_report(now)
             self.reporter.notify_neighbours(now)
+
+    def _needs_another_echo(self, key: int, tests_line: bool, now: int) -> bool:
+        """Return whether a decision depends on telling distance from a queue on a path."""
+        if not self._paths.is_undecided(key, now):
+            return False
+        if tests_line:
+            return self._controller.state is not State.OPEN
+        matters = key in self._sharing.neighbours or self._paths.own_delay(key) > 0
+        return matters and not self._sharing.explains_delay(key)
 
     # Testing the node's own line
 
@@ -170,6 +173,8 @@ class LineMonitor:
         is_nearests_turn = controller.unanswered % LATE_ECHOES == (controller.rate > 0)
         is_testing = controller.state is not State.OPEN
         target = self._sender.choose_nearest() if is_testing and is_nearests_turn else None
+        if not is_testing and self._paths.was_slow(now):
+            target = self._sender.choose_local()  # it only spreads reports, so it avoids the lines
         target = target or self._sender.choose_random()
         if is_testing and target is not None and not self._sender.has_room(target[1], now):
             target = self._sender.choose_neighbour(now)
@@ -207,7 +212,7 @@ class LineMonitor:
         controller = self._controller
         if controller.rate or controller.is_blocked(now):
             return False
-        return controller.round_trip(now) < TARGET_DELAY_NS
+        return controller.round_trip(now) < TARGET_DELAY_NS and not self._paths.was_slow(now)
 
     # Measuring paths
 
@@ -216,7 +221,7 @@ class LineMonitor:
 
         Returns whether the echo was sent.
         """
-        is_explained = self._controller.rate > 0 or not self._paths.is_clear(key)
+        is_explained = self._controller.rate or self._controller.budget.drain_rate(key)
         if is_explained or self._sender.count_pending(now - MAX_ECHO_INTERVAL_NS) >= BLOCKED_ECHOES:
             return False
         return self._measure_path(key, now)
@@ -227,33 +232,25 @@ class LineMonitor:
         The end of a link that fills a queue may see no other sign of it.
         """
         is_due = now - self._sender.requested_at(key) > MEASURE_BACK_NS
-        if is_due and not self._sharing.explains_delay(key):
+        if is_due and self._sharing.may_fill_path(key):
             self._measure_path(key, now)
 
     def _watch_paths(self, now: int) -> None:
-        """Measure the tree links that may cross a queue, and the path with the longest queue."""
+        """Measure the tree links that may cross a queue."""
         paths, limits = self._paths, self._sharing.path_limits
-        if not paths.slow and not limits.rates:
+        budget = self._controller.budget
+        if not paths.slow and not limits.rates and not budget.delay:
             return
         for key in self._sharing.neighbours:
-            delay = paths.delay_to(key)
-            if key not in limits.rates and delay <= BURST_DELAY_NS:
-                continue
+            delay = budget.delay_to(key)
             waited = now - self._sender.requested_at(key)
-            if TARGET_DELAY_NS < waited < min(now - paths.echoed_at(key), SAMPLE_TTL_NS):
-                limits.note_unanswered(key)
+            is_unknown = waited > MEASURE_BACK_NS and not budget.is_free(key, now)
+            is_doubtful = is_unknown or delay > BURST_DELAY_NS
+            is_limited = key in limits.rates or budget.drain_rate(key)
+            if not (is_limited or (is_doubtful and self._sharing.may_fill_path(key))):
+                continue
             if waited >= min(max(delay, LINK_ECHO_INTERVAL_NS), MAX_ECHO_INTERVAL_NS):
                 self._measure_path(key, now)
-        # All nodes measure a shared queue, so their echoes must thin out as it grows.
-        interval = max(2 * paths.longest_delay, MAX_ECHO_INTERVAL_NS)
-        if now - self._path_measured_at >= min(interval, MAX_PATH_ECHO_INTERVAL_NS):
-            self._measure_worst_path(now)
-
-    def _measure_worst_path(self, now: int) -> None:
-        """Send an echo over the path that had the longest queueing delay, if that was long."""
-        if self._paths.longest_delay > BURST_DELAY_NS:
-            self._path_measured_at = now
-            self._measure_path(max(self._paths.slow, key=self._paths.own_delay), now)
 
     def _measure_path(self, key: int, now: int) -> bool:
         """Send an echo to the node `key`. Return False if that is not possible now."""

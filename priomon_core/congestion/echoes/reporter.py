@@ -28,7 +28,6 @@ class Reporter:
         self._replica = replica
         self._controller = controller
         self._sharing = controller.sharing
-        self._paths = controller.paths
         self._sender = sender
         self._denied_at = -NEVER
         self._must_deny = False  # whether another node has guessed that this node is slow
@@ -130,7 +129,11 @@ class Reporter:
         for peer in self._sender.others(1):
             key = self._sender.key_if_echoing(peer)
             report = None if key is None else self._controller.reports.limited.get(key)
-            if report and report.number == HEARSAY and not self._paths.delay_to(report.key):
+            if (
+                report
+                and report.number == HEARSAY
+                and not self._controller.budget.delay_to(report.key)
+            ):
                 self._sender.send_reports(peer, report.key, [report], now)
 
     def deny_hearsay(self, now: int) -> bool:
@@ -143,7 +146,7 @@ class Reporter:
         controller = self._controller
         if not self._must_deny:
             return False
-        if controller.rate or self._paths.shared_delay or now - self._denied_at < WINDOW_NS:
+        if controller.rate or controller.has_congested_paths() or now - self._denied_at < WINDOW_NS:
             self._must_deny = False  # the guess is right, or the denial is already spreading
             return False
         if not controller.is_clear(now):

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from priomon_core.config import NEVER
 from priomon_core.congestion.budget import Kind
-from priomon_core.congestion.controller import Controller, State
+from priomon_core.congestion.controller import Controller
 from priomon_core.congestion.echoes.message import Echo
 from priomon_core.congestion.line_reports import LineReport
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
@@ -112,11 +112,20 @@ class EchoSender:
         The path to that peer has the fewest other queues, so a timely answer clears this node's own
         network link even if most peers are behind a congested line.
         """
-        for key in self._paths.nearest_first():
+        return self._first_live(self._paths.nearest_first())
+
+    def _first_live(self, keys: list[int]) -> tuple[Peer, int] | None:
+        for key in keys:
             peer = self.locate(key)
             if peer is not None and self.key_if_echoing(peer) is not None:
                 return peer, key
         return None
+
+    def choose_local(self) -> tuple[Peer, int] | None:
+        """Return one of the live peers on the local network, which take turns, and its key."""
+        keys = sorted(self._controller.budget.local)
+        turn = self._number % max(len(keys), 1)
+        return self._first_live(keys[turn:] + keys[:turn])
 
     def choose_neighbour(self, now: int) -> tuple[Peer, int] | None:
         """Return a tree neighbour to which the budget allows an echo, and its key."""
@@ -132,11 +141,9 @@ class EchoSender:
             key = self.key_if_echoing(peer)
             if key is None:
                 continue
-            if not self._sharing.rate_of(key) and not self._paths.delay_to(key):
+            if not self._sharing.rate_of(key) and not self._controller.budget.delay_to(key):
                 return peer, key
             fallback = fallback or (peer, key)
-        if self._paths.shared_delay and self._controller.state is State.OPEN:
-            return self.choose_nearest()  # the echo only spreads reports, so any peer will do
         return fallback
 
     def key_if_echoing(self, peer: Peer) -> int | None:
@@ -157,7 +164,7 @@ class EchoSender:
         """Send and return an echo to the node `key`, with any reports that await forwarding."""
         controller = self._controller
         reports = self._reports_for(key, is_answer) if controller.reports else ()
-        backlog = encode_age(controller.backlog_of(key))
+        backlog = encode_age(controller.backlogs.of(key))
         echo = Echo(self._replica.key, number, is_answer, backlog, reports)
         self._outbox.append((peer, echo))
         return echo
@@ -166,7 +173,7 @@ class EchoSender:
         """Send particular reports to the node `key`, in an echo that measures nothing."""
         if not self.has_room(key, now):
             return
-        backlog = encode_age(self._controller.backlog_of(key))
+        backlog = encode_age(self._controller.backlogs.of(key))
         echo = Echo(self._replica.key, self.next_number(), False, backlog, tuple(reports))
         self._spend(key, echo, now)
         self._outbox.append((peer, echo))

@@ -67,10 +67,19 @@ def test_spent_budget_drops_requests_and_repairs_and_behind_a_long_queue_answers
 
 def test_spent_budget_lets_a_tree_neighbour_catch_up(node):
     node.congestion.share_among([node.keys[0]], {node.peer(node.keys[0])})
-    exhaust_budget(node, 5)
+    exhaust_budget(node, 4)
     names = ["push", "graft", "ping", "introductions", "delta"]
     assert admitted(node, names) == names
     assert admitted(node, names) == ["push", "introductions", "delta"]
+    exhaust_budget(node, 5)
+    assert admitted(node, names) == ["push"]
+
+
+def test_requests_to_unknown_nodes_count_against_the_budget(node):
+    node.congestion.controller.back_off(2 * SECOND, node.now)
+    node.outbox[:] = [(("10.9.9.9", port), MESSAGES["probing digest"]) for port in range(9)]
+    node.monitor.enforce_rate(0, node.now)
+    assert len(node.outbox) == 2
 
 
 def test_spent_budget_keeps_the_updates_of_a_node_without_a_tree(node):

@@ -64,14 +64,32 @@ def test_tree_neighbour_gets_one_request_per_two_delays(budget):
     assert [send(budget, FAR, at * SECOND, is_linked=True) for at in (0, 3, 4)] == [1, 0, 1]
 
 
-@pytest.mark.parametrize(("has_drained", "seconds"), [(False, 11), (True, 6)])
-def test_budget_ends_by_itself_and_sooner_if_a_late_peer_becomes_prompt(
-    budget, has_drained, seconds
-):
-    budget.note_round_trip(FAR, 2 * SECOND)
-    if has_drained:
-        budget.note_round_trip(FAR, 100 * MS)
-    budget.start_round(50, (seconds - 2) * SECOND)
-    assert not budget.is_free(3, seconds * SECOND)
-    budget.start_round(50, seconds * SECOND)
+@pytest.mark.parametrize(
+    ("answers", "seconds"),
+    [([], 10), ([2000], 25), ([2000, 100], 5), ([60_000], 38)],
+    ids=["guessed", "measured", "drained", "endless"],
+)
+def test_budget_ends_by_itself_and_sooner_if_no_peer_is_known_to_be_late(budget, answers, seconds):
+    for milliseconds in answers:
+        budget.note_delay(milliseconds * MS, 0)
+        budget.note_round_trip(FAR, milliseconds * MS)
+    for second in range(1, seconds + 1):
+        assert not budget.is_free(3, second * SECOND)
+        budget.start_round(50, second * SECOND)
     assert budget.is_free(3, seconds * SECOND)
+
+
+def test_link_slows_down_while_its_echo_is_overdue(budget):
+    budget.spend(Kind.ECHO, FAR, True, SIZE, 0)
+    rates = []
+    for second in (2, 4, 8):
+        budget.start_round(50, second * SECOND)
+        rates.append(budget.drain_rate(FAR))
+    assert rates == [0, 125, 31]
+    assert budget.has_room(Kind.ECHO, FAR, True, 8 * SECOND)  # the first one may have been lost
+
+
+def test_link_with_a_short_delay_of_its_own_ignores_a_long_queue_elsewhere(budget):
+    budget.note_delay(8 * SECOND, 0)
+    budget.note_round_trip(FAR, SECOND)
+    assert [budget.drain_rate(key) for key in (NEAR, FAR, 3)] == [0, 0, 31]

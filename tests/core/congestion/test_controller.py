@@ -102,7 +102,7 @@ def test_one_fast_round_trip_ends_a_congestion_check():
     line.echo(SLOW, 2)
     line.echo(FAST)
     assert line.congestion.state is State.OPEN
-    line.wait(15 * SECOND)  # for the budget to end
+    line.wait(30 * SECOND)  # for the budget to end
     assert not line.congestion.is_active
 
 
@@ -169,7 +169,7 @@ def test_node_sends_little_else_until_a_long_queue_has_drained():
     line = limited()
     line.echo(10 * SECOND, 2)
     line.wait(SECOND)
-    assert line.congestion.link_rate(PEER) == 100
+    assert line.congestion.link_rate(PEER) < 50
     line.echo(FAST)
     line.wait(SECOND)
     assert line.congestion.link_rate(PEER) > 500
@@ -240,15 +240,29 @@ def test_link_that_still_queues_at_the_lowest_rate_is_overloaded():
     assert line.congestion.status(line.now) == LineStatus(150, True, True, 0)
 
 
-def test_rate_rises_by_a_tenth_with_each_timely_echo():
+def test_rate_rises_by_a_tenth_with_each_timely_echo_while_half_of_it_is_used():
     line = limited()
     line.congestion.count_received(100, line.now + 1)  # the capacity is no obstacle
-    steps = []
-    for _ in range(5):
-        before = line.congestion.rate
+    rates = []
+    for _ in range(4):
         line.echo(FAST)
-        steps.append(round(100 * (line.congestion.rate / before - 1)))
-    assert steps == [10] * 5
+        rates.append(line.congestion.rate)
+    assert rates == [1760, 1936, 2129, 2129]
+
+
+@pytest.mark.parametrize(("seconds", "rate"), [(1, 400), (2, 200), (4, 150)])
+def test_limit_is_at_least_the_rate_that_keeps_two_datagrams_in_the_queue(seconds, rate):
+    line = limited()
+    line.congestion.sharing.rate = 150
+    line.echo(FAST + seconds * SECOND)
+    assert line.congestion.rate == rate
+
+
+@pytest.mark.parametrize(("milliseconds", "state"), [(4, State.OPEN), (5, State.LIMITED)])
+def test_limit_ends_when_the_node_finds_a_first_peer_on_its_local_network(milliseconds, state):
+    line = limited()
+    line.congestion.note_reply(2, milliseconds * SECOND // 1000, line.now)
+    assert line.congestion.state is state
 
 
 @pytest.mark.parametrize(

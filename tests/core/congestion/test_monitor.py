@@ -51,7 +51,7 @@ def test_late_answer_is_confirmed_at_once_and_then_the_neighbours_learn_the_limi
     node.live.remove(node.keys[0])
     node.congestion.note_trouble(node.now)
     confirming = node.answer(node.round(), after=2)
-    assert recipients(node, confirming) == [6, 6]  # a peer without a known queue
+    assert recipients(node, confirming) == [7, 7]
     ((key, notice),) = node.answer(confirming[:1], after=2)
     assert key == node.keys[3]
     assert [(report.key, report.rate) for report in notice.reports] == [(node.replica.key, 700)]
@@ -106,8 +106,8 @@ def test_limited_node_spends_little_on_echoes_but_measures_every_five_seconds(no
 
 def test_limited_node_measures_its_uplink_with_trains_and_stays_below_it(node):
     node.limit()
-    for _ in range(2):
-        first, filler, last = node.round(after=5)
+    for seconds in (5, 15):
+        first, filler, last = node.round(after=seconds)
         assert [echo.is_answer for _, echo in (first, filler, last)] == [False, True, False]
         assert first[0] == last[0]
         node.answer([first], after=0.1)
@@ -128,7 +128,7 @@ def test_backlog_of_an_unlimited_peer_is_due_to_the_own_limit(
     if is_limited:
         node.limit()
     ((_, answer),) = node.receive(key, *[report_of(key)] * is_sender_limited, backlog=backlog)
-    assert node.congestion.backlog_of(key) == decode_age(backlog) * is_recorded
+    assert node.congestion.backlogs.of(key) == decode_age(backlog) * is_recorded
     assert answer.backlog == backlog * is_recorded
 
 
@@ -139,7 +139,7 @@ def test_long_round_trip_is_measured_again_until_it_has_proved_to_be_distance(no
         sent = node.answer(sent, after=1.5)
         counts.append(len(sent))
     assert counts == [1, 1, 0]
-    assert node.congestion.paths.delay_to(node.keys[1]) == 0
+    assert node.congestion.paths.own_delay(node.keys[1]) == 0
     assert node.congestion.state is State.OPEN
 
 
@@ -171,45 +171,38 @@ def test_neighbour_that_measures_a_link_is_measured_back_every_30_seconds(node):
         counts.append(len(node.receive(key)))
     assert counts == [2, 1, 2]
     node.now += 60 * SECOND
-    assert len(node.receive(key, report_of(key))) == 1  # its own limit explains any queue
+    assert len(node.receive(key, report_of(key, 500))) == 1  # its own limit explains any queue
 
 
 @pytest.mark.parametrize(
     ("is_neighbour", "round_trip", "seconds"),
-    [
-        (False, 1, []),
-        (False, 2, [1, 6, 11]),
-        (False, 4, [1, 9]),
-        (False, 20, [1, 16]),
-        (True, 1, []),
-        (True, 3, [1, 1, 4, 7, 7, 10, 13, 13]),
-    ],
+    [(False, 3, []), (True, 1, []), (True, 3, [1, 4, 7, 10, 13]), (True, 9, [1, 6, 11])],
 )
-def test_path_with_a_queue_is_measured_less_often_as_the_queue_grows(
+def test_tree_link_with_a_queue_is_measured_less_often_as_the_queue_grows(
     node, is_neighbour, round_trip, seconds
 ):
     key = node.keys[1]
     node.sharing.neighbours = [key] * is_neighbour
     node.measure(key, 10 * MS)
     node.measure(key, round_trip * SECOND)
-    sent = [(second, to) for second in range(1, 17) for to, _ in node.round(after=1)]
+    node.congestion.note_round_trip(node.keys[0], 0, node.now, node.now)  # its own line is clear
+    sent = [(second, to) for second in range(1, 14) for to, _ in node.round(after=1)]
     assert sent == [(second, key) for second in seconds]
 
 
-def test_neighbour_behind_a_shared_queue_is_limited_before_its_answer_arrives(node):
+def test_neighbour_is_limited_for_a_long_queue_on_another_path_until_it_answers_promptly(node):
     neighbour = node.keys[5]
     node.sharing.neighbours = [neighbour]
-    for key in node.keys[1:3]:
-        node.measure(key, 5010 * MS)
-    node.round()
-    assert node.sharing.link_rate(neighbour) == 0
-    node.round(after=1)
-    assert node.sharing.link_rate(neighbour) == 200
-
-
-def test_path_that_has_cleared_makes_the_node_measure_the_worst_other_one(node):
-    for key, seconds in zip(node.keys[1:4], (4, 5, 6), strict=True):
-        node.measure(key, seconds * SECOND)
+    node.measure(node.keys[1], 5010 * MS)
     sent = node.round()
-    assert recipients(node, sent) == [3]
-    assert recipients(node, node.answer(sent, after=0.1)) == [2]
+    assert node.sharing.link_rate(neighbour) == 80
+    node.answer(sent, after=0.1)
+    assert node.sharing.link_rate(neighbour) == 0
+
+
+def test_reports_spread_only_on_the_local_network_after_a_slow_answer(node):
+    node.measure(node.keys[2], MS)
+    node.congestion.paths.note_peak(SECOND, node.now)
+    node.receive(node.keys[3], report_of(node.keys[3]))
+    assert recipients(node, node.round()) == [2]
+    assert recipients(node, node.round(after=61)) == [7]

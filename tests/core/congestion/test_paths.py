@@ -70,35 +70,23 @@ def test_peak_of_a_drained_queue_fades_by_half_every_30_seconds(paths):
 
 def test_one_slow_path_says_nothing_about_other_peers(paths):
     measure(paths, FAR, 5000)
-    assert paths.delay_to(FAR) == 4998 * MS
-    assert (paths.delay_to(UNKNOWN), paths.expected_round_trip(UNKNOWN)) == (0, 0)
+    assert paths.own_delay(FAR) == 4998 * MS
+    assert (paths.own_delay(UNKNOWN), paths.expected_round_trip(UNKNOWN)) == (0, 0)
 
 
-def test_two_slow_paths_apply_to_every_peer_that_has_not_answered_in_time_since(paths):
-    measure(paths, FAR, 5000, now=10 * SECOND)
-    measure(paths, OTHER_FAR, 6000, now=10 * SECOND)
-    assert paths.delay_to(UNKNOWN) == paths.delay_to(NEAR) == 4998 * MS
-    assert paths.expected_round_trip(UNKNOWN) == 5 * SECOND
-    measure(paths, NEAR, 2, now=11 * SECOND)
-    assert (paths.delay_to(NEAR), paths.expected_round_trip(NEAR)) == (0, 2 * MS)
-    assert paths.delay_to(UNKNOWN) == 4998 * MS
-
-
-def test_shared_queue_ends_with_a_timely_echo_or_when_its_samples_expire(paths):
+def test_queue_ends_with_a_timely_echo_or_when_its_sample_expires(paths):
+    measure(paths, FAR, 5000, 40)
+    assert paths.longest_delay == 0
     measure(paths, FAR, 5000)
-    measure(paths, OTHER_FAR, 6000)
-    measure(paths, FAR, 40)
-    assert paths.shared_delay == 0
-    measure(paths, FAR, 5000)
-    assert paths.shared_delay > 0
+    assert paths.longest_delay > 0
     paths.expire(SAMPLE_TTL_NS + 7 * SECOND)
-    assert (paths.shared_delay, paths.slow) == (0, {})
+    assert paths.slow == {}
 
 
 def test_queues_that_a_rate_limit_explains_are_not_taken_for_a_shared_one(paths):
     for key in (FAR, OTHER_FAR):
         paths.record(key, 5 * SECOND, SECOND, is_explained=True)
-    assert paths.shared_delay == 0
+    assert paths.longest_delay == 0
     assert paths.longest_round_trip == 5 * SECOND
 
 
@@ -106,7 +94,7 @@ def test_unmeasured_peer_may_be_as_far_away_as_any_other(paths):
     measure(paths, FAR, 1500, 1500, 1500)
     measure(paths, OTHER_FAR, 1500)
     measure(paths, UNKNOWN + 1, 1500)
-    assert paths.shared_delay == 0
+    assert paths.longest_delay == 0
     assert paths.expected_round_trip(UNKNOWN) == 1500 * MS
     assert paths.expected_round_trip(NEAR) == 2 * MS
 
@@ -114,7 +102,7 @@ def test_unmeasured_peer_may_be_as_far_away_as_any_other(paths):
 def test_overdue_answers_show_a_shared_queue_before_any_echo_has_crossed_it(paths):
     for key in (FAR, OTHER_FAR):
         paths.note_overdue(key, since=SECOND, now=4 * SECOND)
-    assert paths.shared_delay == 2998 * MS
+    assert paths.longest_delay == 2998 * MS
     assert paths.nearest_first() == [NEAR]
 
 

@@ -145,7 +145,7 @@ def test_node_behind_a_shared_queue_lets_a_guess_stand(node):
         node.measure(key, 5 * SECOND)
     node.receive(node.keys[1], report_of(node.replica.key, number=HEARSAY))
     assert not any(echo.reports for _, echo in node.answer(node.round(), after=0.1))
-    assert not node.congestion.is_clear(node.now)
+    assert not node.congestion.reports  # it has published no denial
 
 
 @pytest.mark.parametrize(

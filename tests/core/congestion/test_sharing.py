@@ -43,11 +43,13 @@ def test_lowest_limit_applies(node, own, neighbours, report, path, link, line, c
     assert sharing.max_bulk_bytes(node.peer(key)) == (line // 2 if line else NO_LIMIT)
 
 
-@pytest.mark.parametrize(("neighbours", "rate"), [(0, 200), (1, 200), (2, 100)])
-def test_all_links_together_keep_a_kilobyte_in_a_long_queue(node, neighbours, rate):
-    node.sharing.rate, node.sharing.long_delay = 10_000, 5 * SECOND
-    node.sharing.neighbours = node.keys[:neighbours]
-    assert node.sharing.link_rate(node.keys[0]) == rate
+@pytest.mark.parametrize(("own_rate", "link_rate"), [(500, 400), (10_000, 250)])
+def test_path_limit_also_applies_to_a_node_whose_own_limit_is_high(node, own_rate, link_rate):
+    node.sharing.rate = own_rate
+    node.sharing.neighbours = node.keys[:1]
+    node.sharing.path_limits.start(node.keys[0], 4 * SECOND)
+    node.sharing.expire(node.now)
+    assert node.sharing.link_rate(node.keys[0]) == link_rate
 
 
 @pytest.mark.parametrize(("rate", "backlog"), [(0, 0), (1000, 400 * MS)])

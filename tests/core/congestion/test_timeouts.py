@@ -21,12 +21,8 @@ def measured(peer, *milliseconds):
     return lambda node: [node.measure(node.keys[peer], each * MS) for each in milliseconds]
 
 
-def joined_in(milliseconds):
-    def join(node):
-        node.congestion.note_joining(node.now - milliseconds * MS)
-        node.congestion.note_joining(node.now)
-
-    return join
+def replied_in(milliseconds):
+    return lambda node: node.congestion.note_reply(node.keys[2], milliseconds * MS, node.now)
 
 
 # What the node has seen, and then about peer 1: the time to answer in seconds, whether a queue is
@@ -47,8 +43,8 @@ SITUATIONS = {
     "guesses about many": (guessed(2, 3, 4, 5), 2, True, False, 6),
     "own limit": (LoneNode.limit, 2 + 600 / 700, True, False, 2 * (2 + 600 / 700)),
     "own echoes are stuck": (LoneNode.block, 4, True, True, 15),
-    "quick join": (joined_in(1000), 0, False, False, 0),
-    "slow join": (joined_in(1001), 0, False, False, 15),
+    "another answered quickly": (replied_in(250), 0, False, False, 0),
+    "another answered slowly": (replied_in(400), 0.4, True, False, 0.8),
 }
 
 
@@ -65,12 +61,12 @@ def test_timeouts_allow_for_what_is_known_about_the_way_to_a_peer(situation):
     assert timeouts.suspicion_factor(*about, SECOND, node.now) == pytest.approx(factor, rel=0.03)
 
 
-@pytest.mark.parametrize(("seconds", "factor"), [(59, 15), (60, 0)])
-def test_slow_join_lengthens_suspicions_for_a_minute(seconds, factor):
+def test_slow_answer_lengthens_probes_for_a_while_except_on_the_local_network():
     node = LoneNode()
-    joined_in(2000)(node)
-    later = node.now + seconds * SECOND
-    assert timeouts.suspicion_factor(node.congestion, node.keys[1], SECOND, later) == factor
+    node.measure(node.keys[3], MS)
+    replied_in(400)(node)
+    assert node.congestion.answer_time(node.keys[1], node.now + 30 * SECOND) == 200 * MS
+    assert node.congestion.answer_time(node.keys[3], node.now) == MS
 
 
 def test_suspect_that_still_sends_is_guessed_to_be_slow_but_not_shown_as_slow():

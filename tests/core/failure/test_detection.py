@@ -377,9 +377,9 @@ def test_new_node_does_not_learn_of_departed_nodes() -> None:
 def test_ping_from_an_unknown_node_is_answered_with_only_an_ack_and_a_digest(strategy: str) -> None:
     cluster = settled(8, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
     node = cluster.members["n0"].node
-    for key in range(5):
-        node.receive(Call(key, Ask.PING), Address("10.9.9.9", 1), cluster.now)
-        assert [type(message) for _, message in node.outbox] == [Call, Digest]
+    for key, answers in enumerate([[Call, Digest], [Call], [Call], [Call, Digest]]):
+        node.receive(Call(key, Ask.PING), Address("10.9.9.9", 1), cluster.now + key * SECOND)
+        assert [type(message) for _, message in node.outbox] == answers
         node.outbox.clear()
 
 

@@ -185,3 +185,58 @@ def test_node_with_a_data_budget_gossips_about_claims_only_in_a_limited_burst():
     assert not node.detection.needs_to_gossip(node.now)
     node.detection.accuse(node.keys[0], node.now, "test")
     assert sum(node.detection.needs_to_gossip(node.now) for _ in range(80)) == 50
+
+
+def suspect(node, *peers):
+    for peer in peers:
+        node.detection.accuse(node.keys[peer], node.now, "test")
+    node.sent()
+    return node.membership.peer_state(node.keys[peers[0]]).suspicion
+
+
+def test_suspect_with_a_single_accuser_is_told_again_every_third_round():
+    node = Prober(peers=3)
+    suspect(node, 0)
+    assert [[to for to, _ in node.round()] for _ in range(6)] == [[], [], [0]] * 2
+
+
+def test_node_does_not_probe_a_partner_that_it_has_accused_already():
+    node = Prober()
+    suspect(node, -1)
+    node.round()
+    assert node.detection.detector.deadline > node.now + 100 * SECOND
+
+
+@pytest.mark.parametrize(("suspects", "helpers"), [(3, 3), (4, 1)])
+def test_probes_use_one_helper_while_many_nodes_are_suspected(suspects, helpers):
+    node = Prober(peers=12)
+    suspect(node, *range(suspects))
+    assert len(node.detection.helpers(node.keys[-1], 3)) == helpers
+
+
+def test_suspicion_from_before_a_join_waits_for_the_other_nodes_to_confirm_it():
+    node = Prober(peers=1)
+    suspicion = suspect(node, 0)
+    assert suspicion.deadline == node.now + 3 * SECOND
+    introduce(node.replica, identity_of(9))
+    node.detection.wake(node.now)
+    assert suspicion.deadline == node.now + 18 * SECOND
+
+
+@pytest.mark.parametrize(("rounds", "suspects", "factor"), [(9, 2, 4), (9, 1, 1), (10, 2, 1)])
+def test_several_suspects_get_more_time_just_after_the_start(rounds, suspects, factor):
+    node = Prober()
+    for _ in range(rounds):
+        node.detection.on_round_started([], node.now)
+    suspicion = suspect(node, *range(suspects))
+    node.detection.wake(node.now)
+    assert suspicion.factor == factor
+
+
+@pytest.mark.parametrize(("delay", "state"), [(0, State.DEAD), (SECOND, State.ALIVE)])
+def test_sudden_death_is_not_believed_during_an_outage_on_a_slow_network(delay, state):
+    node = Prober()
+    suspect(node, 0, 1, 2, 3)
+    node.congestion.controller.back_off(delay, node.now)
+    node.receive(4, claims=(Claim(node.keys[5], State.DEAD, 0, node.keys[4]),))
+    assert node.membership.state(node.keys[5]) == state

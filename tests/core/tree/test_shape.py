@@ -232,3 +232,30 @@ def test_gateway_searches_its_site_for_twelve_rounds_with_growing_pauses():
     # It confirms the distance first, and then adds a random number of hops, which is rarely 0.
     assert looks_far[:2] + looks_far[12:16] == "......"
     assert looks_far[2:12].count("x") >= 9
+
+
+@pytest.mark.parametrize(("milliseconds", "grafts"), [(100, 3), (200, 1)])
+def test_node_on_a_slow_network_waits_for_the_answer_to_its_graft(milliseconds, grafts):
+    node = LoneTree()
+    node.tree.choose = lambda: [OTHER]
+    node.run(1)
+    node.now += milliseconds * MS
+    sent = [each for peer in (OTHER, 3, 4) for each in node.offer(peer, Pulse(ROOT, 1, 3))]
+    assert [kind for _, kind in sent] == ["graft"] * grafts
+
+
+def test_new_node_looks_for_a_near_peer_before_it_joins_a_running_tree():
+    node = LoneTree()
+    assert node.offer(OTHER, Pulse(ROOT, 100, 3)) == []
+    node.run(1)
+    assert node.offer(OTHER, Pulse(ROOT, 101, 3)) == [(OTHER, "graft")]
+
+
+def test_answer_after_many_seconds_reveals_a_queue():
+    node = LoneTree()
+    node.tree.choose = lambda: [OTHER]
+    node.run(1)
+    node.tree.choose = lambda: [PARTNER]
+    node.run(8)
+    node.offer(OTHER, Pulse(NO_ROOT, 0, 0))
+    assert node.congestion.may_be_stuck(node.keys[OTHER], node.now)

@@ -56,7 +56,7 @@ def test_ordinary_updates_wait_for_a_batch_of_one_period_and_fill_it(rate, milli
     assert link.select(after=1)
     batch = rate * milliseconds // 1000
     assert batch - 12 < PUSH_OVERHEAD + link.size <= batch
-    assert link.congestion.backlog_of(link.keys[0]) == milliseconds * MS
+    assert link.congestion.backlogs.of(link.keys[0]) == milliseconds * MS
     assert link.select(after=10 * milliseconds)
     assert PUSH_OVERHEAD + link.size <= batch  # idle time earns no more
 

@@ -214,8 +214,7 @@ def test_chaos_runs_notify_each_incident_once() -> None:
     assert median(result.delays) < 11
     assert max(result.outage_delays) < 240 and result.max_false_ok_seconds < 30
     assert not result.counts[FALSE_DEATHS]
-    if (slowest := max(result.first_try_delays)) >= 20:
-        pytest.xfail(f"the slowest notification took {slowest:.1f} s, and should take under 20 s")
+    assert max(result.first_try_delays) < 20
 
 
 @pytest.mark.verify

@@ -19,8 +19,6 @@ from priomon_sim.invariants.bandwidth import (
     without_limits,
 )
 
-CROWDED_START = pytest.param(1005, marks=pytest.mark.xfail(reason="a known limit", strict=True))
-
 
 @pytest.mark.parametrize(
     ("limited", "unlimited", "holds"),
@@ -64,7 +62,7 @@ def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_p
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", [21, 61, *range(1001, 1005), CROWDED_START])
+@pytest.mark.parametrize("seed", [61, 121, 177, 1005, *range(2001, 2007)])
 def test_random_network_does_not_collapse(seed):
     assert find_collapse(seed) is None
 
@@ -77,8 +75,9 @@ def test_twelve_branches_on_slow_lines_stay_current():
 
 
 @pytest.mark.verify
-def test_two_sites_catch_up_soon_after_an_outage():
-    assert 0 < networks.measure(networks.scenario_of("outage", 2)).recovery <= 20
+@pytest.mark.parametrize("network", ["outage", "late-outage"])
+def test_two_sites_catch_up_soon_after_an_outage(network):
+    assert 0 < networks.measure(networks.scenario_of(network, 2)).recovery <= 20
 
 
 @pytest.mark.verify

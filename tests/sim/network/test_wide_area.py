@@ -65,9 +65,7 @@ def test_overloaded_line_between_sites_slows_only_the_links_that_cross_it():
         is_reported |= any(node.congestion.slow_lines(driver.now) for node in driver.nodes[:20])
     assert max(within_site) < 1
     assert is_reported
-    assert median(across) > 1
-    if median(across) >= 10:
-        pytest.xfail("the lag across an overloaded line should be below 10 s")
+    assert 1 < median(across) < 10
 
 
 @pytest.mark.parametrize(
