@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import shlex
 import shutil
 import sys
 import traceback
@@ -32,6 +33,13 @@ def table_from(benchmark: str, **variables: str) -> Part:
 def script(module: str) -> Part:
     """Return a part that runs a module which writes its files itself."""
     return lambda _: print(run_python(f"-m {module}"), end="")
+
+
+def peers(folder: Path) -> None:
+    """Compare other tools with an agent that is installed as users install it: not compiled."""
+    run_python("-m venv agent", folder)
+    run_python(f"-m pip --python agent install --quiet {shlex.quote(str(ROOT))}", folder)
+    run_python("-m benchmarks.peers --priomon agent/bin/priomon --write", folder)
 
 
 GROUPS: dict[str, dict[str, Part]] = {
@@ -76,8 +84,8 @@ GROUPS: dict[str, dict[str, Part]] = {
         "replay": script("tools.draw_play"),
         "orchestrator": script("tools.draw_orchestrator"),
     },
-    "congestion": {"networks": table_from("networks")},
-    "peers": {"peers": script("benchmarks.peers --write")},
+    "congestion": {"networks": table_from("networks --seeds 201..203")},
+    "peers": {"peers": peers},
 }
 PARTS = {name: part for group in GROUPS.values() for name, part in group.items()}
 
