@@ -63,7 +63,7 @@ class ControlBudget:
     def __init__(self, paths: Paths) -> None:
         self.delay = 0
         self._paths = paths
-        self.local: set[int] = set()
+        self.local: dict[int, None] = {}  # an ordered set
         self._reset(0)
 
     def _reset(self, now: int) -> None:
@@ -84,8 +84,10 @@ class ControlBudget:
 
     def note_round_trip(self, key: int, round_trip: int) -> None:
         """Record whether the node `key` is prompt. Only a timed answer can prove that."""
-        if round_trip < LOCAL_ROUND_TRIP_NS and len(self.local) < MAX_LOCAL_PEERS:
-            self.local.add(key)
+        if round_trip < LOCAL_ROUND_TRIP_NS:
+            self.local[key] = None
+            if len(self.local) > MAX_LOCAL_PEERS:  # the oldest key may be from before a restart
+                del self.local[next(iter(self.local))]
         if not self.delay:
             return
         self._echo_owed_since.pop(key, None)

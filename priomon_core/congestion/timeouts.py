@@ -52,11 +52,8 @@ def may_be_stuck(controller: Controller, key: int, now: int) -> bool:
 
 def is_congested(controller: Controller, key: int, now: int) -> bool:
     """Return whether slow answers from the node `key` are due to a queue rather than distance."""
-    has_queue = (
-        controller.sharing.line_rate(key)
-        or controller.paths.own_delay(key)
-        or controller.paths.was_slow(now)
-    )
+    paths = controller.paths
+    has_queue = controller.sharing.line_rate(key) or paths.own_delay(key) or paths.was_slow(now)
     return has_queue > 0 or not controller.budget.is_free(key, now) or controller.is_blocked(now)
 
 

@@ -129,11 +129,9 @@ class Reporter:
         for peer in self._sender.others(1):
             key = self._sender.key_if_echoing(peer)
             report = None if key is None else self._controller.reports.limited.get(key)
-            if (
-                report
-                and report.number == HEARSAY
-                and not self._controller.budget.delay_to(report.key)
-            ):
+            if report is None or report.number != HEARSAY:
+                continue
+            if not self._controller.budget.delay_to(report.key):
                 self._sender.send_reports(peer, report.key, [report], now)
 
     def deny_hearsay(self, now: int) -> bool:

@@ -93,3 +93,9 @@ def test_link_with_a_short_delay_of_its_own_ignores_a_long_queue_elsewhere(budge
     budget.note_delay(8 * SECOND, 0)
     budget.note_round_trip(FAR, SECOND)
     assert [budget.drain_rate(key) for key in (NEAR, FAR, 3)] == [0, 0, 31]
+
+
+def test_new_local_peers_replace_the_oldest_ones(budget):
+    for key in range(100, 140):
+        budget.note_round_trip(key, MS)
+    assert list(budget.local) == list(range(108, 140))
