@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 from priomon_core.errors import FieldError, SettingError
 from priomon_monitor.alerts.sections.channels import ChannelSection, NamedChannel
-from priomon_monitor.alerts.sections.rules import RuleSection, label_rule
+from priomon_monitor.alerts.sections.rules import RuleSection, describe_long_advice, label_rule
 from priomon_monitor.alerts.shared_store import (
     KEY_PREFIX,
     SharedStore,
@@ -29,7 +29,6 @@ from priomon_node.settings.rules import Rule, is_pattern
 from priomon_node.settings.values import SettingsError, collect_warnings, suggest_name
 
 SCOPE_KEYS = ("nodes", "subjects")
-MAX_ADVICE_LENGTH = 500  # characters
 
 
 class SharedConfig(SharedStore):
@@ -162,8 +161,8 @@ class SharedConfig(SharedStore):
         if entry.get("metric") or scope not in self._copies:
             self.check_metric(rule)
         typos = [] if scope in self._copies else list(self._find_typos(rule))
-        if "advice" in entry:
-            _check_advice(rule)
+        if "advice" in entry and (problem := describe_long_advice(rule)):
+            raise FieldError("advice", problem)
         self._configuration.change("rules", [rule])
         return typos
 
@@ -224,13 +223,6 @@ class SharedConfig(SharedStore):
                     yield f"{noun} matches {pattern} yet; did you mean {suggestion}?"
                 elif "nodes" not in rule.applicable_keys:  # all checks and jobs are known
                     yield f"{noun} matches {pattern} yet"
-
-
-def _check_advice(rule: Rule) -> None:
-    if len(rule.advice) > MAX_ADVICE_LENGTH:
-        raise FieldError(
-            "advice", f"expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}"
-        )
 
 
 def _parse_patterns(key: str, value: object) -> tuple[str, ...]:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from priomon_core.errors import FieldError, NameTakenError, SettingError
 from priomon_core.formatting import format_names
-from priomon_core.shared.store import StoreFullError
 from priomon_monitor.configuration.cycles import refuse_new_cycles
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_node.cluster.machines import collect_machines
@@ -251,7 +250,8 @@ class Plan:
             limit = self.sections[key].limit
             if limit is not None and len(items) > max(limit, len(self.current[key])):
                 text = f"a cluster can have at most {limit}"
-                error = StoreFullError(f"{text} {key}; remove some that you no longer need")
+                advice = "remove some that you no longer need"
+                error = self.sections[key].limit_error(f"{text} {key}; {advice}")
                 self.report((key,), f"{text}, and would have {len(items)}", error)
 
     def _find_cycles(self) -> None:

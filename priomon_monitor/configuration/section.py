@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
 from priomon_core.errors import SettingError
+from priomon_core.shared.store import StoreFullError
 from priomon_node.features import installed_features, load
 from priomon_node.settings.fields import (
     FieldTable,
@@ -51,6 +52,8 @@ class Section(ABC, Generic[Item]):
     """Whether alerts are about the items. Those have `depends`, and share one set of names."""
     limit: ClassVar[int | None] = None
     """The most items that a cluster can have."""
+    limit_error: ClassVar[type[SettingError]] = StoreFullError
+    """The error for one item more, which decides the HTTP status."""
 
     def __init__(self, components: Any) -> None:
         self._components = components

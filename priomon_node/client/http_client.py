@@ -57,9 +57,8 @@ class ReleaseError(ClientError):
 
     def __init__(self, missing: str) -> None:
         advice = f"install {__version__} there too, or run this command on that machine"
-        super().__init__(
-            f"that agent runs another release of PrioMon, which has no {missing}", advice
-        )
+        problem = f"that agent has no {missing}, so it runs another release or lacks the monitor"
+        super().__init__(problem, advice)
 
 
 class ResponseObject(dict[str, Any]):

@@ -20,6 +20,15 @@ from priomon_node.settings.rules import (
 )
 from priomon_node.settings.values import RawValue
 
+MAX_ADVICE_LENGTH = 500  # characters
+
+
+def describe_long_advice(rule: Rule) -> str | None:
+    """Return a message if a rule's advice is too long for a notification."""
+    if len(rule.advice) <= MAX_ADVICE_LENGTH:
+        return None
+    return f"expected at most {MAX_ADVICE_LENGTH} characters, found {len(rule.advice)}"
+
 
 class RuleSection(Section[Rule]):
     """Maps the name of each rule to its settings for all machines, or for some of them."""
@@ -65,6 +74,8 @@ class RuleSection(Section[Rule]):
     def find_warnings(self, item: Rule) -> Iterator[str]:
         if problem := describe_unreachable_threshold(item):
             yield f"{self.key}.{item.name}.{problem}"
+        if problem := describe_long_advice(item):
+            yield f"{self.key}.{item.name}.advice: {problem}"
         try:
             self._store.check_metric(item)
         except SettingError as error:

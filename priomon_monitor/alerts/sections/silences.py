@@ -48,6 +48,7 @@ class SilenceSection(Section[maintenance.Plan]):
     required_fields = (("at", "cron"), ("for",))
     is_named_by_subject = True
     limit = maintenance.MAX_PLANS
+    limit_error = SettingError
 
     def read(self) -> Iterable[maintenance.Plan]:
         agent = self._components.agent

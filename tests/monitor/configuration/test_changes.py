@@ -184,3 +184,15 @@ def test_commands_print_the_warnings(cluster, tmp_path):
     ):
         result = CliRunner().invoke(main, command)
         assert result.exit_code == 0 and "matches typo yet" in result.stderr, result.output
+
+
+def test_long_advice_in_a_file_is_kept_with_a_warning(cluster):
+    _, response = cluster.call(*document(rules={"disk_full": {"advice": "x" * 501}}))
+    assert "at most 500 characters, found 501" in response["warnings"][0]
+    assert cluster.export()["rules"]["disk_full"]["advice"] == "x" * 501
+
+
+def test_one_planned_silence_too_many_is_a_bad_request(cluster, monkeypatch):
+    monkeypatch.setattr("priomon_monitor.alerts.sections.silences.SilenceSection.limit", 1)
+    plans = [SILENCE, SILENCE | {"cron": "5 * * * *"}]
+    assert [cluster.call("POST", "/v1/silences", plan)[0] for plan in plans] == [200, 400]

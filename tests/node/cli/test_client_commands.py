@@ -121,7 +121,7 @@ def test_missing_field_or_route_is_reported_as_release_mismatch(
         result = run(subcommand, *(["a"] if subcommand == "why" else []), "--url", older.url)
     assert result.exit_code == 1
     assert (
-        f"that agent runs another release of PrioMon, which has no {missing}; "
+        f"that agent has no {missing}, so it runs another release or lacks the monitor; "
         f"install {__version__} there too"
     ) in result.stderr
 
