@@ -106,6 +106,7 @@ class Controller:
         sharing: Divides the rate limits among the node's messages.
         budget: Limits the control traffic while there is a queue anywhere.
         backlogs: How long updates have waited.
+        outlier: The key of the last peer whose answer took much longer than any known distance.
     """
 
     def __init__(self, replica: Replica, activity: Activity) -> None:
@@ -119,6 +120,7 @@ class Controller:
         self.budget = ControlBudget(self.paths)
         self.sharing = RateSharing(replica, self.reports, self.budget)
         self.backlogs = Backlogs()
+        self.outlier: int | None = None
         self._replica = replica
 
         # Checks
@@ -227,6 +229,7 @@ class Controller:
             self.paths.note_peak(round_trip, now)
         if round_trip > 2 * TARGET_DELAY_NS and self.paths.is_outlier(key, round_trip):
             self.back_off(max(round_trip, BURST_DELAY_NS), now)
+            self.outlier = key
         self._note_timed(key, round_trip, now)
 
     def _note_timed(self, key: int, round_trip: int, now: int) -> None:

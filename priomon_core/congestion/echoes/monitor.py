@@ -79,6 +79,10 @@ class LineMonitor:
                 for _ in range(BLOCKED_ECHOES - controller.unanswered):
                     self._test_line(now)
         self._watch_paths(now)
+        if controller.outlier is not None and not controller.budget.delay:
+            # Any queue has drained by now. If the peer is still slow, it is far away.
+            self.measure_late_peer(controller.outlier, now)
+            controller.outlier = None
         if controller.reports.has_hearsay() and self._has_fast_line(now):
             self.reporter.verify_hearsay(now)
         self.reporter.expire_denial(now)

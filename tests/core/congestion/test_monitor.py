@@ -206,3 +206,9 @@ def test_reports_spread_only_on_the_local_network_after_a_slow_answer(node):
     node.receive(node.keys[3], report_of(node.keys[3]))
     assert recipients(node, node.round()) == [2]
     assert recipients(node, node.round(after=61)) == [7]
+
+
+def test_peer_that_answered_slowly_is_measured_once_when_the_budget_has_ended(node):
+    node.congestion.note_reply(node.keys[0], 10 * MS, node.now)
+    node.congestion.note_reply(node.keys[1], 900 * MS, node.now)
+    assert [recipients(node, node.round(after=11)) for _ in range(3)] == [[], [1], []]
