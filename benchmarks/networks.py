@@ -217,6 +217,7 @@ NETWORKS: dict[str, Settings] = {
     "overloaded": star([20, 4], "16 kbit/s") | OVERLOAD,
     "crowded-start": random_network(1005),  # 51 nodes start cold on a chain of four sites
     "power-cuts": random_network(177),  # sites of 10 and 15 nodes restart behind 32 kbit/s
+    "new-root": random_network(2277),  # a node restarts on 8 kbit/s, with the smallest key
     "long-chain": random_network(530),  # 47 nodes start cold on a chain of 19 lines of 32 kbit/s
     "branches": star([4] * 13, "32 kbit/s"),
     **{name: network | RARE_CRITICAL for name, network in WITH_RARE_CRITICAL.items()},

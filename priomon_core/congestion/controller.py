@@ -48,6 +48,7 @@ from priomon_core.congestion.line_reports import (
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, WINDOW_NS, Meter
 from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS, TARGET_DELAY_NS, Paths
 from priomon_core.congestion.sharing import MAX_BACKLOG_NS, RateSharing
+from priomon_core.state.messages import decode_age
 from priomon_core.state.replica import Replica
 
 TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of congestion
@@ -339,6 +340,10 @@ class Controller:
         is_new = self.reports.add(report, now)
         if is_new and report.number == HEARSAY and self.reports.count_hearsay() > 1:
             self.back_off(LONG_DELAY_NS, now)  # the slow nodes probably share a line
+        if is_new and report.number != HEARSAY and report.key in self.sharing.neighbours:
+            round_trip = decode_age(report.round_trip)
+            if round_trip > 2 * LONG_DELAY_NS:  # its rate limit alone would drain that slowly
+                self.back_off(round_trip, now)
         return is_new
 
     # Transitions

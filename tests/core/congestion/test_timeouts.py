@@ -92,3 +92,13 @@ def test_no_guess_is_made_if_the_delay_may_have_another_cause(prepare):
     prepare(node)
     timeouts.note_slow_suspect(node.congestion, node.keys[1], node.now)
     assert node.keys[1] not in node.congestion.reports.limited
+
+
+@pytest.mark.parametrize(
+    ("peer", "seconds", "backs_off"), [(1, 6, True), (1, 3, False), (2, 6, False)]
+)
+def test_node_backs_off_if_a_tree_neighbour_reports_a_long_queue(peer, seconds, backs_off):
+    node = LoneNode()
+    node.sharing.neighbours = [node.keys[1]]
+    reported(peer, round_trip=encode_age(seconds * SECOND))(node)
+    assert node.congestion.is_backing_off() is backs_off

@@ -259,3 +259,11 @@ def test_answer_after_many_seconds_reveals_a_queue():
     node.run(8)
     node.offer(OTHER, Pulse(NO_ROOT, 0, 0))
     assert node.congestion.may_be_stuck(node.keys[OTHER], node.now)
+
+
+def test_new_node_accepts_a_single_link_from_a_running_cluster():
+    node = LoneTree()
+    answers = [node.push(peer, lost=100, got=0, begin=True) for peer in (CHILD, OTHER)]
+    assert answers == [[(CHILD, "accept")], [(OTHER, "prune")]]
+    node.run(1)
+    assert node.add_child(OTHER)
