@@ -137,7 +137,9 @@ class Deliveries:
 
     def _knows_of_outage(self, channel, machine):
         truth = self.truth
-        lost = find_unreachable(truth, machine)
+        lost = {
+            each for each in find_unreachable(truth, machine) if not machine.saw_stop_last(each)
+        }
         return all(self.is_firing(Incident("down", each.name), channel) for each in lost) or any(
             self.is_firing(Incident("cut-off", name), channel) for name in truth.machines
         )

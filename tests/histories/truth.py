@@ -70,6 +70,10 @@ class Machine:
     def is_running(self):
         return self.state == "running"
 
+    def saw_stop_last(self, other):
+        """Return whether its latest news of another machine may be that of a clean stop."""
+        return LONG_AGO < other.farewell_at >= self.last_contact.get(other, LONG_AGO)
+
     @property
     def is_lost_in_time(self):
         """Whether its clock is wrong, and no other machine is sure to have told it so."""
