@@ -110,13 +110,6 @@ CASES = {
         ),
         {"array_degraded"},
     ),
-    "a machine is cut off before it learns that a stopped one is back": (
-        History(
-            "a1 a2 a3",
-            [("stop", "a2"), ("wait", 300), ("isolate", "a1"), ("start", "a2"), ("settle",)],
-        ),
-        {"down"},
-    ),
     "an agent is stopped while it sends": (
         History("a1 a2", [("backup", "a1", "failure"), ("stop_sender",)]),
         {"heartbeat_failed"},

@@ -31,6 +31,7 @@ class Machine:
     state: str = "stopped"  # or running, suspended, crashed
     since: float = LONG_AGO
     started: float = LONG_AGO
+    stopped_at: float = -math.inf
     damaged_at: float = -math.inf
     network: int = 0
     values: dict = field(
@@ -72,7 +73,7 @@ class Machine:
 
     def saw_stop_last(self, other):
         """Return whether its latest news of another machine may be that of a clean stop."""
-        return LONG_AGO < other.farewell_at >= self.last_contact.get(other, LONG_AGO)
+        return other.stopped_at >= self.last_contact.get(other, LONG_AGO)
 
     @property
     def is_lost_in_time(self):
@@ -332,6 +333,7 @@ class Truth:
             if other.departure is not None and self.now - other.since < SPREAD_SECONDS:
                 other.departure.copies.pop(machine, None)  # that news may still be on its way
         self._set_state(machine, "stopped")
+        machine.stopped_at = self.now
 
     def _start(self, machine):
         if len(self.machines) > 1 and not any(map(self.in_sync, self.running)):
