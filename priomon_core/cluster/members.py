@@ -294,6 +294,10 @@ class MemberRegistry:
         """Return whether the protocol considers a node alive or suspect."""
         return self._states.get(name, State.DEAD) < State.DEAD
 
+    def is_suspected(self, name: str) -> bool:
+        """Return whether the protocol suspects a node of having failed."""
+        return self._states.get(name) == State.SUSPECT
+
     def is_last_member(self, now: int) -> bool:
         """Return whether the cluster had other members, and all of them have been removed."""
         if len(self.members) != 1:

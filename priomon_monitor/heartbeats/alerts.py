@@ -87,6 +87,8 @@ class HeartbeatAlerts:
             return Clear(Reason.PAUSED, Statement(name, "was paused"))
         if pings.outcome == SUCCESS:
             statement = Statement(name, "has run successfully")
+            # A receiver that is only suspected so far may already have a newer failure.
+            is_first_hand = is_first_hand and not self._service.is_receiver_suspected(heartbeat)
             return Clear(Reason.RECOVERED, statement, is_first_hand=is_first_hand)
         return Unknown("the job's pings have not arrived")
 

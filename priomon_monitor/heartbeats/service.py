@@ -237,13 +237,21 @@ class HeartbeatService:
 
     def was_pinged_on_this_side(self, heartbeat: Heartbeat) -> bool:
         """Return False if a job's latest ping reached a machine that this agent has lost."""
+        name = self._find_receiver(heartbeat)
+        return name is None or self._agent.registry.is_present(name)
+
+    def is_receiver_suspected(self, heartbeat: Heartbeat) -> bool:
+        """Return whether a job's latest ping reached a machine that has stopped answering."""
+        name = self._find_receiver(heartbeat)
+        return name is not None and self._agent.registry.is_suspected(name)
+
+    def _find_receiver(self, heartbeat: Heartbeat) -> str | None:
         agent = self._agent
         writer = self.pings(heartbeat).writer or 0
         names = {
             origin_key(name, each.generation): name for name, each in agent.registry.members.items()
         }
-        name = names.get(writer) or agent.former_names.get(writer)
-        return name is None or agent.registry.is_present(name)
+        return names.get(writer) or agent.former_names.get(writer)
 
     def status(self, heartbeat: Heartbeat) -> JobStatus:
         """Return a job's state according to the pings that this agent has."""

@@ -110,6 +110,24 @@ CASES = {
         ),
         {"array_degraded"},
     ),
+    "a job that has just recovered fails again at another agent": (
+        History(
+            "a1 a2 a3",
+            [
+                ("backup", "a3", "failure"),
+                ("wait", 246),
+                ("backup", "a2", "success"),
+                ("wait", 2),
+                ("backup", "a1", "success"),
+                ("wait", 15),
+                ("isolate", "a2"),
+                ("wait", 10),
+                ("backup", "a1", "failure"),
+                ("settle",),
+            ],
+        ),
+        {"heartbeat_failed"},
+    ),
     "an agent is stopped while it sends": (
         History("a1 a2", [("backup", "a1", "failure"), ("stop_sender",)]),
         {"heartbeat_failed"},
