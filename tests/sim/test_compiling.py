@@ -1,5 +1,6 @@
 """Compiling in place, with a stand-in for the translator and the compiler."""
 
+import os
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -33,7 +34,9 @@ def root(tmp_path, monkeypatch):
     monkeypatch.setitem(sys.modules, "Cython.Build", SimpleNamespace(cythonize=cythonize))
     monkeypatch.setattr(compiling.build_ext, "run", build)
     monkeypatch.setattr(compiling, "sysconfig", SimpleNamespace(get_path=lambda _: tmp_path))
-    monkeypatch.setenv("CC", f"{sys.executable} cc")  # a program that exists, with an argument
+    program = Path(sys.executable)  # its folder may have a space
+    monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
+    monkeypatch.setenv("CC", f"{program.name} cc")  # a program that exists, with an argument
     return tmp_path
 
 

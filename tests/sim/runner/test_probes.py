@@ -323,7 +323,7 @@ def test_lags_before_and_after_a_restart_have_equal_weight(
     run_with: Callable[..., ProbedRun],
 ) -> None:
     """Lag is measured continuously until a restart, and only at probes after it."""
-    cut = "{kind: partition, at: 20 s, lasts: 15 s, nodes: 50%}"
+    cut = "{kind: partition, at: 20 s, nodes: 50%}"  # the time to heal would differ between runs
     restart = "{kind: crash, at: 10 s, nodes: 1, back_after: 1 s}"
     settings = ("duration=40 s", "start=known", "filter=none", "measure.after=0s")
     alone, after = (
