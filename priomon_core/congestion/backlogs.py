@@ -1,4 +1,4 @@
-"""How long updates have waited for a rate limit, and the status that users see because of that.
+"""Tracks how long updates wait for a rate limit, and derives the status that users see.
 
 All times are in ns.
 """

@@ -194,7 +194,7 @@ def suspect(node, *peers):
     return node.membership.peer_state(node.keys[peers[0]]).suspicion
 
 
-def test_suspect_with_a_single_accuser_is_told_again_every_third_round():
+def test_suspect_with_a_single_accuser_is_pinged_again_every_third_round():
     node = Prober(peers=3)
     suspect(node, 0)
     assert [[to for to, _ in node.round()] for _ in range(6)] == [[], [], [0]] * 2
