@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
+from collections import Counter
 from pathlib import Path
 from urllib.request import Request, urlopen
 
@@ -26,7 +27,7 @@ from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
 
-MAX_SCRIPT_SECONDS = 0.020  # seconds for an update of a thousand nodes
+MAX_CALLS_PER_MACHINE = 45  # of JavaScript functions per update; rendering a row takes hundreds
 UPDATES = 6
 READER = {"authorization": "Bearer reader"}
 
@@ -505,7 +506,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.until("#session", "Log in as admin")
 
 
-def test_updates_of_a_thousand_machines_need_little_script_time(
+def test_updates_of_a_thousand_machines_need_few_function_calls(
     visitor: Visitor, start: Start
 ) -> None:
     port = free_port()
@@ -514,22 +515,19 @@ def test_updates_of_a_thousand_machines_need_little_script_time(
     until(lambda: is_listening("127.0.0.1", port))
     visitor.open("/")
     visitor.until("#headline", "All 1000 machines are fine")
-    visitor.driver.execute_cdp_cmd("Performance.enable", {"timeDomain": "threadTicks"})
+    visitor.driver.execute_cdp_cmd("Profiler.enable", {})
+    visitor.driver.execute_cdp_cmd("Profiler.startPreciseCoverage", {"callCount": True})
+    calls = Counter()
 
-    def spent() -> tuple[float, float]:
-        """The time, and the processor time that scripts have taken; both in seconds."""
-        found = {
-            each["name"]: each["value"]
-            for each in visitor.driver.execute_cdp_cmd("Performance.getMetrics", {})["metrics"]
-        }
-        return found["Timestamp"], found["ScriptDuration"]
+    def count_updates():
+        """Add the function calls since the last time, and return the updates among all calls."""
+        for script in visitor.driver.execute_cdp_cmd("Profiler.takePreciseCoverage", {})["result"]:
+            for function in script["functions"]:
+                calls[function["functionName"]] += function["ranges"][0]["count"]
+        return calls["#receive"]
 
-    began, before = spent()
-    until(lambda: spent()[0] > began + UPDATES)
-    ended, after = spent()
-    assert (after - before) / (
-        ended - began
-    ) < MAX_SCRIPT_SECONDS  # there is an update every second
+    until(lambda: count_updates() >= UPDATES)
+    assert calls.total() / calls["#receive"] < 1000 * MAX_CALLS_PER_MACHINE
 
     # Only the rows near the screen exist, but scrolling and going back reach all of them.
     for layout in ("tiles", "rows"):
