@@ -162,6 +162,8 @@ class Paths:
 
     def _forget_route(self, key: int) -> None:
         """Forget a path. A longer route to the nearest peer makes all other paths longer too."""
+        if key == self._nearby[1]:
+            self._nearby = NEVER, 0
         if self._paths.pop(key) is self._nearest:
             self._paths.clear()
             self.slow.clear()

@@ -112,6 +112,12 @@ def test_delay_that_persists_becomes_the_base_of_a_new_route(paths):
     assert measure(paths, UNKNOWN, 1520, now=2 * SECOND + ROUTE_CHANGE_NS) == 0
 
 
+def test_estimate_from_the_old_route_does_not_become_the_base_of_the_new_one(paths):
+    paths.note_estimate(FAR, 40 * MS)
+    assert measure(paths, FAR, 1500, 1500, 1500) == 1460
+    assert measure(paths, FAR, 1500, 1500, 1500, now=2 * SECOND + ROUTE_CHANGE_NS) == 0
+
+
 def test_number_of_paths_is_limited_and_the_nearest_one_stays(paths):
     for key in range(10, 10 + 2 * MAX_PATHS):
         measure(paths, key, 5000)

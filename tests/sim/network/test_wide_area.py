@@ -100,7 +100,7 @@ def test_rate_limit_ends_when_a_longer_route_turns_out_to_be_the_cause():
         network={"latency": "20 ms", "loss": "10%"},
         faults=[fault | {"conditions": conditions}],
     )
-    driver.clock.run_to(180 * SECOND)
+    driver.clock.run_to(150 * SECOND)
     driver.take_membership_events()
     assert run_to(driver, 210) == 0
 
