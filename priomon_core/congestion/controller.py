@@ -378,8 +378,9 @@ class Controller:
             self._decrease(now)
 
     def _exceeds_jitter(self, now: int) -> bool:
-        """Return whether the echo delays are too long or too steady to be jitter."""
-        if max(self._late) > MAX_JITTER_NS:
+        """Return whether the link is full, or the delays are too long or too steady for jitter."""
+        is_full = self.sharing.sent.throughput(now) > CAPACITY_SHARE * self.capacity.rate > 0
+        if is_full or max(self._late) > MAX_JITTER_NS:
             return True
         # Jitter repeats a delay by chance, so a link that looks fast needs more evidence.
         needed = STEADY_ECHOES * (2 if self.capacity.is_ample(self._throughput(now)) else 1)

@@ -87,6 +87,15 @@ def test_round_trip_jitter_below_a_second_sets_no_rate_limit():
     assert line.congestion.rate == 0
 
 
+@pytest.mark.parametrize(("sent", "is_limited"), [(300, False), (1500, True)])
+def test_varying_delays_are_a_queue_if_the_node_sends_more_than_its_capacity(sent, is_limited):
+    line = Line()
+    for round_trip in (680, 1000, 720, 960):
+        line.congestion.count_sent(sent, line.now)
+        line.echo(round_trip * SECOND // 1000)
+    assert (line.congestion.rate > 0) == is_limited
+
+
 def test_link_that_looks_fast_is_limited_only_after_eight_equal_short_delays():
     line = Line()
     line.congestion.count_received(100, line.now)
