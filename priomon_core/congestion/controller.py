@@ -64,12 +64,12 @@ MAX_CHECK_NS = 30 * SECOND  # an unanswered check ends after this long; a limit 
 MIN_CHECK_PAUSE_NS = SECOND  # the pause between two checks
 CHECK_PAUSE_GROWTH = 8  # the pause grows by this factor whenever a check finds nothing
 MAX_CHECK_PAUSE_NS = 64 * SECOND
-SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause between checks while a node is suspected
+URGENT_CHECK_PAUSE_NS = 2 * SECOND  # while a node is suspected, or a tree neighbour has a limit
 
 # Adjusting the rate
 MIN_RATE = 150  # bytes per second
 HARMLESS_BYTES = 2 * TYPICAL_DATAGRAM  # a node may always keep this much in a queue
-START_FACTOR = 0.7  # the first rate limit, as a fraction of the incoming throughput
+START_FACTOR = 0.7  # the first rate limit, as a fraction of what the link is known to carry
 MAX_CAPACITY_RATIO = 10  # a capacity above this multiple of the throughput is not trusted
 DECREASE_FACTOR = 0.8  # per `LATE_ECHOES` late echoes
 INCREASE_FACTOR = 1.1  # per timely echo
@@ -158,7 +158,8 @@ class Controller:
             return
         if self._replica.pace(self._replica.key):
             return  # a node with a data budget sends little anyway, and cannot afford echoes
-        pause = SUSPICION_CHECK_PAUSE_NS if is_serious else self._check_pause
+        has_slow_neighbour = any(map(self.sharing.rate_of, self.sharing.neighbours))
+        pause = URGENT_CHECK_PAUSE_NS if is_serious or has_slow_neighbour else self._check_pause
         if now - self._checked_at >= pause:
             self.state = State.CHECKING
             self._activity.is_active = True
@@ -408,14 +409,13 @@ class Controller:
         self.state = State.LIMITED
         self.sharing.note_limited(now)
         self._check_pause = MIN_CHECK_PAUSE_NS
-        arrived = self.sharing.received.throughput(now)
-        rate = START_FACTOR * arrived
+        carried = self.sharing.received.throughput(now)
         capacity = self.capacity.rate
-        if max(self._late) <= MAX_JITTER_NS and capacity < MAX_CAPACITY_RATIO * arrived:
+        if max(self._late) <= MAX_JITTER_NS and capacity < MAX_CAPACITY_RATIO * carried:
             # A short delay may come from the peers' queues while this link is mostly idle. A limit
             # based on its low throughput would then delay the whole subtree for half a minute.
-            rate = max(rate, capacity / 2)
-        self._set_lower_rate(rate, now)
+            carried = max(carried, capacity)
+        self._set_lower_rate(START_FACTOR * carried, now)
 
     def _decrease(self, now: int) -> None:
         """Lower the rate after late echoes."""

@@ -12,7 +12,7 @@ from priomon_core.congestion.controller import (
     MIN_HOLD_NS,
     State,
 )
-from priomon_core.congestion.line_reports import LineStatus
+from priomon_core.congestion.line_reports import LineReport, LineStatus
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.congestion.paths import ROUTE_CHANGE_NS
 from priomon_core.metrics import BUILT_IN
@@ -71,13 +71,13 @@ def test_three_slow_round_trips_set_a_rate_limit_below_the_observed_throughput()
     assert 600 < line.congestion.rate < 800
 
 
-def test_short_delays_do_not_limit_a_mostly_idle_link_below_half_its_capacity():
+def test_short_delays_limit_a_mostly_idle_link_by_its_capacity():
     line = Line()
     line.echo(SECOND * 4 // 5)
     line.now += SECOND // 50
     line.congestion.count_received(120 - DATAGRAM_OVERHEAD, line.now)  # at 6,000 bytes per second
     line.echo(SECOND * 4 // 5, 3)
-    assert line.congestion.rate == 3000
+    assert line.congestion.rate == 4200
 
 
 def test_round_trip_jitter_below_a_second_sets_no_rate_limit():
@@ -94,6 +94,16 @@ def test_varying_delays_are_a_queue_if_the_node_sends_more_than_its_capacity(sen
         line.congestion.count_sent(sent, line.now)
         line.echo(round_trip * SECOND // 1000)
     assert (line.congestion.rate > 0) == is_limited
+
+
+@pytest.mark.parametrize(("neighbours", "state"), [([], State.OPEN), ([PEER], State.CHECKING)])
+def test_loss_is_checked_again_soon_if_a_tree_neighbour_has_a_limit(neighbours, state):
+    line = Line()
+    line.echo(FAST)
+    line.congestion.reports.add(LineReport(PEER, 1, 1000, 1, 0, 0, False, False), line.now)
+    line.congestion.share_among(neighbours, ())
+    line.congestion.note_trouble(line.now + 3 * SECOND)
+    assert line.congestion.state is state
 
 
 def test_link_that_looks_fast_is_limited_only_after_eight_equal_short_delays():
