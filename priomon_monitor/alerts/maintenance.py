@@ -22,18 +22,15 @@ from priomon_core.formatting import format_exact_duration
 from priomon_core.shared.entry import FOREVER, MAX_LIFE_SECONDS
 from priomon_core.shared.status import DECODE_ERRORS
 from priomon_core.shared.store import Change, Store
+from priomon_monitor.alerts.silence_fields import MAX_DAYS, SILENCE_FIELDS, parse_length
 from priomon_monitor.alerts.silences import Silence, active_silences, validate_silence
-from priomon_monitor.schedules.cron import next_run, strip_command
+from priomon_monitor.schedules.cron import next_run
 from priomon_monitor.schedules.times import read_time
-from priomon_node.settings.durations import read_duration
-from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.timezones import parse_timezone
 
 KEY_PREFIX = "maintenance "  # of the keys in the configuration store
 MAX_PLANS = 200
-MAX_DAYS = MAX_LIFE_SECONDS // 86_400
 MIN_USEFUL_GAP_SECONDS = 60  # an alert may need this long for a new measurement
-FIELDS = ("nodes", "subject", "rule", "for", "reason", "at", "cron", "timezone")
 
 
 class Window(NamedTuple):
@@ -79,39 +76,44 @@ class Plan:
         nodes, seconds, reason, subject, rule = self.silence
         zone = ZoneInfo(self.timezone)
         at = "" if self.at is None else datetime.fromtimestamp(self.at, zone).isoformat(" ")
-        duration = format_exact_duration(seconds)
-        values = nodes, subject, rule, duration, reason, at, self.cron, self.timezone
-        return {name: value for name, value in zip(FIELDS, values, strict=True) if value}
+        fields = {"nodes": nodes, "subject": subject, "rule": rule}
+        fields |= {"for": format_exact_duration(seconds), "reason": reason}
+        fields |= {"at": at, "cron": self.cron, "timezone": self.timezone}
+        return {key: value for key, value in fields.items() if value}
 
 
 def parse_plan(fields: Mapping[str, Any], unix_now: float) -> Plan:
-    """Return the plan that `FIELDS` describe. It may be over already. Raises `SettingError`.
-
-    `at` is a Unix time, or a text such as "sat 02:00". The time zone is UTC by default.
-    """
-    given = {name: str(value) for name, value in fields.items() if value not in (None, "")}
-    for name in given.keys() - FIELDS:
-        raise FieldError(name, f"no such key; expected one of {', '.join(FIELDS)}")
-    if "nodes" not in given:
+    """Parse `nodes` and `SILENCE_FIELDS`, ignoring blank values. See `create_plan`."""
+    given = {key: value for key, value in fields.items() if str(value).strip()}
+    nodes = given.pop("nodes", None)
+    if nodes is None:
         raise FieldError("nodes", "expected the name of a machine, check or heartbeat")
+    values = SILENCE_FIELDS.parse(given)
+    if isinstance(given.get("at"), int | float):
+        values["at"] = given["at"]
+    return create_plan(str(nodes), values, unix_now)
+
+
+def create_plan(nodes: str, given: Mapping[str, Any], unix_now: float) -> Plan:
+    """Return the plan for parsed `SILENCE_FIELDS`. It may be over already. Raises `SettingError`.
+
+    `at` is a Unix time, or a text such as "sat 02:00".
+    """
     if ("at" in given) == ("cron" in given):
         raise FieldError("at", "expected either a time, or a cron expression in cron")
-    silence = Silence(
-        given["nodes"],
-        _parse_length(given.get("for", "")),
-        given.get("reason", ""),
-        normalize_mount_point(given.get("subject", "")),
-        given.get("rule", ""),
-    )
+    if "for" not in given:
+        raise FieldError("for", "expected a duration, such as 30m or 2h")
+    reason, subject, rule = (given.get(key, "") for key in ("reason", "subject", "rule"))
+    silence = Silence(nodes, given["for"], reason, subject, rule)
     validate_silence(silence)
-    timezone = parse_timezone(given.get("timezone", "UTC"))
+    timezone = given.get("timezone", SILENCE_FIELDS["timezone"].default)
     if "cron" in given:
-        plan = Plan(silence, None, strip_command(given["cron"]), timezone)
+        plan = Plan(silence, None, given["cron"], timezone)
         if not _has_gap(plan, 0, unix_now):
             problem = "each window would last until the next one starts; use a shorter time"
             raise FieldError("for", problem)
         return plan
-    at = fields["at"]
+    at = given["at"]
     try:
         start = at if isinstance(at, int | float) else read_time(str(at), timezone, unix_now)
     except SettingError as error:
@@ -119,16 +121,6 @@ def parse_plan(fields: Mapping[str, Any], unix_now: float) -> Plan:
     if not 0 < start <= unix_now + MAX_LIFE_SECONDS - silence.seconds:
         raise FieldError("at", f"expected a silence that ends within {MAX_DAYS} days")
     return Plan(silence, int(start), "", timezone)
-
-
-def _parse_length(text: str) -> float:
-    try:
-        seconds = read_duration(text)
-    except SettingError as error:
-        raise FieldError("for", str(error)) from None
-    if not 1 <= seconds <= MAX_LIFE_SECONDS:
-        raise FieldError("for", f"expected a time from 1 s to {MAX_DAYS} days, found {text!r}")
-    return seconds
 
 
 def find_warnings(plan: Plan, unix_now: float) -> Iterator[str]:
@@ -199,7 +191,7 @@ def _decode(text: str) -> Plan | None:
     with suppress(*DECODE_ERRORS):
         nodes, seconds, reason, subject, rule, at, cron, timezone, skip_until, *_ = json.loads(text)
         silence = Silence(
-            str(nodes), _parse_length(str(seconds)), *map(str, (reason, subject, rule))
+            str(nodes), parse_length(str(seconds)), *map(str, (reason, subject, rule))
         )
         start = None if at is None else int(at)
         plan = Plan(silence, start, str(cron), parse_timezone(str(timezone)), int(skip_until))

@@ -5,13 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from priomon_core.alerting.episodes import SEVERITY_RANKS
-from priomon_core.errors import FieldError
-from priomon_node.settings.rules import normalize_mount_point
-from priomon_node.settings.values import suggest_name
+from priomon_core.errors import FieldError, SettingError
+from priomon_node.settings.fields import PATTERNS, Field, FieldTable, list_items, one_or_more
+from priomon_node.settings.rule_fields import normalize_mount_point
+from priomon_node.settings.values import RawValue, suggest_name
 
 
 class AlertFilter(NamedTuple):
@@ -53,21 +54,49 @@ class AlertFilter(NamedTuple):
                 if suggestion := suggest_name(key, cls._fields):
                     advice = f"did you mean {suggestion}?"
                 raise FieldError(key, f"a filter has no such key; {advice}")
-        severity, rules, subjects = (_parse_items(key, fields.get(key)) for key in cls._fields)
-        severity = list(map(str.lower, severity))
-        for each in severity:
-            if each not in SEVERITY_RANKS:
-                expected = " or ".join(SEVERITY_RANKS)
-                raise FieldError("severity", f"expected {expected}, found {each!r}")
-        subjects = list(map(normalize_mount_point, subjects))
-        return cls(*(tuple(dict.fromkeys(items)) for items in (severity, rules, subjects)))
+        given = {key: value for key, value in fields.items() if value is not None}
+        for key, value in given.items():
+            items = value if isinstance(value, list | tuple) else [value]
+            if not all(isinstance(item, str) for item in items):
+                raise FieldError(key, "expected text, or a list of texts")
+        return cls(**FILTER_FIELDS.parse(given))
 
 
-def _parse_items(key: str, value: object) -> list[str]:
-    items = value.split(",") if isinstance(value, str) else [] if value is None else value
-    if not isinstance(items, list | tuple) or not all(isinstance(item, str) for item in items):
-        raise FieldError(key, "expected text, or a list of texts")
+def _parse_items(raw: RawValue, normalize: Callable[[str], str] = str) -> tuple[str, ...]:
+    """Parse a list or comma-separated text, without blank and repeated items."""
+    if isinstance(raw.value, str):
+        items = raw.value.split(",")
+    else:
+        items = [str(item.value) for item in list_items(raw)]
     stripped = [item.strip() for item in items if item.strip()]
-    if not "".join(stripped).isprintable():
-        raise FieldError(key, f"expected printable text, found {value!r}")
-    return stripped
+    for item in stripped:
+        if not item.isprintable():
+            raise SettingError(f"expected printable text, found {item!r}")
+    return tuple(dict.fromkeys(map(normalize, stripped)))
+
+
+def _parse_severities(raw: RawValue) -> tuple[str, ...]:
+    severities = _parse_items(raw, str.lower)
+    for severity in severities:
+        if severity not in SEVERITY_RANKS:
+            raise SettingError(f"expected {' or '.join(SEVERITY_RANKS)}, found {severity!r}")
+    return severities
+
+
+_ITEMS = PATTERNS._replace(parse=_parse_items, is_repeatable=True)
+FILTER_FIELDS = FieldTable(
+    Field(
+        "severity",
+        PATTERNS._replace(schema=one_or_more({"enum": list(SEVERITY_RANKS)})),
+        "Send only alerts of this severity.",
+        _parse_severities,
+    ),
+    Field("rules", _ITEMS, "Send only alerts of these rules, such as `down,check_*`."),
+    Field(
+        "subjects",
+        _ITEMS,
+        "Send only alerts about these machines, tags, checks, heartbeats, mount points "
+        "or containers.",
+        lambda raw: _parse_items(raw, normalize_mount_point),
+    ),
+)

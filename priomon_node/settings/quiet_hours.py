@@ -7,6 +7,7 @@ from datetime import datetime, time
 from typing import NamedTuple
 
 from priomon_core.errors import FieldError
+from priomon_node.settings.fields import TEXT, Field
 from priomon_node.settings.timezones import parse_timezone
 
 FIELD = "quiet_hours"
@@ -70,3 +71,13 @@ def parse_quiet_hours(value: object) -> QuietHours | None:
 def _parse_time(text: str) -> time:
     hour, _, minute = text.partition(":")
     return time(0) if text in ("24", "24:00") else time(int(hour), int(minute or 0))
+
+
+QUIET_HOURS = Field(
+    FIELD,
+    TEXT,
+    f"Hold back warnings in these hours, such as {EXAMPLE}, and send them afterwards.",
+    lambda raw: parse_quiet_hours(raw.value),
+    metavar="HOURS",
+    option_help="The time zone is this machine's by default. The value off removes the hours.",
+)

@@ -27,7 +27,9 @@ from priomon_node.cli.common import (
     local_timezone,
     print_warnings,
 )
-from priomon_node.settings.quiet_hours import PERIOD
+from priomon_node.settings.fields import FieldTable
+from priomon_node.settings.filters import FILTER_FIELDS
+from priomon_node.settings.quiet_hours import PERIOD, QUIET_HOURS
 from priomon_node.settings.rule_fields import RULE_FIELDS
 
 if TYPE_CHECKING:
@@ -97,27 +99,9 @@ def list_alerts(agent: Client, as_json: bool) -> None:
     ),
 )
 @click.argument("channels", nargs=-1, metavar="[CHANNEL]...")
-@click.option("--severity", type=SEVERITY, help="Send only alerts of this severity.")
-@click.option(
-    "--rules",
-    metavar="PATTERNS",
-    multiple=True,
-    help="Send only alerts of these rules, such as 'down,check_*'.",
-)
-@click.option(
-    "--subjects",
-    metavar="PATTERNS",
-    multiple=True,
-    help="Send only alerts about these machines, tags, checks, heartbeats, mount points "
-    "or containers.",
-)
+@field_options(FILTER_FIELDS, {"severity": {"type": SEVERITY, "metavar": None}})
 @click.option("--all", "clears_filter", is_flag=True, help="Remove the filter: send all alerts.")
-@click.option(
-    "--quiet-hours",
-    metavar="HOURS",
-    help="Hold back warnings in these hours, such as 22:00-07:00, and send them afterwards. "
-    "Append a time zone unless it is this machine's. The value off removes them.",
-)
+@field_options(FieldTable(QUIET_HOURS))
 @click.option(
     "--replace",
     metavar="OLD",

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from priomon_core.formatting import format_duration, format_exact_duration
+from priomon_monitor.alerts.silence_fields import SILENCE_FIELDS
+from priomon_monitor.configuration.options import field_options
 from priomon_node.cli import examples
 from priomon_node.cli.common import (
     Duration,
@@ -34,24 +36,12 @@ if TYPE_CHECKING:
 )
 @click.argument("nodes", shell_complete=complete_machine_name)
 @click.argument("subject", required=False, default="")
-@click.option("--rule", default="", help="Silence only this rule, such as memory_full.")
-@click.option(
-    "--for",
-    "seconds",
-    type=Duration(),
-    default="1h",
-    show_default=True,
-    help="The duration of the silence, such as 30m or 2h.",
-)
-@click.option("--reason", default="", help="A note that is shown with the silence.")
-@click.option(
-    "--at", metavar="TIME", help="Start later: at 22:00, 'sat 02:00' or '2027-03-06 02:00'."
-)
-@click.option("--cron", metavar="SCHEDULE", help="Start regularly, such as at '0 3 * * sun'.")
-@click.option(
-    "--timezone",
-    metavar="ZONE",
-    help="The time zone of --at or --cron, such as Europe/Berlin.  [default: this machine's]",
+@field_options(
+    SILENCE_FIELDS,
+    {
+        "for": {"type": Duration(), "default": "1h", "show_default": "1h"},
+        "timezone": {"show_default": "this machine's"},
+    },
 )
 @click.option("--end", is_flag=True, help="End the silence now. A recurring one starts again.")
 @click.option("--remove", is_flag=True, help="Cancel all that was planned with --at or --cron.")
@@ -61,14 +51,13 @@ def silence(
     agent: Client,
     nodes: str,
     subject: str,
-    rule: str,
-    seconds: float,
-    reason: str,
+    rule: str | None,
+    reason: str | None,
     end: bool,
     remove: bool,
     plan_id: str | None,
     as_json: bool,
-    **schedule: str | None,
+    **schedule: Any,
 ) -> None:
     """Mute notifications now, later or on a schedule.
 
@@ -77,6 +66,7 @@ def silence(
     them. SUBJECT silences only one part of a machine, such as a mount point or a container. The
     silence applies on all agents. The web page still shows the alerts.
     """
+    seconds = schedule.pop("for")
     starts = [name for name in ("at", "cron") if schedule[name] is not None]
     if len(starts) + end + remove > 1:
         raise click.UsageError("use only one of --at, --cron, --end and --remove")
@@ -84,10 +74,14 @@ def silence(
         raise click.UsageError("--timezone needs --at or --cron")
     if plan_id and not remove:
         raise click.UsageError("--id needs --remove")
-    body: dict[str, Any] = {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason}
+    body: dict[str, Any] = {
+        "nodes": nodes,
+        "seconds": 0 if end else seconds,
+        "reason": reason or "",
+    }
     if subject or rule:
         require_subjects(agent)
-        body |= {"subject": subject, "rule": rule}
+        body |= {"subject": subject, "rule": rule or ""}
     if starts or remove:
         _require_maintenance(agent)
     if starts:

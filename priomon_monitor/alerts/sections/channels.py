@@ -10,25 +10,20 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple, cast
 
-from priomon_core.alerting.episodes import SEVERITY_RANKS
 from priomon_core.errors import FieldError, SettingError
 from priomon_monitor.alerts.shared_store import KEY_PREFIX, SHAREABLE_CHANNELS, SharedStore
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_node.runtime.redaction import HIDDEN
 from priomon_node.settings.channels import Channel, check_channel_name
 from priomon_node.settings.fields import (
-    PATTERNS,
     TEXT,
     Field,
     FieldTable,
-    one_or_more,
     to_raw_value,
 )
-from priomon_node.settings.filters import AlertFilter
-from priomon_node.settings.quiet_hours import parse_quiet_hours
+from priomon_node.settings.filters import FILTER_FIELDS, AlertFilter
+from priomon_node.settings.quiet_hours import QUIET_HOURS, parse_quiet_hours
 from priomon_node.settings.values import RawValue, parse_text
-
-SEVERITIES = PATTERNS._replace(schema=one_or_more({"enum": list(SEVERITY_RANKS)}))
 
 
 class NamedChannel(NamedTuple):
@@ -62,12 +57,8 @@ class ChannelSection(Section[NamedChannel]):
             redact=_redact_address,
             attribute="channel",
         ),
-        Field("severity", SEVERITIES, "Send only alerts of these severities."),
-        Field("rules", PATTERNS, "Send only alerts of rules that match these patterns."),
-        Field(
-            "subjects", PATTERNS, "Send only alerts about names or tags that match these patterns."
-        ),
-        Field("quiet_hours", TEXT, "When warnings wait, such as 22:00-07:00 Europe/Berlin."),
+        *FILTER_FIELDS.values(),
+        QUIET_HOURS,
     )
     shorthand = "address"
     required_fields = (("address",),)

@@ -12,15 +12,9 @@ from priomon_core.errors import FieldError, SettingError
 from priomon_core.formatting import format_names
 from priomon_monitor.alerts import maintenance
 from priomon_monitor.alerts.evaluation.rulebook import runs_older_release
+from priomon_monitor.alerts.silence_fields import SILENCE_FIELDS
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_node.settings.durations import write_duration
-from priomon_node.settings.fields import (
-    DURATION,
-    TEXT,
-    Field,
-    FieldTable,
-)
-from priomon_node.settings.values import parse_text
 
 DATE = re.compile(r"\d{4}-\d\d-\d\d")
 
@@ -32,19 +26,7 @@ class SilenceSection(Section[maintenance.Plan]):
     position = 6
     noun = "silence"
     description = "Recurring and planned silences, by the name, pattern or tag that they cover."
-    fields = FieldTable(
-        Field("subject", TEXT, "Silence only this part of the machine, such as a container."),
-        Field("rule", TEXT, "Silence only the alerts of this rule."),
-        Field(
-            "cron",
-            TEXT,
-            "When each window starts, such as `0 2 * * sat`. Give either this or `at`.",
-        ),
-        Field("at", TEXT, "When the only window starts, as YYYY-MM-DD HH:MM, within a year."),
-        Field("timezone", TEXT, "The time zone, such as Europe/Berlin.", default="UTC"),
-        Field("for", DURATION, "The length of a window.", parse_text),
-        Field("reason", TEXT, "Text that is shown with the silence."),
-    )
+    fields = SILENCE_FIELDS
     required_fields = (("at", "cron"), ("for",))
     is_named_by_subject = True
     limit = maintenance.MAX_PLANS
@@ -74,8 +56,8 @@ class SilenceSection(Section[maintenance.Plan]):
         return {key: fields[key] for key in self.fields if key in fields}
 
     def parse(self, name: str, fields: Fields) -> maintenance.Plan:
-        texts = self.fields.parse(fields)
-        if "at" in texts and not DATE.match(texts["at"]):
+        values = self.fields.parse(fields)
+        if "at" in values and not DATE.match(values["at"]):
             raise FieldError(
                 "at",
                 "expected a date and a time as YYYY-MM-DD HH:MM, because a file must mean "
@@ -83,7 +65,7 @@ class SilenceSection(Section[maintenance.Plan]):
             )
         if "," in name and "[" not in name and name not in self._components.agent.registry.members:
             raise SettingError("expected one name or pattern; give each its own entry")
-        plan = maintenance.parse_plan({"nodes": name, **texts}, self._components.agent.unix_time())
+        plan = maintenance.create_plan(name, values, self._components.agent.unix_time())
         # A window that somebody has ended early stays closed when a file is applied.
         return replace(plan, skip_until=self._skipped.get(plan.id, 0))
 

@@ -67,7 +67,7 @@ def test_start_is_read_as_people_type_it_and_survives_an_export(typed, start):
         ({"at": "22:00", "timezone": "Berlin"}, "did you mean Europe/Berlin"),
         ({"at": "22:00", "reason": "x" * 200}, "the reason is 19 bytes too long"),
         ({"at": "22:00", "nodes": ""}, "nodes: expected"),
-        ({"at": "22:00", "until": "23:00"}, "until: no such key"),
+        ({"at": "22:00", "until": "23:00"}, "until: there is no such key"),
         ({"cron": "0 2 * *"}, "cron: expected minute"),
         ({"cron": "0 * * * *"}, "for: each window would last until the next one starts"),
         ({"cron": "0 4 * * *", "for": "1d"}, "for: each window"),  # one day a year has 25 hours

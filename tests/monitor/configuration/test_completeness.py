@@ -9,7 +9,6 @@ import jsonschema
 import pytest
 import yaml
 
-from priomon_monitor.alerts import maintenance
 from priomon_monitor.configuration.section import list_sections
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
@@ -21,7 +20,6 @@ SCHEMA = json.loads((ROOT / "docs/reference/configuration.schema.json").read_tex
 ACCEPTED_KEYS = {
     "settings": {"value"},
     "channels": {"address", "quiet_hours", *AlertFilter._fields},
-    "silences": {*maintenance.FIELDS} - {"nodes"},
     "required": {"container", "unit"},
 }
 # These attributes are state, which a cluster works out by itself.
