@@ -216,6 +216,7 @@ NETWORKS: dict[str, Settings] = {
     | {"duration": "300 s"},
     "overloaded": star([20, 4], "16 kbit/s") | OVERLOAD,
     "crowded-start": random_network(1005),  # 51 nodes start cold on a chain of four sites
+    "deep-start": random_network(4129),  # 49 nodes start cold around a queue of 64 s
     "power-cuts": random_network(177),  # sites of 10 and 15 nodes restart behind 32 kbit/s
     "new-root": random_network(2277),  # a node restarts on 8 kbit/s, with the smallest key
     "long-chain": random_network(530),  # 47 nodes start cold on a chain of 19 lines of 32 kbit/s
@@ -244,7 +245,7 @@ HEURISTICS: dict[str, tuple[str, Any]] = {
     "shapers": ("congestion.capacity.Capacity.note_queue", nothing),
     "hearsay": ("congestion.timeouts.note_slow_suspect", nothing),
     "peak-delay": ("congestion.paths.Paths.peak_delay", nothing),
-    "start-grace": ("failure.detection.START_ROUNDS", 0),
+    "early-budget": ("congestion.Congestion.note_crowded_start", nothing),
     "local-first": ("tree.sites.NEW_ROUNDS", 0),
     "nearer-sites": ("tree.sites.NEARER_FACTOR", math.inf),
     "stepping-down": ("congestion.Congestion.is_slower_than_peers", nothing),

@@ -56,6 +56,13 @@ class Congestion(Activity, ControllerAttributes):
         was_ever_slow = self.controller.paths.was_ever_slow
         self.controller.back_off((2 if was_ever_slow else 1) * LONG_DELAY_NS, now)
 
+    def note_crowded_start(self, now: int) -> None:
+        """Report several suspects soon after the start.
+
+        A starting cluster can fill a queue before this node has received any answer through it.
+        """
+        self.controller.back_off(2 * LONG_DELAY_NS, now)
+
     def note_site_restarting(self, now: int) -> None:
         """Report that a node has restarted while several others are missing."""
         if self.controller.paths.was_ever_slow:

@@ -54,8 +54,7 @@ CATCH_UP_PERIODS = 10  # interval between requests for the final updates of depa
 GREET_PERIODS = 3  # between digests to unknown senders, each of which may answer with all it knows
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
 MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
-START_ROUNDS = 10  # several suspects this soon after the start get more time, by this factor:
-START_SUSPICION_FACTOR = 4
+START_ROUNDS = 10  # several suspects this soon after the start suggest a queue
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -387,12 +386,11 @@ class FailureDetection(Receiver):
         congestion = self._congestion
         period = self.membership.period
 
-        # A starting cluster can fill a queue before this node has received any answer through it.
-        is_starting = self._rounds < START_ROUNDS and self.membership.suspect_count > 1
-        least = START_SUSPICION_FACTOR if is_starting else 1
+        if self._rounds < START_ROUNDS and self.membership.suspect_count > 1:
+            congestion.note_crowded_start(now)
 
         def factor_of(key: int) -> float:
-            return max(congestion.suspicion_factor(key, period, now), least)
+            return congestion.suspicion_factor(key, period, now)
 
         if self.membership.is_unsettled():
             congestion.note_trouble(now, True)  # an echo may show that a suspect is only slow

@@ -223,7 +223,7 @@ def test_suspicion_from_before_a_join_waits_for_the_other_nodes_to_confirm_it():
     assert suspicion.deadline == node.now + 18 * SECOND
 
 
-@pytest.mark.parametrize(("rounds", "suspects", "factor"), [(9, 2, 4), (9, 1, 1), (10, 2, 1)])
+@pytest.mark.parametrize(("rounds", "suspects", "factor"), [(9, 2, 6), (9, 1, 1), (10, 2, 1)])
 def test_several_suspects_get_more_time_just_after_the_start(rounds, suspects, factor):
     node = Prober()
     for _ in range(rounds):
