@@ -25,6 +25,7 @@ from priomon_core.config import NEVER, NO_LIMIT, SECOND
 MIN_TRAINS = 2  # before the uplink's estimate is used
 MAX_TRAINS = 5  # that it is based on
 MIN_ASYMMETRY = 1.5  # otherwise the downlink's estimate, which is more exact, serves for both
+CONFIRMING_PAIRS = 4  # see `is_confirmed`
 AMPLE_RATIO = 8
 TRAIN_INTERVAL_NS = 20 * SECOND
 STEADY_GAPS = 4  # this many gaps in a row with the same rate show a draining queue
@@ -39,7 +40,7 @@ class Capacity:
 
     def __init__(self) -> None:
         self.received_at = 0
-        self._fastest_pair = 0
+        self._fastest_pairs = [0] * CONFIRMING_PAIRS  # their rates, in rising order
         self._recent_pairs: list[tuple[int, int]] = []  # rates and sizes
         self._steady_rate = 0
         self._has_faster_pair = False  # since the steady rate was found
@@ -63,7 +64,13 @@ class Capacity:
 
     @property
     def _downlink(self) -> int:
-        return self._steady_rate if self.received_at < self._shaped_until else self._fastest_pair
+        is_shaped = self.received_at < self._shaped_until
+        return self._steady_rate if is_shaped else self._fastest_pairs[-1]
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether the fastest pairs agree. On an idle link, their gaps are a matter of chance."""
+        return _are_similar(self._fastest_pairs)
 
     def is_ample(self, throughput: float) -> bool:
         """Return whether the link can absorb bursts on top of this throughput, without a limit."""
@@ -77,7 +84,7 @@ class Capacity:
         gap = now - self.received_at
         self.received_at = now
         rate = size * SECOND // max(gap, 1)
-        self._fastest_pair = max(self._fastest_pair, rate)
+        self._fastest_pairs = sorted([*self._fastest_pairs, rate])[1:]
         self._recent_pairs = [*self._recent_pairs[1 - STEADY_GAPS :], (rate, size)]
         if gap > MIN_STEADY_GAP_NS and self._is_draining():
             if rate > STEADY_SPREAD * self._steady_rate:  # lower rates come from slower peers

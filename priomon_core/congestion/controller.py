@@ -11,6 +11,7 @@ path_limits.py deals with it. In both cases, budget.py limits the control traffi
     OPEN      a datagram is lost or an answer is late         CHECKING
     CHECKING  an echo returns in time, or nothing arrives     OPEN
     CHECKING  three late echoes that do not look like jitter  LIMITED
+    CHECKING  echoes are stuck, and the node fills its link   LIMITED
     LIMITED   three late echoes in a row                      LIMITED, at a lower rate
     LIMITED   an echo returns in time, and the rate is used   LIMITED, at a higher rate
     LIMITED   the delay is distance, and the link is fast     OPEN
@@ -64,7 +65,7 @@ MAX_CHECK_NS = 30 * SECOND  # an unanswered check ends after this long; a limit 
 MIN_CHECK_PAUSE_NS = SECOND  # the pause between two checks
 CHECK_PAUSE_GROWTH = 8  # the pause grows by this factor whenever a check finds nothing
 MAX_CHECK_PAUSE_NS = 64 * SECOND
-URGENT_CHECK_PAUSE_NS = 2 * SECOND  # while a node is suspected, or a tree neighbour has a limit
+URGENT_CHECK_PAUSE_NS = 2 * SECOND  # while a node is suspected, or a queue is likely
 
 # Adjusting the rate
 MIN_RATE = 150  # bytes per second
@@ -158,14 +159,20 @@ class Controller:
             return
         if self._replica.pace(self._replica.key):
             return  # a node with a data budget sends little anyway, and cannot afford echoes
-        has_slow_neighbour = any(map(self.sharing.rate_of, self.sharing.neighbours))
-        pause = URGENT_CHECK_PAUSE_NS if is_serious or has_slow_neighbour else self._check_pause
+        pause = (
+            URGENT_CHECK_PAUSE_NS if is_serious or self._is_queue_likely() else self._check_pause
+        )
         if now - self._checked_at >= pause:
             self.state = State.CHECKING
             self._activity.is_active = True
             self._checked_at = now
             self._reset_meters(now)
             self._forget_echoes(now)
+
+    def _is_queue_likely(self) -> bool:
+        """Return whether the link has been busy, and a tree neighbour already needs a limit."""
+        has_slow_neighbour = any(map(self.sharing.rate_of, self.sharing.neighbours))
+        return has_slow_neighbour and self.capacity.is_confirmed
 
     def _reset_meters(self, now: int) -> None:
         self.sharing.sent = Meter(now)
@@ -319,6 +326,8 @@ class Controller:
     def expire(self, now: int) -> None:
         """Drop stale data and lift an unneeded rate limit. Called each round while `is_active`."""
         self._react_to_late_echoes(now)
+        if self.state is State.CHECKING and self.is_blocked(now) and self._is_full(now):
+            self._limit(now)  # the first answer may need many more seconds
         has_timed_out = self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS
         if has_timed_out and not self.is_blocked(now):
             self._open(now)
@@ -378,10 +387,14 @@ class Controller:
         elif self.state is State.LIMITED:
             self._decrease(now)
 
+    def _is_full(self, now: int) -> bool:
+        """Return whether the node sends as much as its link can carry."""
+        sent = self.sharing.sent.throughput(now)
+        return self.capacity.is_confirmed and sent > CAPACITY_SHARE * self.capacity.rate
+
     def _exceeds_jitter(self, now: int) -> bool:
         """Return whether the link is full, or the delays are too long or too steady for jitter."""
-        is_full = self.sharing.sent.throughput(now) > CAPACITY_SHARE * self.capacity.rate > 0
-        if is_full or max(self._late) > MAX_JITTER_NS:
+        if self._is_full(now) or max(self._late) > MAX_JITTER_NS:
             return True
         # Jitter repeats a delay by chance, so a link that looks fast needs more evidence.
         needed = STEADY_ECHOES * (2 if self.capacity.is_ample(self._throughput(now)) else 1)
@@ -411,7 +424,7 @@ class Controller:
         self._check_pause = MIN_CHECK_PAUSE_NS
         carried = self.sharing.received.throughput(now)
         capacity = self.capacity.rate
-        if max(self._late) <= MAX_JITTER_NS and capacity < MAX_CAPACITY_RATIO * carried:
+        if max(self._late, default=0) <= MAX_JITTER_NS and capacity < MAX_CAPACITY_RATIO * carried:
             # A short delay may come from the peers' queues while this link is mostly idle. A limit
             # based on its low throughput would then delay the whole subtree for half a minute.
             carried = max(carried, capacity)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import cycle
+from itertools import accumulate, cycle
 
 import pytest
 
@@ -56,3 +56,14 @@ def test_rate_of_a_token_bucket_applies_if_a_queue_follows_a_burst(gaps, sizes, 
     assert capacity.rate == rate
     capacity.note_arrival(100, 700 * SECOND)
     assert capacity.rate == fastest
+
+
+@pytest.mark.parametrize(
+    ("gaps", "is_confirmed"),
+    [([], False), ([100, 300, 170, 100, 900, 100], False), ([100, 300, 104, 100, 900, 100], True)],
+)
+def test_capacity_is_confirmed_once_the_four_fastest_pairs_agree(gaps, is_confirmed):
+    capacity = Capacity()
+    for now in accumulate([1000, *gaps]):
+        capacity.note_arrival(100, now * MS)
+    assert capacity.is_confirmed is is_confirmed

@@ -99,11 +99,21 @@ def test_varying_delays_are_a_queue_if_the_node_sends_more_than_its_capacity(sen
 @pytest.mark.parametrize(("neighbours", "state"), [([], State.OPEN), ([PEER], State.CHECKING)])
 def test_loss_is_checked_again_soon_if_a_tree_neighbour_has_a_limit(neighbours, state):
     line = Line()
+    line.wait(SECOND)
     line.echo(FAST)
     line.congestion.reports.add(LineReport(PEER, 1, 1000, 1, 0, 0, False, False), line.now)
     line.congestion.share_among(neighbours, ())
     line.congestion.note_trouble(line.now + 3 * SECOND)
     assert line.congestion.state is state
+
+
+@pytest.mark.parametrize(("sent", "is_limited"), [(300, False), (1500, True)])
+def test_node_that_overfills_its_link_does_not_wait_for_the_first_answer(sent, is_limited):
+    line = Line()
+    for _ in range(5):
+        line.congestion.count_sent(sent, line.now)
+        line.echo(SECOND, lost=True)
+    assert (line.congestion.rate > 0) == is_limited
 
 
 def test_link_that_looks_fast_is_limited_only_after_eight_equal_short_delays():
