@@ -38,6 +38,7 @@ class Deliveries:
         self._tracks = tracks
         self._report = report
         self._conditions = {}
+        self._last_alert = {}
         self._received = {}  # the last `Notification`, by incident and channel
         self._unreported = {}  # the fact that an incident was due, by incident and channel
         self._owed_since = {}  # by kind of violation, incident and channel
@@ -140,8 +141,21 @@ class Deliveries:
         lost = {
             each for each in find_unreachable(truth, machine) if not machine.saw_stop_last(each)
         }
-        return all(self.is_firing(Incident("down", each.name), channel) for each in lost) or any(
+        return all(self._was_told_of(channel, machine, each) for each in lost) or any(
             self.is_firing(Incident("cut-off", name), channel) for name in truth.machines
+        )
+
+    def _was_told_of(self, channel, machine, lost):
+        """Return whether a channel has `down` for a lost machine, as far as `machine` can know.
+
+        The other side of a partition may have resolved the alert that this side has sent.
+        """
+        key = Incident("down", lost.name), channel
+        if self.is_firing(*key):
+            return True
+        alert = self._last_alert.get(key)
+        return (
+            alert is not None and machine in alert.fact.holders - self._received[key].fact.holders
         )
 
     # What has arrived
@@ -156,6 +170,8 @@ class Deliveries:
         self._received[incident, channel] = Notification(
             truth.now, item["state"] == "firing", item["severity"], truth.new_fact([sender])
         )
+        if self.is_firing(incident, channel):
+            self._last_alert[incident, channel] = self._received[incident, channel]
 
     def find_fault(self, channel, sender, incident, item):
         """Return the kind of violation if a channel should not have got a true alert."""
