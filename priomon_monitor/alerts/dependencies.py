@@ -19,11 +19,14 @@ class Dependencies:
     """One agent's view of the graph. Call `update` once a second.
 
     A source that raises an error loses only its own edges. The error is passed to `on_error`.
+    A check or job whose definition becomes unreadable keeps the edges that it had.
     """
 
     def __init__(self, on_error: Callable[[Exception], None]) -> None:
         self.sources: list[Callable[[], Declarations]] = []
         """Callbacks that return what a feature's subjects depend on."""
+        self.exists: dict[str, Callable[[str], bool]] = {}
+        """By kind of subject, tells whether a name is stored, even in an unreadable form."""
         self.find_hosts: Callable[[int], Mapping[Subject, str]] = lambda now: {}
         """Returns where each job always runs."""
         self.inferred: Mapping[Subject, Sequence[str]] = {}
@@ -42,7 +45,7 @@ class Dependencies:
         self._machines = machines
         declared = self._declarations()
         self.inferred = self._infer(declared, now)
-        declared = {**declared, **self.inferred}
+        declared = {**self._find_unreadable(declared), **declared, **self.inferred}
         others = {each.name: each for each in declared}
         # If a machine and a check have the same name, it means the machine.
         named = {name for names in declared.values() for name in names}
@@ -73,6 +76,17 @@ class Dependencies:
                 self.is_complete = False
                 self._on_error(error)
         return declared
+
+    def _find_unreadable(self, declared: Declarations) -> Declarations:
+        """Return the last known edges of the subjects that exist, but are no longer declared."""
+        return {
+            subject: [cause.name or cause.node for cause in causes]
+            for subject, causes in self._direct.items()
+            if subject not in declared and self._is_stored(subject)
+        }
+
+    def _is_stored(self, subject: Subject) -> bool:
+        return subject.kind in self.exists and self.exists[subject.kind](subject.name)
 
     def _infer(self, declared: Declarations, now: int) -> Declarations:
         try:

@@ -90,6 +90,7 @@ class CheckService:
         self._hosts = MemberHosts()
         evaluator.muting.instruments.append(shared_check_instrument(self._scheduler))
         evaluator.dependencies.sources.append(self._declare_dependencies)
+        evaluator.dependencies.exists[CHECK] = self.catalog.exists
         evaluator.add_source(
             CheckAlerts(self._read, self.catalog.exists, self._departed_ballots, self._is_pending)
         )

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from priomon_monitor.checks.wiring import WithChecks
 from priomon_monitor.heartbeats.alerts import HeartbeatAlerts
+from priomon_monitor.heartbeats.definitions import KIND
 from priomon_monitor.heartbeats.output import OUTPUT_FILE
 from priomon_monitor.heartbeats.output_exchange import OutputExchange
 from priomon_monitor.heartbeats.service import HeartbeatService
@@ -38,6 +39,7 @@ class HeartbeatsWiring(Wiring[WithHeartbeats]):
         source = HeartbeatAlerts(service, agent.node.stores.replicator.catch_up)
         alerts.add_source(source)
         alerts.dependencies.sources.append(source.dependencies)
+        alerts.dependencies.exists[KIND] = service.is_stored
         alerts.dependencies.find_hosts = source.find_hosts
 
     def periodic_checks(self) -> PeriodicChecks:

@@ -306,6 +306,23 @@ CASES = {
         ),
         {"heartbeat_failed"},
     ),
+    "a check becomes unreadable while its host is silenced": (
+        History(
+            "a1 a2 a3",
+            [
+                ("depend", "a1", "a1"),
+                ("wait", 20),
+                ("silence", "a2", "a1", 120),
+                ("shop", "fails"),
+                ("wait", 45),
+                ("garble", "a1", "shop"),
+                ("wait", 30),
+                ("ungarble", "a1"),
+                ("settle",),
+            ],
+        ),
+        {"check_down"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",
