@@ -548,9 +548,12 @@ class FailureDetection(Receiver):
         accuser. A real death is reported again; see `_find_contested`.
         """
         membership = self.membership
-        is_sudden = key != self.replica.key and membership.peer_state(key) is None
+        if key == self.replica.key or membership.peer_state(key) is not None:
+            return False
+        if self._congestion.is_backing_off():
+            return True  # it sends too few probes to notice a short outage at all
         has_outage = membership.suspect_count >= MANY_SUSPECTS
-        return is_sudden and has_outage and bool(self._congestion.is_congested(key, now))
+        return has_outage and bool(self._congestion.is_congested(key, now))
 
     def _note_slow_suspect(self, sender: int, now: int) -> None:
         """Tell congestion control about a suspect that still sends but is slow to refute."""
