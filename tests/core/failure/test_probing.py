@@ -223,9 +223,14 @@ def test_suspicion_from_before_a_join_waits_for_the_other_nodes_to_confirm_it():
     assert suspicion.deadline == node.now + 18 * SECOND
 
 
-@pytest.mark.parametrize(("rounds", "suspects", "factor"), [(9, 2, 6), (9, 1, 1), (10, 2, 1)])
-def test_several_suspects_get_more_time_just_after_the_start(rounds, suspects, factor):
+@pytest.mark.parametrize(
+    ("more_nodes", "rounds", "suspects", "factor"),
+    [(15, 9, 2, 6), (15, 9, 1, 1), (15, 10, 2, 1), (0, 9, 2, 1)],
+)
+def test_several_suspects_get_more_time_just_after_the_start(more_nodes, rounds, suspects, factor):
     node = Prober()
+    for number in range(more_nodes):
+        introduce(node.replica, identity_of(20 + number))
     for _ in range(rounds):
         node.detection.on_round_started([], node.now)
     suspicion = suspect(node, *range(suspects))
