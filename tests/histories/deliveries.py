@@ -141,11 +141,11 @@ class Deliveries:
         lost = {
             each for each in find_unreachable(truth, machine) if not machine.saw_stop_last(each)
         }
-        return all(self._was_told_of(channel, machine, each) for each in lost) or any(
+        return all(self._has_alert(channel, machine, each) for each in lost) or any(
             self.is_firing(Incident("cut-off", name), channel) for name in truth.machines
         )
 
-    def _was_told_of(self, channel, machine, lost):
+    def _has_alert(self, channel, machine, lost):
         """Return whether a channel has `down` for a lost machine, as far as `machine` can know.
 
         The other side of a partition may have resolved the alert that this side has sent.
