@@ -54,8 +54,7 @@ CATCH_UP_PERIODS = 10  # interval between requests for the final updates of depa
 GREET_PERIODS = 3  # between digests to unknown senders, each of which may answer with all it knows
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
 MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
-START_ROUNDS = 10  # several suspects this soon after the start suggest a queue
-FEW_NODES = 12  # these send too little for that, so their suspects have more likely crashed
+START_ROUNDS = 10  # that many suspects this soon after the start suggest a queue
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -387,8 +386,7 @@ class FailureDetection(Receiver):
         congestion = self._congestion
         period = self.membership.period
 
-        is_crowded = self._rounds < START_ROUNDS and self.membership.live_count > FEW_NODES
-        if is_crowded and self.membership.suspect_count > 1:
+        if self._rounds < START_ROUNDS and self.membership.suspect_count >= MANY_SUSPECTS:
             congestion.note_crowded_start(now)
 
         def factor_of(key: int) -> float:
@@ -550,8 +548,15 @@ class FailureDetection(Receiver):
         accuser. A real death is reported again; see `_find_contested`.
         """
         membership = self.membership
-        if key == self.replica.key or membership.peer_state(key) is not None:
+        peer = membership.peer_state(key)
+        if key == self.replica.key:
             return False
+        if peer is not None:
+            # The other side's suspicion may have arrived just ahead of its report.
+            if peer.state != State.SUSPECT or now - peer.since >= membership.period:
+                return False
+            if self._rounds < START_ROUNDS:
+                return True  # it may have started during the outage
         if self._congestion.is_backing_off():
             return True  # it sends too few probes to notice a short outage at all
         has_outage = membership.suspect_count >= MANY_SUSPECTS

@@ -223,14 +223,9 @@ def test_suspicion_from_before_a_join_waits_for_the_other_nodes_to_confirm_it():
     assert suspicion.deadline == node.now + 18 * SECOND
 
 
-@pytest.mark.parametrize(
-    ("more_nodes", "rounds", "suspects", "factor"),
-    [(15, 9, 2, 6), (15, 9, 1, 1), (15, 10, 2, 1), (0, 9, 2, 1)],
-)
-def test_several_suspects_get_more_time_just_after_the_start(more_nodes, rounds, suspects, factor):
+@pytest.mark.parametrize(("rounds", "suspects", "factor"), [(9, 4, 6), (9, 3, 1), (10, 4, 1)])
+def test_several_suspects_get_more_time_just_after_the_start(rounds, suspects, factor):
     node = Prober()
-    for number in range(more_nodes):
-        introduce(node.replica, identity_of(20 + number))
     for _ in range(rounds):
         node.detection.on_round_started([], node.now)
     suspicion = suspect(node, *range(suspects))
@@ -243,5 +238,14 @@ def test_sudden_death_is_not_believed_during_an_outage_on_a_slow_network(delay, 
     node = Prober()
     suspect(node, 0, 1, 2, 3)
     node.congestion.controller.back_off(delay, node.now)
+    node.receive(4, claims=(Claim(node.keys[5], State.DEAD, 0, node.keys[4]),))
+    assert node.membership.state(node.keys[5]) == state
+
+
+@pytest.mark.parametrize(("age", "state"), [(SECOND - 1, State.SUSPECT), (SECOND, State.DEAD)])
+def test_new_node_does_not_believe_a_death_right_after_its_suspicion(age, state):
+    node = Prober()
+    node.receive(4, claims=(Claim(node.keys[5], State.SUSPECT, 0, node.keys[4]),))
+    node.now += age
     node.receive(4, claims=(Claim(node.keys[5], State.DEAD, 0, node.keys[4]),))
     assert node.membership.state(node.keys[5]) == state
