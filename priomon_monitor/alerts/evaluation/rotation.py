@@ -14,7 +14,7 @@ from math import ceil
 from priomon_core.alerting.episodes import Episode
 
 MIN_PER_EVALUATION = 25  # with no more steady incidents than this, none rests
-EVALUATIONS_PER_CYCLE = 20  # each one is observed at least once in this many evaluations
+EVALUATIONS_PER_CYCLE = 60  # each one is observed at least once in this many evaluations
 
 
 class Rotation:

@@ -16,7 +16,7 @@ def steady_incidents(count):
     return firing, queue
 
 
-@pytest.mark.parametrize(("count", "share"), [(25, 25), (250, 25), (2001, 101)])
+@pytest.mark.parametrize(("count", "share"), [(25, 25), (250, 25), (2001, 34)])
 def test_each_incident_is_observed_within_a_cycle(count, share):
     firing, queue = steady_incidents(count)
     unobserved = set(firing)
