@@ -240,6 +240,8 @@ HEURISTICS: dict[str, tuple[str, Any]] = {
     "draining": ("congestion.budget.ControlBudget.drain_rate", nothing),
     "jitter-test": ("congestion.controller.MAX_JITTER_NS", 0),
     "capacity": ("congestion.capacity.Capacity._downlink", 10**9),
+    "full-link": ("congestion.controller.Controller._is_full", nothing),
+    "early-checks": ("congestion.controller.Controller._is_queue_likely", nothing),
     "harmless-rate": ("congestion.controller.HARMLESS_BYTES", 0),
     "trains": ("congestion.capacity.Capacity.needs_train", nothing),
     "shapers": ("congestion.capacity.Capacity.note_queue", nothing),
@@ -264,7 +266,7 @@ class Row(NamedTuple):
     false_deaths: int
 
     def __str__(self) -> str:
-        times = ["" if math.isnan(time) else f"{time:.1f}" for time in self[:4]]
+        times = ["" if math.isnan(time) else f"{time:.2f}" for time in self[:4]]
         return " | ".join([*times, f"{self.on_time:.0%}", str(self.false_deaths)])
 
 
