@@ -48,6 +48,8 @@ class OutageAlerts:
 
     def _agrees(self, item: Notification) -> bool:
         """Return whether a notification does not contradict what this node sees."""
+        if item.episode.is_firing and self._recorder.has_seen_return(item.incident):
+            return False
         return self.states.get(item.incident) is not (not item.episode.is_firing)
 
 

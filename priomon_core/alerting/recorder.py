@@ -128,6 +128,10 @@ class Recorder:
         """Return whether the last update found nothing to change in an incident's episode."""
         return incident not in self._firing_since and incident not in self._clearing
 
+    def has_seen_return(self, incident: str) -> bool:
+        """Return whether a machine that is recorded as down came back, and has not died since."""
+        return rule_of(incident) == DOWN and incident in self._clearing
+
     def update(self, observations: Observations, now: int, unix_now: int) -> None:
         """Write the episodes that are due to change. Call this once a second.
 

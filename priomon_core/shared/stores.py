@@ -63,7 +63,7 @@ class LeaseStore(Store):
 
 
 class IncidentStore(Store):
-    """Episodes and receipts; see cluster/ledger.py.
+    """Episodes and receipts; see alerting/ledger.py.
 
     The entries of an open incident have a long lifetime or none. Those of a resolved one last
     `MAX_INCIDENT_DOWNTIME_SECONDS`.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from priomon_core.alerting.delivery import Notification
-from priomon_core.alerting.episodes import Cleared, Firing
+from priomon_core.alerting.episodes import Firing
 from priomon_core.alerting.incidents import CUT_OFF, Incident
 from priomon_core.alerting.receipts import Kind
 from priomon_core.alerting.recorder import MAX_BATCH_WAIT_NS
@@ -41,7 +41,7 @@ class SendPolicy:
         """Return whether an open episode is about to be resolved, and is too old to be news."""
         if item.incident not in self._evaluator.verdicts:
             return True  # it has not been evaluated yet, so it may have
-        is_clear = isinstance(self._evaluator.verdicts[item.incident], Cleared)
+        is_clear = self._evaluator.has_cleared(item.incident)
         return is_clear and self._now - self._written_at(item) >= MAX_BATCH_WAIT_NS
 
     def _can_vouch_for(self, item: Notification) -> bool:

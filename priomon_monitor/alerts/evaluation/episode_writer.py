@@ -58,6 +58,10 @@ class EpisodeWriter:
         self.verdicts = {}
         self._recorder.reset()
 
+    def has_cleared(self, key: str) -> bool:
+        """Return whether an open episode's condition has ended. A suspicion does not undo that."""
+        return isinstance(self.verdicts.get(key), Cleared) or self._recorder.has_seen_return(key)
+
     def write(
         self, evaluation: Evaluation, fresh: Iterable[str], resting: Iterable[str]
     ) -> list[str]:

@@ -122,6 +122,10 @@ class AlertEvaluator:
 
     # Evaluation
 
+    def has_cleared(self, incident: str) -> bool:
+        """Return whether the condition of an open episode has ended."""
+        return self._writer.has_cleared(incident)
+
     def poll(self) -> None:
         """Evaluate all rules, except right after a system suspend. Call this once a second."""
         now = self._agent.now_ns()

@@ -74,3 +74,20 @@ def test_new_incident_waits_briefly_for_others_of_its_rule(observe, expected):
 )
 def test_resolution_needs_a_minute_of_newer_clear_data_and_waits_for_others(observe, expected):
     assert record(observe, 125, already_firing=[A, B]) == expected
+
+
+@pytest.mark.parametrize(
+    ("incident", "observations", "has_returned"),
+    [
+        ("down b", [None], False),
+        ("down b", [CLEAR, None], True),
+        ("down b", [CLEAR, FIRES, None], False),
+        (A, [CLEAR, None], False),
+    ],
+)
+def test_return_of_a_machine_counts_until_its_next_death(incident, observations, has_returned):
+    node = CoreCluster(1).members["n0"].node
+    recorder = Recorder(node, Ledger(node.stores.incidents), Outages(node))
+    for second, seen in enumerate([FIRES, *observations]):
+        recorder.update({incident: seen}, second * SECOND, NOON + second)
+    assert recorder.has_seen_return(incident) == has_returned

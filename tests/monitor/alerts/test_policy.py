@@ -14,7 +14,12 @@ from priomon_monitor.alerts.delivery.policy import SendPolicy
 
 NOW = 10_000 * SECOND
 FIRING, RESOLVED, MISSED, REMINDER = Kind
-VERDICTS = {"holds": Firing(Episode()), "clear": Cleared("recovered"), "unknown": None}
+VERDICTS = {
+    "holds": Firing(Episode()),
+    "clear": Cleared("recovered"),
+    "unknown": None,
+    "back but suspected": None,
+}
 
 
 def decide(
@@ -34,6 +39,7 @@ def decide(
         freshness=Freshness(Mock(), started=0),
         verdicts={incident: VERDICTS[sees]} if sees in VERDICTS else {},
         holds=lambda key: sees == "holds",
+        has_cleared=lambda key: sees in ("clear", "back but suspected"),
         is_silenced=lambda *_, **__: silenced,
     )
     evaluator.muting.holds_back.return_value = held
@@ -56,6 +62,7 @@ def decide(
         (FIRING, "not evaluated", {}, False),
         (FIRING, "clear", {"age": 19}, True),
         (FIRING, "clear", {"age": 20}, False),
+        (FIRING, "back but suspected", {"age": 60}, False),
         (FIRING, "unknown", {"age": 60}, True),
         (FIRING, "unknown", {"age": 30, "alone": 30}, True),
         (FIRING, "unknown", {"age": 700, "alone": 599}, False),
