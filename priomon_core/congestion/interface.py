@@ -165,6 +165,10 @@ class Congestion(Activity, ControllerAttributes):
         """Return whether the budget for control traffic applies."""
         return self._budget.delay > 0
 
+    def was_ever_slow(self) -> bool:
+        """Return whether the node has ever received a slow answer, or assumes a queue now."""
+        return self.controller.paths.was_ever_slow or self.is_backing_off()
+
     def is_blocked(self, now: int) -> bool:
         """Return whether the node's line has room for essential messages only."""
         return self.controller.is_blocked(now)

@@ -525,7 +525,8 @@ class FailureDetection(Receiver):
         replies: dict[Claim, None] = {}  # an ordered set
         has_refutation = False
         for claim in claims:
-            if claim.state == State.DEAD and self._may_be_from_other_side(claim.key, now):
+            if claim.state == State.DEAD and self._doubts_death(claim, now):
+                self._check_death(claim, now)
                 continue
             stronger = membership.apply_claim(claim, now)
             if stronger is not None:
@@ -541,26 +542,32 @@ class FailureDetection(Receiver):
             self.outbox.append((source, self._ack))  # the refutation needs a message to ride on
         return tuple(replies)
 
-    def _may_be_from_other_side(self, key: int, now: int) -> bool:
-        """Return whether the report of a node's death may come from beyond a failed line.
+    def _doubts_death(self, claim: Claim, now: int) -> bool:
+        """Return whether to check the report of a node's death, instead of adopting it.
 
-        Probes are slow near a queue, so the line may return before this node has suspected the
-        accuser. A real death is reported again; see `_find_contested`.
+        A real death follows seconds of suspicion. A sudden one may come from beyond a line that
+        has just returned, whose outage this node missed because it is new or its probes are slow.
         """
         membership = self.membership
-        peer = membership.peer_state(key)
-        if key == self.replica.key:
+        key = claim.key
+        if key == self.replica.key or self.replica.known(key) is None:
             return False
+        peer = membership.peer_state(key)
         if peer is not None:
-            # The other side's suspicion may have arrived just ahead of its report.
-            if peer.state != State.SUSPECT or now - peer.since >= membership.period:
+            if (claim.incarnation, claim.state) <= (peer.incarnation, peer.state):
                 return False
-            if self._rounds < START_ROUNDS:
-                return True  # it may have started during the outage
-        if self._congestion.is_backing_off():
-            return True  # it sends too few probes to notice a short outage at all
-        has_outage = membership.suspect_count >= MANY_SUSPECTS
-        return has_outage and bool(self._congestion.is_congested(key, now))
+            if peer.state != _ALIVE:
+                is_hearsay = peer.state == State.SUSPECT and peer.accuser != self.replica.key
+                is_sudden = is_hearsay and now - peer.since < membership.period
+                is_new = self._rounds < START_ROUNDS
+                return is_sudden and (is_new or self._congestion.was_ever_slow())
+        return bool(self._congestion.was_ever_slow())
+
+    def _check_death(self, claim: Claim, now: int) -> None:
+        """Probe a node that is reported dead, and pass the report on so that it can refute."""
+        if self.membership.is_credible(claim, now) and self._has_room_for_ping(claim.key, now):
+            self._send(claim.key, Call(self.replica.key, _PING, claims=(claim,)))
+            self.detector.contacted(claim.key, now)
 
     def _note_slow_suspect(self, sender: int, now: int) -> None:
         """Tell congestion control about a suspect that still sends but is slow to refute."""

@@ -240,7 +240,7 @@ class Membership:
             current = (peer.incarnation, peer.state)
             if (incarnation, state) < current:
                 return self._broadcast(peer.to_claim(key))
-        if not self._is_credible(claim, now):
+        if not self.is_credible(claim, now):
             return None
         if (incarnation, state) > current:
             source = self.name_of_accuser(accuser) if state in ACCUSATIONS else "the node itself"
@@ -249,7 +249,7 @@ class Membership:
             self._broadcast(claim)
         return None
 
-    def _is_credible(self, claim: Claim, now: int) -> bool:
+    def is_credible(self, claim: Claim, now: int) -> bool:
         """Return whether to trust a membership claim.
 
         An accusation is not trusted if the accuser, or this node, may recently have been cut off.

@@ -249,3 +249,20 @@ def test_new_node_does_not_believe_a_death_right_after_its_suspicion(age, state)
     node.now += age
     node.receive(4, claims=(Claim(node.keys[5], State.DEAD, 0, node.keys[4]),))
     assert node.membership.state(node.keys[5]) == state
+
+
+@pytest.mark.parametrize(("answers", "state"), [(True, State.ALIVE), (False, State.DEAD)])
+def test_sudden_death_is_checked_with_a_probe_long_after_a_slow_answer(answers, state):
+    node = Prober()
+    node.congestion.controller.paths.note_peak(SECOND, node.now - 600 * SECOND)
+    report = (Claim(node.keys[5], State.DEAD, 0, node.keys[4]),)
+    sent = node.receive(4, claims=report)
+    assert node.membership.state(node.keys[5]) == State.ALIVE
+    assert [(to, message.claims) for to, message in sent] == [(5, report)]
+    if answers:
+        node.receive(5)
+    for _ in range(20):
+        node.now += SECOND // 10
+        node.detection.wake(node.now)
+    node.receive(4, claims=report)
+    assert node.membership.state(node.keys[5]) == state

@@ -62,7 +62,7 @@ def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_p
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", [61, 177, 1005, 4129, 5017, *range(6001, 6006)])
+@pytest.mark.parametrize("seed", [61, 177, 1005, 4129, 5017, 7015, 7030, *range(8001, 8005)])
 def test_random_network_does_not_collapse(seed):
     assert find_collapse(seed) is None
 
