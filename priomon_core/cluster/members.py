@@ -324,8 +324,11 @@ class MemberRegistry:
     def is_missed(self, name: str, now: int) -> bool:
         """Return whether a member was reported as down, or has long been recorded as missing."""
         known = self.members.get(name)
-        # A record from well before the member was last seen belongs to an earlier outage.
-        max_age = inf if known is None else now - self.last_seen(known) + MAX_DETECTION_LAG_NS
+        # A record from before the member was last seen belongs to an earlier outage, unless this
+        # node noticed the death late.
+        max_age = inf if known is None else now - self.last_seen(known)
+        if known is not None and not self._was_present_at_stop(known):
+            max_age += MAX_DETECTION_LAG_NS
         age = self.reported_down_age(name, now)
         if age is not None and age <= max_age:
             return True
@@ -334,6 +337,11 @@ class MemberRegistry:
             return False
         member = Member.from_text(name, entry.text)
         return member is not None and not member.away
+
+    def _was_present_at_stop(self, member: Member) -> bool:
+        """Return whether a member was present in the `snapshot` from which this node started."""
+        own = self.members.get(self._node.stores.status.own_name())
+        return own is not None and member.heard == own.heard
 
     def last_seen(self, member: Member) -> int:
         """Return when an absent member was last seen, on the node's clock. It may be negative."""

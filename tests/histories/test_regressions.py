@@ -323,6 +323,22 @@ CASES = {
         ),
         {"check_down"},
     ),
+    "a machine restarts alone while a past outage of a peer is still open": (
+        History(
+            "a1 a2 a3",
+            [
+                ("crash", "a1"),
+                ("wait", 25),
+                ("start", "a1"),
+                ("wait", 45),
+                ("isolate", "a1", "a2"),
+                ("stop", "a3"),
+                ("start", "a3"),
+                ("settle",),
+            ],
+        ),
+        {"down", "cut-off"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",
