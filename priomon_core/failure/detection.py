@@ -55,6 +55,7 @@ GREET_PERIODS = 3  # between digests to unknown senders, each of which may answe
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
 MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
 START_ROUNDS = 10  # that many suspects this soon after the start suggest a queue
+FEW_NODES = 12  # these send too little for that, so their suspects have more likely crashed
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -386,7 +387,8 @@ class FailureDetection(Receiver):
         congestion = self._congestion
         period = self.membership.period
 
-        if self._rounds < START_ROUNDS and self.membership.suspect_count >= MANY_SUSPECTS:
+        is_crowded = self._rounds < START_ROUNDS and self.membership.live_count > FEW_NODES
+        if is_crowded and self.membership.suspect_count >= MANY_SUSPECTS:
             congestion.note_crowded_start(now)
 
         def factor_of(key: int) -> float:

@@ -223,9 +223,12 @@ def test_suspicion_from_before_a_join_waits_for_the_other_nodes_to_confirm_it():
     assert suspicion.deadline == node.now + 18 * SECOND
 
 
-@pytest.mark.parametrize(("rounds", "suspects", "factor"), [(9, 4, 6), (9, 3, 1), (10, 4, 1)])
-def test_several_suspects_get_more_time_just_after_the_start(rounds, suspects, factor):
-    node = Prober()
+@pytest.mark.parametrize(
+    ("peers", "rounds", "suspects", "factor"),
+    [(15, 9, 4, 6), (15, 9, 3, 1), (15, 10, 4, 1), (8, 9, 4, 1)],
+)
+def test_several_suspects_get_more_time_just_after_the_start(peers, rounds, suspects, factor):
+    node = Prober(peers=peers)
     for _ in range(rounds):
         node.detection.on_round_started([], node.now)
     suspicion = suspect(node, *range(suspects))
