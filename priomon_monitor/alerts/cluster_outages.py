@@ -149,10 +149,11 @@ class OutageReporter:
         node = self._agent.node
         self._report_at = min(self._report_at, now + TOLERANCE_NS + turn_delay(node, rank_of(node)))
         if now >= self._report_at:
-            self._record(outage, absent, now)
+            unsure = sorted(name for name, gap in gaps.items() if gap and gap.start is None)
+            self._record(outage, _describe_doubts(absent, unsure), now)
         return now >= self._report_at
 
-    def _record(self, outage: Gap, absent: Sequence[str], now: int) -> None:
+    def _record(self, outage: Gap, doubts: Sequence[str], now: int) -> None:
         evaluator = self._evaluator
         ended = round(self._agent.unix_time() - (now - outage.end) / SECOND)
         since = ended - outage.duration // SECOND
@@ -166,11 +167,11 @@ class OutageReporter:
                 since=since,
                 ended=ended,
                 is_due=not evaluator.is_silenced(INCIDENT, evaluator.silences()),
-                is_own_view=bool(absent),
+                is_own_view=bool(doubts),
                 reason=Reason.RECOVERED.value,
                 problem=title,
                 title=title,
-                details=f"{_describe(outage, absent)} {rule.advice}".rstrip(),
+                details=" ".join([_describe(outage), *doubts, rule.advice]).rstrip(),
             )
             evaluator.ledger.put_episodes({INCIDENT: episode}, now)
         self._store.put({f"{OUTAGE_PREFIX}{since}": str(ended)}, now, OUTAGE_LIFETIME_NS)
@@ -188,9 +189,16 @@ class OutageReporter:
         return rule if rule is not None and is_missed and seconds >= rule.wait else None
 
 
-def _describe(outage: Gap, absent: Sequence[str]) -> str:
+def _describe(outage: Gap) -> str:
     how = "were stopped" if outage.was_planned else "crashed or lost power"
-    text = f"The agents {how}, and nothing was monitored in that time."
-    if absent:
-        text += f" {format_names(absent)} cannot be reached, and may have run for longer."
-    return text
+    return f"The agents {how}, and nothing was monitored in that time."
+
+
+def _describe_doubts(absent: Sequence[str], unsure: Sequence[str]) -> list[str]:
+    """Return sentences about the machines that cannot confirm an outage."""
+    reasons = ((absent, "cannot be reached"), (unsure, "cannot tell when the outage began"))
+    return [
+        f"{format_names(names)} {reason}, and may have run for longer."
+        for names, reason in reasons
+        if names
+    ]

@@ -339,6 +339,20 @@ CASES = {
         ),
         {"down", "cut-off"},
     ),
+    "the only running machine loses its state just as the other returns": (
+        History(
+            "a1 a2",
+            [
+                ("crash", "a2"),
+                ("wait", 90),
+                ("start", "a2"),
+                ("crash", "a1"),
+                ("damage", "a1", "*"),
+                ("start", "a1"),
+            ],
+        ),
+        {"down"},
+    ),
     "the link between two sites drops again and again": (
         History(
             "a1 a2 b1",
