@@ -43,6 +43,7 @@ class Player:
         self._timeline = timeline
         self._origin = None  # the event loop's time at the first step
         self._last_sender = None
+        self._ntp_stepped_at = None
         self._ping_due = self._inspection_due = self._next_backup = 0.0
 
     @property
@@ -212,6 +213,7 @@ class Player:
         for name, machine in self.truth.machines.items():
             if self.now - machine.unchecked_since >= MAX_UNCHECKED_CLOCK_SECONDS:
                 self.perform(("clock", name, "right"))
+                self._ntp_stepped_at = self.now
 
     def _run_services(self):
         """Let the root services report, and let the job "cron" ping a server in its network."""
@@ -235,6 +237,8 @@ class Player:
         self._wait(MIN_SETTLE_SECONDS)
         while self.judge.is_waiting and self.now < end:
             self._wait(TICK_SECONDS)
+        if self._ntp_stepped_at == self.now:
+            self._wait(1)  # an agent reads its clock once a second
         for machine in self.truth.running:
             host = self.cluster.hosts[machine.name]
             self.judge.inspect(machine, host.list_configuration(), host.list_warnings())
