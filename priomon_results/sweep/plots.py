@@ -215,7 +215,9 @@ def fit_axis(
     low, high = min(known, default=0.0), max(known, default=1.0)
     if low > 0 and high > log_factor * low:
         return Axis(label, low / 1.2, high * 1.2, log=True, names=names)
-    margin = 0.05 * (high - low) or 1.0
+    if low == high == 0:
+        high = 1.0
+    margin = 0.05 * (high - low or abs(high))
     return Axis(
         label, low - margin if names else min(0.0, low - margin), high + margin, names=names
     )
