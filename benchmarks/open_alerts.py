@@ -19,7 +19,7 @@ from tests.histories.truth import Truth
 
 FILESYSTEMS = 50
 WARM_UP_SECONDS = 45
-MEASURED_SECONDS = 30
+MEASURED_SECONDS = 120  # whole cycles of the work that an agent does once a minute
 
 
 def measure(count: int, mount_points: list[str]) -> list[str]:
