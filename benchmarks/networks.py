@@ -175,7 +175,7 @@ WITH_RARE_CRITICAL: dict[str, Settings] = {
     "speed-drops": changing("2 Mbit/s", 70, bandwidth="32 kbit/s"),
     "speed-swings": changing("1 Mbit/s", 60, 90, 120, lasts=15, bandwidth="24 kbit/s"),
     "longer-route": changing("10 Mbit/s", 70, latency="600 ms"),
-    "bufferbloat": changing("10 Mbit/s", 70, latency="1.5 s"),
+    "latency-jump": changing("10 Mbit/s", 70, latency="1.5 s"),
     "upload-512k": star([20, 10], "512 kbit/s") | UPLOAD,
     "upload-1M": star([20, 10], "1 Mbit/s") | UPLOAD,
     "upload-5M": star([20, 10], "5 Mbit/s") | UPLOAD,

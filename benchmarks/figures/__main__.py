@@ -17,7 +17,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from benchmarks.figures import guides, live, simulations
-from benchmarks.figures.commands import run_python
+from benchmarks.figures.commands import run_python, simulate
 from benchmarks.figures.pages import ROOT, publish_text
 
 # A part works in an empty folder, and returns the text for its place in a page, if it has one.
@@ -28,6 +28,12 @@ RUNS = ROOT / "results/figures"
 def table_from(benchmark: str, **variables: str) -> Part:
     """Return a part that publishes what a benchmark prints, given these environment variables."""
     return lambda _: run_python(f"-m benchmarks.{benchmark}", variables=variables)
+
+
+def transcript(arguments: str) -> Part:
+    """Return a part that publishes a command of the simulator, with what it prints."""
+    prompt = f"$ python -m priomon_sim {arguments}"
+    return lambda folder: f"```console\n{prompt}\n{simulate(arguments, folder)}```"
 
 
 def script(module: str) -> Part:
@@ -53,6 +59,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "tournament": simulations.tournament,
         "priority-filter": table_from("priority_filter 601"),
         "detectors": simulations.detectors,
+        "incidents": transcript("incidents --seeds 1..10"),
         "quorum-reads": script("benchmarks.quorum_reads"),
     },
     "guides": {
@@ -72,6 +79,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "kernel": {"live-priorities": live.priorities, "live-sites": live.sites},
     "costs": {
         "large-runs": table_from("large_runs"),
+        "plain-python": table_from("plain_python"),
         "agent-size": table_from("agent_size"),
         "forwarding": table_from("forwarding_cost", PRIOMON_PURE="1"),
         "open-alerts": table_from("open_alerts"),
@@ -84,7 +92,10 @@ GROUPS: dict[str, dict[str, Part]] = {
         "replay": script("tools.draw_play"),
         "orchestrator": script("tools.draw_orchestrator"),
     },
-    "congestion": {"networks": table_from("networks --seeds 201..203")},
+    "congestion": {
+        "networks": table_from("networks --seeds 201..203"),
+        "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200"),
+    },
     "peers": {"peers": peers},
 }
 PARTS = {name: part for group in GROUPS.values() for name, part in group.items()}

@@ -80,7 +80,9 @@ def tournament(folder: Path) -> str:
     notes = " ".join(section.note for section in findings.sections)
     paragraphs = ["\n".join(sentence for sentence in findings.sentences if sentence not in notes)]
     for section in findings.sections:
-        headings, *rows = (row[:TOURNAMENT_COLUMNS] for row in [section.headings, *section.rows])
+        columns = [*zip(section.headings, *section.rows, strict=True)][:TOURNAMENT_COLUMNS]
+        filled = [column for column in columns if set(column[1:]) != {"-"}]
+        headings, *rows = zip(*filled, strict=True)
         paragraphs += [f"**{section.title}**", format_table(headings, rows)]
     return "\n\n".join(paragraphs)
 
