@@ -8,10 +8,10 @@ agents and processor times need an idle machine. Each part leaves its runs in re
 from __future__ import annotations
 
 import argparse
-import os
 import shlex
 import shutil
 import sys
+import time
 import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -107,11 +107,11 @@ def regenerate(name: str) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     (folder / "scenarios").symlink_to(ROOT / "scenarios")
-    started = sum(os.times()[:4])
+    started = time.monotonic()
     text = PARTS[name](folder)
     if text is not None:
         publish_text(name, text)
-    print(f"{name}: done, in {sum(os.times()[:4]) - started:.0f} s of CPU time", flush=True)
+    print(f"{name}: done, in {time.monotonic() - started:.0f} s", flush=True)
 
 
 def main(arguments: Sequence[str]) -> int:
