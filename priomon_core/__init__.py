@@ -29,7 +29,7 @@ from pathlib import Path
 
 from priomon_core import compat
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 ROOT = Path(__file__).parent.parent
 _PXD_FILES = "priomon_*/**/*.pxd"
