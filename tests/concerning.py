@@ -1,7 +1,8 @@
 """Print the tests that cover the given files, or the modified files. `make check` runs these tests.
 
 A test covers the files that it imports or names. If no test names a file, the tests of the modules
-that import it are used.
+that import it are used. Many tests reach a module only through a harness, so a module is also
+covered by the tests in the folder that mirrors its own.
 """
 
 from __future__ import annotations
@@ -35,6 +36,15 @@ def mirror(path: Path) -> Path:
 
 def concerning(path: Path, sources: dict[Path, str]) -> set[Path]:
     """Return the tests that cover `path`. `sources` maps Python files to their text."""
+    tests = nearest_importers(path, sources)
+    if path.parts[0] != "tests":
+        folder = mirror(path)
+        tests |= {each for each in sources if each.parent == folder and each.match("test_*")}
+    return tests
+
+
+def nearest_importers(path: Path, sources: dict[Path, str]) -> set[Path]:
+    """Return the tests that import or name `path` through the fewest other modules."""
     found, seen = {path}, set[Path]()
     while found:
         if tests := {each for each in found if each.name.startswith("test_")}:
@@ -48,9 +58,10 @@ def concerning(path: Path, sources: dict[Path, str]) -> set[Path]:
 
 
 def changed() -> list[str]:
-    command = ["git", "ls-files", "--modified", "--others", "--exclude-standard", "--deduplicate"]
-    names = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
-    return [name for name in names if Path(name).exists()]
+    """Return the files that are new or differ from the last commit, staged or not."""
+    queries = (["diff", "--name-only", "HEAD"], ["ls-files", "--others", "--exclude-standard"])
+    names = "".join(subprocess.check_output(["git", *query], text=True) for query in queries)
+    return [name for name in names.splitlines() if Path(name).exists()]
 
 
 if __name__ == "__main__":

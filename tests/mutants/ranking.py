@@ -12,7 +12,7 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from tests.concerning import concerning, mirror
+from tests.concerning import concerning, mirror, nearest_importers
 from tests.mutants.faults import Fault
 
 TEST_FUNCTION = re.compile(r"^(?:async )?def (test_\w+).*?(?=^[^\s)]|\Z)", re.MULTILINE | re.DOTALL)
@@ -51,7 +51,7 @@ class Ranking:
         line = fault.original.splitlines()[fault.line - 1]
         wanted = self._to_vector(_count_words(f"{fault.path.stem} {fault.context()} {line} {line}"))
         name = self._to_vector(_count_words(fault.path.stem))
-        importers = concerning(fault.path, self._sources)
+        importers = nearest_importers(fault.path, self._sources)
         package = mirror(fault.path).parts[:2]
 
         def score(test: tuple[Path, str]) -> float:
