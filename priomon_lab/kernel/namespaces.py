@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from priomon_core.errors import PriomonError
@@ -21,6 +21,12 @@ CLONE_NEWUSER = 0x10000000
 CLONE_NEWNET = 0x40000000
 CURRENT_NAMESPACE = "/proc/thread-self/ns/net"
 PACKAGES = {"ip": "iproute2", "tc": "iproute2", "nft": "nftables", "setpriv": "util-linux"}
+SYSCTL = Path("/proc/sys")
+# The values with which an ordinary user can build a network in a user namespace.
+USER_NAMESPACE_SETTINGS = {
+    "kernel.apparmor_restrict_unprivileged_userns": "0",  # 1 by default since Ubuntu 24.04
+    "kernel.unprivileged_userns_clone": "1",
+}
 
 
 class KernelError(PriomonError):
@@ -51,10 +57,21 @@ def leave_host_network() -> None:
         except PermissionError:
             _enter_user_namespace()
     except OSError as error:
+        advice = "run this command as root, or allow unprivileged user namespaces"
+        if setting := _find_restriction():
+            advice += f" with `sudo sysctl {setting}`"
         raise KernelError(
-            f"cannot create a network namespace ({error.strerror}); "
-            "run this command as root, or allow unprivileged user namespaces"
+            f"cannot create a network namespace ({error.strerror}); {advice}"
         ) from error
+
+
+def _find_restriction() -> str | None:
+    """Return NAME=VALUE for a kernel setting that must change to allow user namespaces, if any."""
+    for name, allowing in USER_NAMESPACE_SETTINGS.items():
+        with suppress(OSError):  # most kernels have only some of these settings
+            if SYSCTL.joinpath(*name.split(".")).read_text().strip() != allowing:
+                return f"{name}={allowing}"
+    return None
 
 
 def _enter_user_namespace() -> None:

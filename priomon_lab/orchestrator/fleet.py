@@ -149,6 +149,8 @@ class Fleet:
         if self._sealed:
             write_key(key, Key.generate())
             arguments += ["--key-file", str(key)]
+        elif self._network is not None:
+            arguments.append("--insecure")  # only these agents can reach their namespaces
         for number in range(self._size):
             self.processes.append(self._launch(number, arguments))
         deadline = time.monotonic() + START_TIMEOUT_SECONDS
