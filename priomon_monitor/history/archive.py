@@ -338,7 +338,7 @@ def _connect(file: Path) -> sqlite3.Connection:
     """Open a database in exclusive mode, which needs no shared memory file."""
     make_private(file)  # the HTTP API requires a token for the same data
     database = sqlite3.connect(
-        file, LOCK_TIMEOUT_SECONDS, isolation_level=None, check_same_thread=False
+        file, timeout=LOCK_TIMEOUT_SECONDS, isolation_level=None, check_same_thread=False
     )
     database.execute("PRAGMA locking_mode=EXCLUSIVE")
     return database

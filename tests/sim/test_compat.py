@@ -41,10 +41,12 @@ class Declares(PushPull):
 @pytest.mark.parametrize(("me", "neighbours"), [(None, None), (0, []), (-1, ())])
 def test_placeholders_are_filled_in(monkeypatch, in_class, me, neighbours):
     placeholders = {"me": me, "neighbours": neighbours, "random": None}
-    for name, value in (placeholders if in_class else {"placeholders": placeholders}).items():
-        monkeypatch.setattr(Declares, name, value)
+    attributes = placeholders if in_class else {"placeholders": placeholders}
     Declares.seen.clear()
-    run(Declares)
+    # A new class each time, because PrioMon inspects a class only once.
+    protocol = type("Declaring", (Declares,), {"__module__": __name__, **attributes})
+    monkeypatch.setitem(globals(), protocol.__name__, protocol)
+    run(protocol)
     assert Declares.seen == {0: [1, 2, 3], 1: [0, 2, 3], 2: [0, 1, 3], 3: [0, 1, 2]}
 
 

@@ -332,7 +332,7 @@ def test_mail_sender_address_has_a_fully_qualified_domain(monkeypatch, user, hos
     server = SmtpServer()
     with serving(server) as port:
         mail(f"smtp://{user}127.0.0.1:{port}/?to=bob@example.org", MESSAGE)
-    assert f"mail FROM:<{sender}>" in server.transcript
+    assert f"mail from:<{sender}>" in server.transcript.lower()
 
 
 def test_mail_counts_as_sent_with_a_warning_if_one_recipient_is_refused():
@@ -389,8 +389,8 @@ def test_mail_addresses_may_contain_a_plus(plus):
     with serving(server) as port:
         query = f"to=ops{plus}alerts@example.org&from=lab{plus}1@example.org"
         mail(f"smtp://127.0.0.1:{port}/?{query}", MESSAGE)
-    assert "rcpt TO:<ops+alerts@example.org>" in server.transcript
-    assert "mail FROM:<lab+1@example.org>" in server.transcript
+    assert "rcpt to:<ops+alerts@example.org>" in server.transcript.lower()
+    assert "mail from:<lab+1@example.org>" in server.transcript.lower()
 
 
 def test_local_mail_server_may_have_a_self_signed_certificate(tmp_path):
@@ -477,7 +477,7 @@ def test_mail_without_tls_is_delivered_but_never_carries_a_password():
             mail(f"smtp://ann@example.org:secret@127.0.0.1:{port}", MESSAGE)
         send(f"smtp://127.0.0.1:{port}/?to=ann@example.org&to=bob@example.org&from=lab@example.org")
     assert "AUTH PLAIN" not in server.transcript
-    assert "rcpt TO:<ann@example.org>" in server.transcript
+    assert "rcpt to:<ann@example.org>" in server.transcript.lower()
     assert "Subject: web-3 is down\r\n" in server.transcript
     body = "4 machines could not reach it.\r\n\r\nhttp://10.0.0.1:7947/#machine=web-3\r\n"
     assert f"\r\n\r\n{body}" in server.transcript
