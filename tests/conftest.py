@@ -13,6 +13,8 @@ from hypothesis import settings
 
 from tests.support.agent_process import NO_INSPECTION
 
+pytest_plugins = ["pytester", "tests.support.no_skips"]
+
 # No agent that inherits this environment inspects the test machine. A test of the health collectors
 # uses `FakeHost` or `start_inspecting_agent`, which inspect a directory instead.
 os.environ.update(NO_INSPECTION)

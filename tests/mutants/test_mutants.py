@@ -88,8 +88,9 @@ def test_the_most_similar_test_runs_first():
 
 
 @pytest.fixture
-def project(tmp_path):
+def project(tmp_path, monkeypatch):
     """Return a repository with the tool, a module that counts as compiled, and its tests."""
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)  # it may have options of our own plugins
     shutil.copytree(
         ROOT / "tests/mutants", tmp_path / "tests/mutants", ignore=shutil.ignore_patterns("test_*")
     )

@@ -1,0 +1,29 @@
+"""A pytest plugin for the option `--no-skips`, with which a green run means that every test ran."""
+
+import pytest
+
+
+def pytest_addoption(parser):
+    parser.addoption(
+        "--no-skips",
+        action="store_true",
+        help="Fail a test instead of skipping it, for example if it lacks root or a program.",
+    )
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item):
+    return fail_if_skipped((yield), item.config)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector):
+    return fail_if_skipped((yield), collector.config)
+
+
+def fail_if_skipped(report, config):
+    # pytest also reports an expected failure as skipped, although the test ran.
+    if config.getoption("no_skips") and report.skipped and not hasattr(report, "wasxfail"):
+        _, _, reason = report.longrepr
+        report.outcome, report.longrepr = "failed", f"{reason} (not allowed with --no-skips)"
+    return report
