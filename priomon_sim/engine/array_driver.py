@@ -24,8 +24,8 @@ from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.faults.actions import Action, CutLinks, HealLinks, StartNode, StopNode
 from priomon_sim.network.conditions import MTU
 from priomon_sim.network.sparse import Adjacency
+from priomon_sim.planning.steps import SteppedLatency, round_to_steps
 from priomon_sim.protocol import check_size
-from priomon_sim.scenario.steps import SteppedLatency, round_to_steps
 
 Mask = NDArray[np.bool_]
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from priomon_sim.engine.array_driver import ArrayDriver
 from priomon_sim.engine.lean_driver import LeanDriver
 from priomon_sim.faults.actions import Action, StartNode, StopNode
-from priomon_sim.scenario.array_churn import ChurnBatch
+from priomon_sim.planning.array_churn import ChurnBatch
 
 
 class ChurnPlayer:

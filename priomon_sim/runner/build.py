@@ -32,15 +32,15 @@ from priomon_sim.faults.actions import (
     change_links,
 )
 from priomon_sim.network import links, topology
+from priomon_sim.planning.fault_plan import plan_faults
+from priomon_sim.planning.network_notes import find_notes
+from priomon_sim.planning.network_plan import NetworkPlan
+from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.host import free_swap_bytes
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import join_words
-from priomon_sim.scenario.fault_plan import plan_faults
 from priomon_sim.scenario.levels import LEVEL_NAMES
-from priomon_sim.scenario.network_notes import find_notes
-from priomon_sim.scenario.network_plan import NetworkPlan
-from priomon_sim.scenario.timeline import Timeline
 from priomon_sim.scenario.workload import Synthetic
 
 Series = Sequence[NDArray[np.float64]]

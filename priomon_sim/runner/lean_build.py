@@ -22,13 +22,13 @@ from priomon_sim.faults.actions import TimedAction, announce_changes
 from priomon_sim.network import topology
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.sparse import Adjacency, CompleteGraph, SparseGraph
+from priomon_sim.planning.fault_plan import plan_faults
+from priomon_sim.planning.network_notes import find_notes
+from priomon_sim.planning.network_plan import NetworkPlan
+from priomon_sim.planning.steps import SteppedLatency
+from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner import build
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.fault_plan import plan_faults
-from priomon_sim.scenario.network_notes import find_notes
-from priomon_sim.scenario.network_plan import NetworkPlan
-from priomon_sim.scenario.steps import SteppedLatency
-from priomon_sim.scenario.timeline import Timeline
 from priomon_sim.scenario.topology import GeneratedTopology
 
 # Up to this size, random graphs come from networkx, and are the same as in a run with replicas.

@@ -12,13 +12,13 @@ from priomon_results.plots.spec import VIEWS
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.links import MAX_NODES
 from priomon_sim.network.topology import TopologyError
+from priomon_sim.planning.fault_plan import plan_faults
+from priomon_sim.planning.timeline import TimelineError
 from priomon_sim.scenario.errors import unknown_name_message
-from priomon_sim.scenario.fault_plan import plan_faults
 from priomon_sim.scenario.gossip import ALL_STRATEGIES
 from priomon_sim.scenario.levels import LEVEL_NAMES, find_unsupported
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import QUEUE_NEEDS_BANDWIDTH
-from priomon_sim.scenario.timeline import TimelineError
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import ColumnMap, Columns, MetricModel, Synthetic, Trace
 from priomon_sim.scenario.yaml_source import YamlPath

@@ -36,9 +36,9 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 from priomon_sim.network.links import LinkModel, Links, Loss
+from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.build import schedule_faults
 from priomon_sim.scenario.faults import Faults
-from priomon_sim.scenario.timeline import Timeline
 from tests.support.delays import constant, uniform
 
 METRICS = (CPU, MEMORY)

@@ -21,10 +21,10 @@ from priomon_sim.engine.generations import Generations, node_identities
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.faults.actions import PauseNode, ResumeNode, TimedAction
 from priomon_sim.network.links import LinkModel
+from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Pause
-from priomon_sim.scenario.timeline import Timeline
 from tests.support.delays import constant
 
 

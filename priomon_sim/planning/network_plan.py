@@ -17,9 +17,9 @@ from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import Links
 from priomon_sim.network.routes import Pair
 from priomon_sim.network.topology import Graph, hop_counts
+from priomon_sim.planning.node_groups import plan_groups, plan_regions
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Link
-from priomon_sim.scenario.node_groups import plan_groups, plan_regions
 
 ONE_WAY_EDGES = -1  # the ID of the change that cuts the reverse directions of a directed graph
 

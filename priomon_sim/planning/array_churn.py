@@ -9,8 +9,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_sim.network.sparse import Nodes
+from priomon_sim.planning.steps import MIN_AUTO_STEP_NS
 from priomon_sim.scenario.faults import Churn
-from priomon_sim.scenario.steps import MIN_AUTO_STEP_NS
 
 BATCHES_PER_MEAN = 100  # batches per mean downtime or lifetime, if one per step is too few
 BATCHES_PER_SCAN = 100  # a calendar scans all nodes once in this many batches

@@ -35,7 +35,7 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import LinkChange
 from priomon_sim.network.links import LinkModel
-from priomon_sim.scenario.array_churn import ArrayChurn, ChurnBatch
+from priomon_sim.planning.array_churn import ArrayChurn, ChurnBatch
 from priomon_sim.scenario.faults import (
     Churn,
     Crash,

@@ -7,9 +7,9 @@ import pytest
 
 import priomon_sim as sim
 from priomon_sim.faults.actions import StopNode
+from priomon_sim.planning.array_churn import ChurnBatch
+from priomon_sim.planning.fault_plan import plan_faults
 from priomon_sim.protocols import PushSum, PushSumNode
-from priomon_sim.scenario.array_churn import ChurnBatch
-from priomon_sim.scenario.fault_plan import plan_faults
 
 LEVELS = pytest.mark.parametrize("protocol", ["tree", PushSumNode, PushSum])
 CHURN = {"kind": "churn", "at": 0, "down": 1}

@@ -23,8 +23,8 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 from priomon_sim.network.links import LinkModel
+from priomon_sim.planning.timeline import Timeline, TimelineError
 from priomon_sim.scenario.faults import Faults
-from priomon_sim.scenario.timeline import Timeline, TimelineError
 from tests.support.delays import constant
 
 SECOND = 1_000_000_000

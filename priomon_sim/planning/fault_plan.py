@@ -9,10 +9,10 @@ from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.conditions import IDEAL_LINK
 from priomon_sim.network.topology import Graph, split_at_edge
+from priomon_sim.planning.timeline import EdgeEnd, Timeline
 from priomon_sim.scenario.faults import NetworkFault
 from priomon_sim.scenario.graph_import import vertex_name
 from priomon_sim.scenario.model import Scenario
-from priomon_sim.scenario.timeline import EdgeEnd, Timeline
 
 
 def plan_faults(scenario: Scenario, names: Sequence[str], graph: Graph | None = None) -> Timeline:

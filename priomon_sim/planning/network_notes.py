@@ -16,13 +16,13 @@ from priomon_sim.hooks import find_hook
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkChange, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
+from priomon_sim.planning.network_plan import NetworkPlan, Rule
+from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.faults import Churn, Degrade
 from priomon_sim.scenario.gossip import ALL_STRATEGIES
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Conditions, Network
-from priomon_sim.scenario.network_plan import NetworkPlan, Rule
-from priomon_sim.scenario.timeline import Timeline
 
 ALL_REPLACED = "has no effect between neighbours, because each link has its own value"
 CHANGES_EDGES = "applies to the edges at its nodes; before 0.5.0, it applied to their whole paths"

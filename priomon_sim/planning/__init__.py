@@ -1,0 +1,1 @@
+"""Planning: the network and the timeline of faults that a scenario describes, before it runs."""
