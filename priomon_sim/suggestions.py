@@ -1,12 +1,19 @@
-"""Suggestions for misspelled names in error messages."""
+"""Parts of error messages: lists of choices, and suggestions for misspelled names."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 from pathlib import Path
 
 from priomon_sim.shipped import find_scenario_folder
+
+
+def join_words(words: Sequence[str], last: str = "or") -> str:
+    """Join words as in "a, b or c", with `last` before the final one."""
+    if len(words) <= 1:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} {last} {words[-1]}"
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:

@@ -15,8 +15,8 @@ import numpy as np
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
+from priomon_sim.inputs.trace import Trace, read_trace
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.trace import Trace, read_trace
 from priomon_sim.scenario.workload import (
     AS_RECORDED,
     MetricModel,

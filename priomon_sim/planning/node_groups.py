@@ -11,10 +11,10 @@ from numpy.typing import NDArray
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import parse_targets
+from priomon_sim.inputs.latency_matrix import read_latency_matrix, region_key
 from priomon_sim.network.conditions import LinkModel, RegionMap
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.scenario.errors import unknown_name_message
-from priomon_sim.scenario.latency_matrix import read_latency_matrix, region_key
 from priomon_sim.scenario.model import Scenario
 
 UNASSIGNED = -1

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from priomon_core.errors import PriomonError
 from priomon_sim.suggestions import did_you_mean
+from priomon_sim.suggestions import join_words as join_words
 
 MAX_VALUE_CHARS = 60  # a longer value is shortened in messages
 
@@ -57,13 +58,6 @@ def describe_value(value: object) -> str:
         return "a list"
     text = repr(value)
     return text if len(text) <= MAX_VALUE_CHARS else f"{text[: MAX_VALUE_CHARS - 3]}..."
-
-
-def join_words(words: Sequence[str], last: str = "or") -> str:
-    """Join words as in "a, b or c", with `last` before the final one."""
-    if len(words) <= 1:
-        return "".join(words)
-    return f"{', '.join(words[:-1])} {last} {words[-1]}"
 
 
 def unknown_name_message(kind: str, name: str, known: Sequence[str]) -> str:

@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -21,6 +22,13 @@ if TYPE_CHECKING:
 QUANTITIES = {"latency": DURATION, "loss": SHARE, "bandwidth": RATE}
 DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
 MAX_LISTED_NAMES = 6
+
+
+def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
+    """Read a topology from a file. See `import_graph` for `attributes`. Raises `TopologyError`."""
+    from priomon_sim.inputs.graph_files import read_graph_file  # slow, because it loads networkx
+
+    return import_graph(read_graph_file(path), nodes, str(path), attributes)
 
 
 def import_graph(

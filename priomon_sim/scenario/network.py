@@ -18,6 +18,7 @@ from pydantic import (
 )
 
 from priomon_sim.faults.targets import parse_targets
+from priomon_sim.inputs.trace import read_delays
 from priomon_sim.network import links
 from priomon_sim.network.conditions import NS_PER_DATAGRAM, LinkChange
 from priomon_sim.network.latency import (
@@ -37,7 +38,6 @@ from priomon_sim.scenario.fields import (
     at_least,
     yaml_default,
 )
-from priomon_sim.scenario.trace import read_delays
 from priomon_sim.scenario.units import DURATION, Duration, PositiveDuration, Rate, Share, Size
 
 QUEUE_NEEDS_BANDWIDTH = "a queue has no effect without a bandwidth; set both or neither"

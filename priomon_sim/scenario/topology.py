@@ -24,7 +24,7 @@ from priomon_sim.network.topology import (
     distance_layout,
 )
 from priomon_sim.scenario.fields import FilePath, OrAuto, OrNone, Settings, yaml_default
-from priomon_sim.scenario.graph_import import DEFAULT_ATTRIBUTES, import_graph
+from priomon_sim.scenario.graph_import import DEFAULT_ATTRIBUTES, import_graph, read_graph
 from priomon_sim.scenario.network import Latency, Locate
 from priomon_sim.scenario.units import Duration, Rate, Share
 
@@ -401,8 +401,6 @@ class GraphFile(BaseTopology):
         return self.build(nodes, 0, locate).names or ()
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        from priomon_sim.scenario.graph_files import read_graph  # slow, because it loads networkx
-
         return read_graph(locate(self.path), nodes, _attribute_names(self.edge_attributes))
 
 

@@ -73,15 +73,6 @@ class ColumnMap(Settings, extra="allow"):
         return self.__pydantic_extra__
 
 
-# The column names that `priomon lab record` writes.
-RECORDED_COLUMNS = {
-    "cpu": "cpu_percent",
-    "memory": "memory_percent",
-    "network": "network_bytes_per_second",
-    "storage": "storage_percent",
-}
-
-
 class Trace(Settings):
     """A workload that replays metrics recorded on real machines.
 

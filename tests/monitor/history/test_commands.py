@@ -29,7 +29,7 @@ from priomon_monitor.history.commands import parse_time
 from priomon_monitor.history.service import History
 from priomon_node.cli import main
 from priomon_node.client import http_client
-from priomon_sim.scenario.trace import read_trace
+from priomon_sim.inputs.trace import read_trace
 from priomon_sim.scenario.workload import Columns
 from tests.support.app_client import AppClient
 

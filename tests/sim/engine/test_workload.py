@@ -12,8 +12,8 @@ from pydantic import TypeAdapter, ValidationError
 
 from priomon_core.config import SECOND
 from priomon_sim.engine.workload import replay_note, replay_series, synthetic_series, true_values
+from priomon_sim.inputs.trace import Trace
 from priomon_sim.scenario.document import load
-from priomon_sim.scenario.trace import Trace
 from priomon_sim.scenario.workload import MetricModel, Model, Series
 
 ADAPTER: TypeAdapter[MetricModel] = TypeAdapter(Model)

@@ -17,7 +17,7 @@ from priomon_sim.network.topology import (
     hop_counts,
     layout,
 )
-from priomon_sim.scenario.graph_files import read_graph
+from priomon_sim.scenario.graph_import import read_graph
 from priomon_sim.scenario.topology import BaseTopology, Topology
 
 SHAPE: TypeAdapter[BaseTopology] = TypeAdapter(Topology)

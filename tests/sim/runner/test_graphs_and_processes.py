@@ -9,7 +9,7 @@ import simpy
 import priomon_sim as sim
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.errors import ScenarioError
-from priomon_sim.scenario.graph_files import read_graph
+from priomon_sim.scenario.graph_import import read_graph
 
 SHORT = {"duration": "4 s", "quiet": True}
 

@@ -5,7 +5,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon import PriomonError
-from priomon_sim.scenario.latency_matrix import read_latency_matrix
+from priomon_sim.inputs.latency_matrix import read_latency_matrix
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays
 
 CLEAN = "from,Oslo,São Paulo\nOslo,2,110.5\nSão Paulo,110.5,4\n"

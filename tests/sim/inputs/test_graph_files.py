@@ -6,9 +6,8 @@ import networkx as nx
 import pytest
 
 from priomon_core.errors import PriomonError
-from priomon_sim.scenario import graph_files
-from priomon_sim.scenario.graph_files import read_graph
-from priomon_sim.scenario.graph_import import import_graph
+from priomon_sim.inputs import graph_files
+from priomon_sim.scenario.graph_import import import_graph, read_graph
 
 LATENCY = {"latency": "delay"}
 

@@ -19,20 +19,31 @@ from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
 from priomon_results.stats.quantiles import median
-from priomon_sim.scenario.csv_table import CsvFile, CsvTable, column_key
-from priomon_sim.scenario.csv_table import TraceError as TraceError
-from priomon_sim.scenario.errors import join_words
-from priomon_sim.scenario.workload import RECORDED_COLUMNS, Columns
+from priomon_sim.inputs.csv_table import CsvFile, CsvTable, column_key
+from priomon_sim.inputs.csv_table import TraceError as TraceError
+from priomon_sim.suggestions import join_words
 
 MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
 
 Gaps = Literal["refuse", "hold"]
+
+
+class Columns(Protocol):
+    """The columns that the user has named for one metric."""
+
+    @property
+    def columns(self) -> Sequence[str]:
+        """The names of the columns to sum."""
+
+    @property
+    def scale(self) -> float:
+        """The factor that converts the sum to the metric's unit."""
 
 
 class ExportColumns(NamedTuple):
@@ -54,6 +65,13 @@ class ExportColumns(NamedTuple):
     idle: Set[str] = frozenset()
 
 
+# The column names that `priomon lab record` writes.
+RECORDED_COLUMNS = {
+    "cpu": "cpu_percent",
+    "memory": "memory_percent",
+    "network": "network_bytes_per_second",
+    "storage": "storage_percent",
+}
 TIME_COLUMNS = ("time_s", "time", "timestamp", "date", "datetime", "date_time", "unix_time")
 NODE_COLUMNS = ("node", "host", "hostname", "machine")
 EXPORT_COLUMNS = {

@@ -5,24 +5,17 @@ from __future__ import annotations
 import gzip
 import re
 import zlib
-from collections.abc import Mapping
 from io import BytesIO
 from pathlib import Path
 from xml.etree.ElementTree import ParseError
 
 import networkx as nx
 
-from priomon_sim.network.topology import Graph, TopologyError
-from priomon_sim.scenario.edge_list import parse_edge_list
-from priomon_sim.scenario.graph_import import import_graph
+from priomon_sim.inputs.edge_list import parse_edge_list
+from priomon_sim.network.topology import TopologyError
 
 MAX_FILE_BYTES = 50_000_000
 GENERATED_ID = re.compile(r"n?\d+")
-
-
-def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
-    """Read a topology from a file. See `import_graph` for `attributes`. Raises `TopologyError`."""
-    return import_graph(read_graph_file(path), nodes, str(path), attributes)
 
 
 def read_graph_file(path: Path) -> nx.Graph:

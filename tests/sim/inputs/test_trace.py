@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from priomon_sim.scenario.trace import TraceError, read_delays, read_trace
+from priomon_sim.inputs.trace import TraceError, read_delays, read_trace
 from priomon_sim.scenario.workload import Columns
 
 CPU = {"cpu": Columns(columns=("cpu",))}

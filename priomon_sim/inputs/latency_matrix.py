@@ -7,7 +7,7 @@ import math
 from pathlib import Path
 from unicodedata import normalize
 
-from priomon_sim.scenario.csv_table import NUMBER, SEPARATORS, CsvFile, CsvTable, column_key
+from priomon_sim.inputs.csv_table import NUMBER, SEPARATORS, CsvFile, CsvTable, column_key
 
 MAX_LATENCY_MS = 3_600_000
 UNIT_MS = {None: 1, "ms": 1, "s": 1000}

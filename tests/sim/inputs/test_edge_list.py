@@ -5,9 +5,9 @@ from pathlib import Path
 import networkx as nx
 import pytest
 
+from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
-from priomon_sim.scenario.edge_list import parse_edge_list
-from priomon_sim.scenario.graph_files import read_graph
+from priomon_sim.scenario.graph_import import read_graph
 
 PATH = ["a|b", "b|c"]
 CASES = {

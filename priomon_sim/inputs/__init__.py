@@ -1,0 +1,1 @@
+"""Readers of the files that a scenario names: traces, graphs and latency matrices."""
