@@ -482,9 +482,10 @@ class PulseTracker:
             return True
         old = self.pulse
         if old.root in departed or self.lateness(now) > _ROOT_TIMEOUT_PERIODS * self.period:
-            known = self._replica.known
             self._expired = {
-                root: number for root, number in self._expired.items() if known(root) is not None
+                root: number
+                for root, number in self._expired.items()
+                if self._replica.known(root) is not None
             }
             self._expired[old.root] = old.number
             self._reset_pulse()
