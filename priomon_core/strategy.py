@@ -10,6 +10,7 @@ from priomon_core.compat.shadowable import shadowable
 from priomon_core.compat.strategy_methods import adopt_old_overrides, old_method
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
 from priomon_core.congestion import Congestion
+from priomon_core.errors import SettingError
 from priomon_core.state.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
 from priomon_core.state.peers import Outbox as Outbox
 from priomon_core.state.peers import Peer as Peer
@@ -136,9 +137,11 @@ def create_strategy(
 
 
 def needs_streams(name: str) -> bool:
-    """Return whether a strategy needs TCP. Raises `SettingError` if it cannot be loaded."""
-    strategy: type[Strategy] = STRATEGIES.load(name)
-    return strategy.streams
+    """Return whether a strategy needs TCP. Raises `SettingError` if there is no such strategy."""
+    strategy = STRATEGIES.load(name)
+    if not hasattr(strategy, "streams"):
+        raise SettingError(f"{name} is not a Strategy; expected a name such as tree")
+    return bool(strategy.streams)
 
 
 def strategies_that_send(message: Any) -> tuple[str, ...]:

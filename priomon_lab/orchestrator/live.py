@@ -40,6 +40,7 @@ from priomon_sim.runner.experiment import code_version
 from priomon_sim.runner.probes import create_observer, line_bandwidths, make_ending, narrowest_line
 from priomon_sim.runner.replay import create_recorder, replay_header
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.scenario.levels import LEVEL_NAMES
 
 POLL_INTERVAL_SECONDS = 1.0
 AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, the run stops waiting for a node
@@ -50,6 +51,10 @@ LEAD_SECONDS = 1.0
 LEAD_PER_NODE_SECONDS = 0.02
 MAX_LEAD_SECONDS = 60.0
 END_TIMEOUT_SECONDS = 10.0  # how long to wait for the agents' final snapshots
+OTHER_WAYS_TO_RUN = {
+    "lean": "run it on real sockets with `python -m priomon_lab cluster`",
+    "array": "simulate it with `python -m priomon_sim`",
+}
 
 
 class LiveError(PriomonError):
@@ -58,12 +63,17 @@ class LiveError(PriomonError):
 
 def check_live_scenario(scenario: Scenario, kernel: bool = False) -> None:
     """Raise `SettingError` if agents cannot run the scenario, on a `kernel` network or without."""
+    if scenario.level != "replica":
+        raise SettingError(
+            f"gossip.strategy: found {LEVEL_NAMES[scenario.level]}, which agents cannot run; "
+            + OTHER_WAYS_TO_RUN[scenario.level]
+        )
     if needs_streams(scenario.gossip.settings().strategy):
         raise SettingError(
             f"gossip.strategy: found {scenario.gossip.strategy}, which agents do not support; "
             "expected another, such as tree"
         )
-    if scenario.gossip.parameters and scenario.level == "replica":
+    if scenario.gossip.parameters:
         raise SettingError(
             "gossip.parameters: real agents use the defaults of the class; "
             "set the values in a subclass instead"

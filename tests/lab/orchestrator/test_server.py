@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import shutil
 from collections.abc import Callable, Iterator, MutableMapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,6 +14,7 @@ from urllib.parse import urlencode
 
 import pytest
 
+from priomon_core import ROOT
 from priomon_core.state.identity import Address
 from priomon_lab.orchestrator.agents import LogLine, Member
 from priomon_lab.orchestrator.runs import RunManager
@@ -118,6 +120,14 @@ def test_pages_render_for_browsers(site: Site) -> None:
         status, headers, text = site.request(path, **BROWSER)
         assert (status, headers["content-type"]) == (200, "text/html; charset=utf-8")
         assert message in text
+
+
+@pytest.mark.parametrize("name", ["million", "cyclon"])
+def test_start_form_says_how_to_run_a_protocol_without_replicas(site: Site, name: str) -> None:
+    shutil.copy(ROOT / f"scenarios/{name}.yaml", site.scenarios)
+    status, _, text = site.request("/start", **BROWSER)
+    assert status == 200
+    assert "which agents cannot run" in text
 
 
 def test_start_form_lists_runnable_and_unsupported_scenarios(site: Site) -> None:
