@@ -39,4 +39,4 @@ def _compiler() -> list[str]:
         or not (Path(sysconfig.get_path("include")) / "Python.h").exists()
     ):
         return []
-    return ["cython>=3.1", *([] if shutil.which(os.environ.get("CC", "cc")) else ["ziglang"])]
+    return ["cython>=3.3", *([] if shutil.which(os.environ.get("CC", "cc")) else ["ziglang"])]

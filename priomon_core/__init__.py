@@ -35,7 +35,7 @@ ROOT = Path(__file__).parent.parent
 _PXD_FILES = "priomon_*/**/*.pxd"
 
 
-def _is_build_current() -> bool:
+def is_build_current() -> bool:
     """Return whether every module is compiled and, in a checkout, newer than its source."""
     is_checkout = (ROOT / "setup.py").exists()
     for pxd in ROOT.glob(_PXD_FILES):
@@ -63,7 +63,7 @@ def _ignore_extensions() -> None:
         sys.path_importer_cache[folder] = FileFinder(folder, (SourceFileLoader, SOURCE_SUFFIXES))
 
 
-IS_COMPILED = not os.environ.get("PRIOMON_PURE") and _is_build_current()
+IS_COMPILED = not os.environ.get("PRIOMON_PURE") and is_build_current()
 if not IS_COMPILED:
     _ignore_extensions()
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 
+from priomon_sim.cli.compile import compile_if_quicker
 from priomon_sim.cli.options import (
     JOBS_OPTION,
     JSON_OPTION,
@@ -44,7 +45,9 @@ def check(
     from priomon_sim.invariants.check import check_scenario
     from priomon_sim.scenario.document import load
 
-    result = check_scenario(load(scenario, parse_overrides(overrides)))
+    loaded = load(scenario, parse_overrides(overrides))
+    compile_if_quicker(loaded)
+    result = check_scenario(loaded)
     if as_json:
         click.echo(json.dumps(result.to_dict()))
     else:

@@ -1,4 +1,4 @@
-"""Install advice for missing dependencies, and the subcommand `compile`."""
+"""Install advice for missing dependencies."""
 
 from __future__ import annotations
 
@@ -15,11 +15,9 @@ from urllib.parse import unquote, urlsplit
 
 import click
 
-from priomon_core import ROOT
-
 
 class SimulatorGroup(click.Group):
-    """A group of subcommands that need the optional dependencies in the `sim` extra."""
+    """A group of subcommands that need libraries which an agent's installation lacks."""
 
     def invoke(self, context: click.Context) -> Any:
         """Run a subcommand, and turn a missing module into an error with install advice."""
@@ -28,7 +26,7 @@ class SimulatorGroup(click.Group):
             return super().invoke(context)
         except ModuleNotFoundError as error:
             raise click.ClickException(
-                f"{error.name} is not installed; simulations need it: {_install_command()}"
+                f"{error.name} is not installed; simulations need it: {install_command()}"
             ) from error
 
 
@@ -43,7 +41,7 @@ def allow_imports_from_current_folder() -> None:
             sys.path.append(folder)
 
 
-def _install_command() -> str:
+def install_command() -> str:
     """Return a shell command that installs the `sim` extra from this installation's own source.
 
     The source is the URL or folder that the installer recorded in direct_url.json (PEP 610).
@@ -81,31 +79,3 @@ def _find_installer() -> tuple[list[str], str]:
     if PathFinder.find_spec("pip") is None:  # `uv venv` creates environments without pip
         return ["uv", "pip", "install", "--python", sys.executable], "sim"
     return [sys.executable, "-m", "pip", "install"], "sim"
-
-
-@click.command("compile")
-def compile_() -> None:
-    """Compile the simulator to make it several times faster.
-
-    This takes a few minutes and needs a C compiler. The results of simulations stay the same.
-    """
-    if sys.platform == "win32":  # the compiled modules use extensions of GCC and Clang
-        raise click.ClickException(
-            "the simulator cannot be compiled on Windows; it runs as plain Python, or use WSL"
-        )
-    for library in ("Cython", "setuptools"):
-        if PathFinder.find_spec(library) is None:
-            raise click.ClickException(
-                f"{library} is not installed; compiling needs it: {_install_command()}"
-            )
-
-    from priomon_sim.compiling import compile_in_place
-
-    click.echo("compiling; this takes a few minutes", err=True)
-    try:
-        count = compile_in_place(ROOT)
-    except Exception as error:  # errors of setuptools, Cython and the compiler have no common base
-        raise click.ClickException(
-            f"compiling failed, so the simulator will run as plain Python: {error}"
-        ) from error
-    click.echo(f"compiled {count} modules in {ROOT}")

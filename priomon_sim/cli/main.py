@@ -20,9 +20,10 @@ from priomon_core import __version__
 from priomon_core.errors import PriomonError
 from priomon_sim.cli.bench import bench
 from priomon_sim.cli.compare import compare
+from priomon_sim.cli.compile import compile_, compile_if_quicker
 from priomon_sim.cli.fuzz import check, fuzz
 from priomon_sim.cli.incidents import incidents
-from priomon_sim.cli.install import SimulatorGroup, compile_
+from priomon_sim.cli.install import SimulatorGroup
 from priomon_sim.cli.options import (
     DATABASE_ARGUMENT,
     JSON_OPTION,
@@ -203,6 +204,7 @@ def run(
             raise click.UsageError("--seed and --seeds cannot be used together")
         overrides = (*overrides, f"seed={seed}")
     scenarios = load_scenarios(scenario, overrides, seeds)
+    compile_if_quicker(scenarios[0], len(scenarios), quiet)
 
     from priomon_sim.runner.experiment import run_all
     from priomon_sim.runner.garbage import gc_disabled

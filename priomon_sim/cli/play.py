@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from priomon_core.errors import SettingError
+from priomon_sim.cli.compile import compile_if_quicker
 from priomon_sim.cli.options import (
     NO_PROGRESS_OPTION,
     RUN_OPTION,
@@ -117,6 +118,7 @@ def _replay_scenario(
     from priomon_sim.scenario.document import load
 
     scenario = load(path, overrides)
+    compile_if_quicker(scenario, quiet=quiet)
     page = output or Path("results") / scenario.name / "play.html"
     make_folder(page.parent)
     with run_progress(scenario, quiet) as progress:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from priomon_sim.cli.compile import compile_if_quicker
 from priomon_sim.cli.options import (
     DATABASE_ARGUMENT,
     PLOTS_FOLDER_OPTION,
@@ -153,6 +154,8 @@ def _run_and_report(
     only_failed: bool = False,
 ) -> None:
     """Compute the missing or failed runs of a sweep, write its report, and print its results."""
+    if not on.startswith("dask://"):
+        compile_if_quicker(plan.scenario, plan.count_runs(), quiet)
     folder = output or Path("results") / plan.scenario.name
     make_folder(folder)
     from priomon_results.formatting import Findings, format_count

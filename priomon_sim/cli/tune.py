@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from priomon_sim.cli.compile import compile_if_quicker
 from priomon_sim.cli.options import (
     SCENARIO_ARGUMENT,
     SET_OPTION,
@@ -138,6 +139,8 @@ def tune(
         scenario, parse_overrides(overrides), goals, minimise, fixed_axes, seed_range
     )
     original = problem.plan.scenario
+    if not on.startswith("dask://"):
+        compile_if_quicker(original, trials * len(problem.plan.seeds), quiet)
     folder = output or Path("results") / original.name
     make_folder(folder)
     with Store(folder / f"{original.name}-tune.db") as store:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from priomon_core.errors import SettingError
+from priomon_sim.cli.compile import compile_if_quicker
 from priomon_sim.cli.options import (
     JSON_OPTION,
     SCENARIO_ARGUMENT,
@@ -60,6 +61,7 @@ def why(
 
     loaded = load(scenario, parse_overrides(overrides, seed))
     time = _parse_time(when, loaded)
+    compile_if_quicker(loaded)
     simulation = build_simulation(loaded)
     driver = simulation.driver
     names = driver.generations.names

@@ -17,11 +17,27 @@ if TYPE_CHECKING:
 # The loops over all nodes gain most from compilation, so the slowdown grows with the cluster.
 NODES_PER_ADDED_FACTOR = 33  # fitted to benchmarks/plain_python.py
 LONG_RUN_NODE_ROUNDS = 2000  # several seconds as plain Python
+# Processor times on one machine. Only their ratios matter.
+COMPILE_SECONDS = 120
+REPLICA_ROUND_SECONDS = 500e-6  # one round of one compiled node
+LEAN_ROUND_SAVED_SECONDS = 10e-6
+MAX_USEFUL_CORES = 8  # the largest module limits a parallel build
 
 
 def estimate_slowdown(nodes: int) -> int:
     """Return roughly how many times as long a run with replicas takes as plain Python."""
     return round(float(f"{max(2, 1 + nodes / NODES_PER_ADDED_FACTOR):.1g}"))
+
+
+def is_compiling_quicker(scenario: Scenario, runs: int = 1) -> bool:
+    """Return whether compiling takes less time than it saves in these runs."""
+    saved_per_round = {
+        "replica": REPLICA_ROUND_SECONDS * (estimate_slowdown(scenario.nodes) - 1),
+        "lean": LEAN_ROUND_SAVED_SECONDS,
+        "array": 0,  # numpy does the work
+    }
+    saved = runs * _count_node_rounds(scenario) * saved_per_round[scenario.level]
+    return saved > COMPILE_SECONDS / min(os.cpu_count() or 1, MAX_USEFUL_CORES)
 
 
 def warn_if_not_compiled(scenario: Scenario | None = None) -> None:
@@ -50,8 +66,11 @@ def compile_command() -> str:
 
 
 def _is_long_run_with_replicas(scenario: Scenario) -> bool:
-    node_rounds = scenario.nodes * scenario.duration / scenario.gossip.period
-    return scenario.level == "replica" and node_rounds >= LONG_RUN_NODE_ROUNDS
+    return scenario.level == "replica" and _count_node_rounds(scenario) >= LONG_RUN_NODE_ROUNDS
+
+
+def _count_node_rounds(scenario: Scenario) -> float:
+    return scenario.nodes * scenario.duration / scenario.gossip.period
 
 
 @cache

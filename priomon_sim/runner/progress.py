@@ -7,12 +7,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING
 
 from priomon_sim.runner.plain_python import warn_if_not_compiled
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
+
+LOG_LINE_SECONDS = 15
 
 
 @dataclass(slots=True)
@@ -67,6 +70,27 @@ def run_progress(
                 description=label,
                 status=f"{now / 1e9:.0f} of {duration:g} s",
             )
+
+        yield show
+
+
+@contextmanager
+def compile_progress(quiet: bool) -> Iterator[Callable[[int, int], None]]:
+    """Show the progress of compiling, and yield a callback that takes the modules done and all.
+
+    Without a terminal, a line appears now and then, so that a log is not silent for minutes.
+    """
+    label = "compiling the simulator"
+    last_line = monotonic()
+    with _progress_bar(label, quiet) as update:
+
+        def show(done: int, total: int) -> None:
+            nonlocal last_line
+            status = f"{done} of {total} modules"
+            update(total=total, completed=done, status=status)
+            if not (quiet or sys.stderr.isatty()) and monotonic() > last_line + LOG_LINE_SECONDS:
+                last_line = monotonic()
+                print(f"{label}: {status}", file=sys.stderr)
 
         yield show
 

@@ -1,69 +1,133 @@
-"""Compiling in place, with a stand-in for the translator and the compiler."""
+"""Compiling in place, with the real compiler and a tiny package."""
 
 import os
+import shlex
+import subprocess
 import sys
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from setuptools.errors import PlatformError
+from setuptools.errors import CompileError, PlatformError
 
 from priomon_sim import compiling
 
+SOURCES = {
+    "__init__.py": "",
+    "box.pxd": "cdef class Box:\n    cpdef long size(self)\n",
+    "box.py": "class Box:\n    def size(self):\n        return 21\n",
+    "twice.pxd": "from priomon_core.box cimport Box\ncpdef long twice(Box box)\n",
+    "twice.py": "def twice(box):\n    return 2 * box.size()\n",
+}
+PROGRAM = """
+from priomon_core import box, twice
+print(twice.twice(box.Box()), twice.__file__.rpartition(".")[2])
+"""
+
+
+class Installation:
+    """An installed package, and a compiler that logs its arguments."""
+
+    def __init__(self, root):
+        self.root, self.package, self.log = root, root / "priomon_core", root / "log"
+        self.record = root / "priomon-1.dist-info/RECORD"
+        self.package.mkdir()
+        self.record.parent.mkdir()
+        self.record.touch()
+        for name, text in SOURCES.items():
+            (self.package / name).write_text(text)
+        self.compiler = root / "cc"
+        self.before_each_compilation("")
+
+    def before_each_compilation(self, command):
+        self.compiler.write_text(f'#!/bin/sh\n{command}\necho "$@" >>log\nexec cc "$@" -O0\n')
+        self.compiler.chmod(0o755)
+
+    def compile(self):
+        """Compile the package, and return the modules that the compiler saw."""
+        self.log.write_text("")
+        compiling.compile_in_place(self.root)
+        return {name for name in ("box", "twice") if f"/{name}.c " in self.log.read_text()}
+
+    def edit(self, name, old, new):
+        file = self.package / name
+        file.write_text(file.read_text().replace(old, new))
+
+    def run(self):
+        return subprocess.check_output([sys.executable, "-c", PROGRAM], cwd=self.root, text=True)
+
 
 @pytest.fixture
-def root(tmp_path, monkeypatch):
-    """Return a checkout whose "compiler" writes each module's sources and flags into its file."""
-
-    def cythonize(extensions, **_):
-        return [SimpleNamespace(name=each.name, sources=["it.c"]) for each in extensions]
-
-    def build(command):
-        for extension in command.extensions:
-            path = Path(command.build_lib, extension.name.replace(".", "/") + ".so")
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(" ".join(extension.sources + extension.extra_compile_args))
-
-    (tmp_path / "priomon_core").mkdir()
-    for name in (
-        "setup.py",
-        "Python.h",
-        *(f"priomon_core/{n}.pxd" for n in ("arrays", "node", "table")),
-    ):
-        (tmp_path / name).touch()
-    monkeypatch.setitem(sys.modules, "Cython.Build", SimpleNamespace(cythonize=cythonize))
-    monkeypatch.setattr(compiling.build_ext, "run", build)
-    monkeypatch.setattr(compiling, "sysconfig", SimpleNamespace(get_path=lambda _: tmp_path))
-    program = Path(sys.executable)  # its folder may have a space
-    monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
-    monkeypatch.setenv("CC", f"{program.name} cc")  # a program that exists, with an argument
-    return tmp_path
+def installation(tmp_path, monkeypatch):
+    made = Installation(tmp_path)
+    monkeypatch.setenv("CC", shlex.quote(str(made.compiler)))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    return made
 
 
-def test_modules_with_declarations_are_compiled_next_to_their_source(root):
-    assert compiling.compile_in_place(root) == 2
-    built = {path.stem: path.read_text().split()[:2] for path in root.rglob("*.so")}
-    assert built == {"node": ["it.c", "-O1"], "table": ["it.c", "-O3"]}
+@pytest.mark.verify
+def test_only_what_changed_is_compiled_and_loaded_files_stay_intact(installation):
+    assert installation.compile() == {"box", "twice"}
+    assert installation.run() == "42 so\n"
+    assert installation.compile() == set()
+    libraries = sorted(installation.package.glob("*.so"))
+    assert installation.record.read_text().split() == [
+        f"priomon_core/{library.name},," for library in libraries
+    ]
+
+    (library,) = installation.package.glob("box.*.so")
+    before = library.read_bytes()
+    with library.open("rb") as loaded:
+        installation.edit("box.py", "21", "4")
+        assert installation.compile() == {"box"}
+        assert loaded.read() == before
+    assert installation.run() == "8 so\n"
+
+    installation.edit("box.pxd", "long", "int")
+    assert installation.compile() == {"box", "twice"}
+
+    (installation.package / "twice.pxd").unlink()
+    assert installation.compile() == set()
+    assert installation.run() == "8 py\n"
 
 
-def test_installed_package_records_each_compiled_module_once_for_pip(root, monkeypatch):
-    (root / "setup.py").unlink()
-    record = root / "RECORD"
-    record.write_text("priomon_core/node.so,,\n")
-    files = [SimpleNamespace(name=name, locate=lambda n=name: root / n) for name in ("a", "RECORD")]
-    monkeypatch.setattr(compiling, "distribution", lambda _: SimpleNamespace(files=files))
-    compiling.compile_in_place(root)
-    assert record.read_text().split() == ["priomon_core/node.so,,", "priomon_core/table.so,,"]
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        ("echo 'error: no luck' >&2; exit 1", "error: no luck"),
+        ("echo >>priomon_core/box.py", "box was changed while it was compiled"),
+    ],
+)
+def test_failed_build_says_why_and_installs_nothing(installation, capfd, command, message):
+    installation.before_each_compilation(command)
+    with pytest.raises(CompileError) as failure:
+        installation.compile()
+    assert message in f"{capfd.readouterr().err} {failure.value}"
+    assert list(installation.package.glob("*.so")) == []
+    assert list(installation.root.glob("cache/**/*box*.so")) == []
 
 
-def test_zig_stands_in_for_a_missing_compiler_and_other_gaps_are_explained(root, monkeypatch):
+def test_cache_forgets_unused_modules_and_needs_no_home_folder(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    cache = compiling._open_cache(tmp_path / "fallback")
+    (cache / "old.so").touch()
+    (cache / "new.so").touch()
+    os.utime(cache / "old.so", (0, 0))
+    assert list(compiling._open_cache(tmp_path / "fallback").iterdir()) == [cache / "new.so"]
+    monkeypatch.setenv("XDG_CACHE_HOME", os.devnull)
+    assert compiling._open_cache(tmp_path / "fallback").samefile(tmp_path / "fallback")
+
+
+def test_zig_stands_in_for_a_missing_compiler_and_other_gaps_are_explained(tmp_path, monkeypatch):
+    paths = SimpleNamespace(get_path=lambda _: tmp_path, get_config_var=lambda _: "gcc")
+    monkeypatch.setattr(compiling, "sysconfig", paths)
+    with pytest.raises(PlatformError, match="python3-dev"):
+        compiling.choose_compiler()
+    (tmp_path / "Python.h").touch()
     monkeypatch.setenv("CC", "no-such-compiler")
     monkeypatch.setattr(compiling, "find_spec", lambda _: None)
     with pytest.raises(PlatformError, match="pip install ziglang"):
-        compiling.compile_in_place(root)
+        compiling.choose_compiler()
     monkeypatch.setattr(compiling, "find_spec", lambda _: "found")
-    compiling.compile_in_place(root)
-    assert compiling.os.environ["CC"].endswith("-m ziglang cc")
-    (root / "Python.h").unlink()
-    with pytest.raises(PlatformError, match="python3-dev"):
-        compiling.compile_in_place(root)
+    compiling.choose_compiler()
+    assert shlex.split(os.environ["CC"]) == [sys.executable, "-m", "ziglang", "cc"]

@@ -1,10 +1,9 @@
-"""Tests of the install advice and of compiling an installed package."""
+"""Tests of the install advice."""
 
 from __future__ import annotations
 
 import json
 import shlex
-import subprocess
 import sys
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,8 +12,8 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from priomon_sim import compiling
 from priomon_sim.cli import install
+from priomon_sim.cli.compile import compile_
 from priomon_sim.cli.main import main
 
 PIP = f"{shlex.quote(sys.executable)} -m pip install"
@@ -62,28 +61,6 @@ def test_missing_library_error_includes_the_install_command(
     )
 
 
-@pytest.mark.verify
-def test_compiled_modules_work_and_are_added_to_the_package_record(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    package, record = tmp_path / "priomon_tiny", tmp_path / "RECORD"
-    package.mkdir()
-    (package / "__init__.py").touch()
-    (package / "twice.py").write_text("def twice(number):\n    return 2 * number\n")
-    (package / "twice.pxd").write_text("cpdef long twice(long number)\n")
-    record.write_text("priomon_tiny/twice.py,,\n")
-    installed = SimpleNamespace(files=[SimpleNamespace(name="RECORD", locate=lambda: record)])
-    monkeypatch.setattr(compiling, "distribution", lambda name: installed)
-    assert compiling.compile_in_place(tmp_path) == 1
-    (built,) = package.glob("*.so")
-    assert record.read_text() == f"priomon_tiny/twice.py,,\npriomon_tiny/{built.name},,\n"
-    script = "from priomon_tiny import twice; print(twice.__file__, twice.twice(21))"
-    result = subprocess.run(
-        [sys.executable, "-c", script], cwd=tmp_path, capture_output=True, text=True, check=True
-    )
-    assert result.stdout == f"{built} 42\n"
-
-
 def test_install_hint_for_uv_tool_keeps_the_extras_and_the_git_revision(tmp_path, monkeypatch):
     source = {
         "url": "https://git.example/priomon",
@@ -95,17 +72,18 @@ def test_install_hint_for_uv_tool_keeps_the_extras_and_the_git_revision(tmp_path
         lambda name: SimpleNamespace(read_text=lambda file: json.dumps(source)),
     )
     monkeypatch.setattr(install, "PathFinder", SimpleNamespace(find_spec=lambda name: None))
+    monkeypatch.setattr("priomon_sim.cli.compile.PathFinder", install.PathFinder)
     monkeypatch.setattr(sys, "prefix", str(tmp_path))
     assert (
         f"uv pip install --python {shlex.quote(sys.executable)} 'priomon[sim] @"
-        in CliRunner().invoke(install.compile_).output
+        in CliRunner().invoke(compile_).output
     )
     (tmp_path / "uv-receipt.toml").write_text(
         '[tool]\nrequirements = [{ name = "priomon", extras = ["apprise"] }]\n'
     )
     advice = "uv tool install 'priomon[apprise,sim] @ git+https://git.example/priomon@abc123'"
     assert (
-        CliRunner().invoke(install.compile_).output
+        CliRunner().invoke(compile_).output
         == f"Error: Cython is not installed; compiling needs it: {advice}\n"
     )
 

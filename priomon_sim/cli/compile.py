@@ -1,0 +1,91 @@
+"""The subcommand `compile`, which long simulations also run by themselves."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from importlib.machinery import PathFinder
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from priomon_core import IS_COMPILED, ROOT, is_build_current
+from priomon_sim.cli.install import install_command
+from priomon_sim.cli.options import QUIET_OPTION
+
+if TYPE_CHECKING:
+    from priomon_sim.scenario.document import Scenario
+
+PROGRAMS = ("priomon", "priomon-sim", "priomon_sim")
+
+
+@click.command("compile")
+@QUIET_OPTION
+def compile_(quiet: bool = False) -> None:
+    """Compile the simulator to make it several times faster.
+
+    This needs a C compiler, and takes a few minutes the first time. Later, only the modules that
+    have changed are compiled. The results of simulations stay the same.
+    """
+    if obstacle := _find_obstacle():
+        raise click.ClickException(obstacle)
+
+    from priomon_sim.compiling import compile_in_place
+    from priomon_sim.runner.progress import compile_progress
+
+    try:
+        with compile_progress(quiet) as progress:
+            count = compile_in_place(ROOT, progress)
+    except Exception as error:  # errors of setuptools, Cython and the compiler have no common base
+        raise click.ClickException(
+            f"compiling failed, so the simulator will run as plain Python: {error}"
+        ) from error
+    if not quiet:
+        click.echo(f"compiled {count} modules in {ROOT}")
+
+
+def compile_if_quicker(scenario: Scenario, runs: int = 1, quiet: bool = False) -> None:
+    """Compile the simulator and restart the command, if that shortens these runs.
+
+    Call this before the command writes anything. If compiling fails, it says why and returns.
+    """
+    from priomon_sim.runner.plain_python import is_compiling_quicker
+
+    if IS_COMPILED or os.environ.get("PRIOMON_PURE"):
+        return
+    if not (is_compiling_quicker(scenario, runs) and _can_restart()):
+        return
+    if not quiet:
+        click.echo("compiling first, which saves time (PRIOMON_PURE=1 skips this)", err=True)
+    command = [sys.executable, "-m", "priomon_sim", "compile", *(["--quiet"] if quiet else [])]
+    plain = os.environ | {"PRIOMON_PURE": "1"}
+    done = subprocess.run(command, cwd=ROOT, env=plain, stdout=subprocess.DEVNULL)
+    if done.returncode == 0 and is_build_current():
+        # This process has imported the plain modules, which cannot be mixed with compiled ones.
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
+    os.environ["PRIOMON_PURE"] = "1"  # so that no note recommends the command that just failed
+
+
+def _find_obstacle() -> str | None:
+    """Return the reason why this installation cannot be compiled, if there is one."""
+    if sys.platform == "win32":  # the compiled modules use extensions of GCC and Clang
+        return "the simulator cannot be compiled on Windows; it runs as plain Python, or use WSL"
+    for library in ("Cython", "setuptools"):
+        if PathFinder.find_spec(library) is None:
+            return f"{library} is not installed; compiling needs it: {install_command()}"
+    if not os.access(ROOT / "priomon_core", os.W_OK):
+        return (
+            f"{ROOT} is read-only, so the simulator will run as plain Python; ask its owner to run "
+            "`priomon sim compile`, or install PrioMon in a virtual environment of your own"
+        )
+    return None
+
+
+def _can_restart() -> bool:
+    """Return whether this process is PrioMon's own command, and can read its input again."""
+    program = Path(sys.orig_argv[-len(sys.argv) :][0]).name  # the script, or the module after -m
+    parameters = click.get_current_context().params.values()
+    reads_pipe = any(isinstance(each, Path) and each.is_fifo() for each in parameters)
+    return sys.platform != "win32" and program in PROGRAMS and not reads_pipe
