@@ -2,7 +2,9 @@
 
 FROM python:3.11-slim AS libraries
 
-RUN apt-get update && apt-get install --yes --no-install-recommends binutils gcc libc6-dev && rm -rf /var/lib/apt/lists/*
+# Only large simulations gain from compiling. An empty value builds the image several minutes sooner.
+ARG COMPILE=yes
+RUN apt-get update && apt-get install --yes --no-install-recommends binutils ${COMPILE:+gcc libc6-dev} && rm -rf /var/lib/apt/lists/*
 WORKDIR /build
 COPY constraints.txt pyproject.toml setup.cfg setup.py backend.py ./
 COPY priomon_core/__init__.py priomon_core/
@@ -17,8 +19,8 @@ RUN cd /opt/priomon/lib/python3.11/site-packages \
  && find . -type f -regex '.*\.\(a\|c\|cpp\|h\|hpp\|pxd\|pyi\|pyx\)' -delete \
  && find . -type f -name '*.so*' -not -path '*.libs/*' -exec strip --strip-unneeded {} +
 COPY . .
-RUN python -m pip install --no-cache-dir --constraint constraints.txt cython setuptools \
- && PRIOMON_COMPILE=1 python setup.py --quiet build_ext --inplace && rm -r build
+RUN [ -z "$COMPILE" ] || { python -m pip install --no-cache-dir --constraint constraints.txt click cython setuptools \
+ && python -m priomon_sim compile && find . -name __pycache__ -prune -exec rm -r {} +; }
 
 FROM python:3.11-slim
 
@@ -41,7 +43,7 @@ RUN python -m priomon_sim scenarios/quick.yaml --output /tmp/quick --quiet \
  && rm -r /tmp/quick && chmod -R a+rwX /var/cache/priomon
 # Keep the bytecode of the agent and the health check. Without it, each start takes four times as
 # long and 2 MB more.
-RUN export PYTHONDONTWRITEBYTECODE= && ! priomon healthcheck \
+RUN export PYTHONDONTWRITEBYTECODE= && ! priomon healthcheck 2>/dev/null \
  && python -c "import priomon_node.cli.up, priomon_monitor.history.service, priomon_node.network.seal, priomon_node.web.api"
 
 USER 10001

@@ -4,19 +4,19 @@
 # make verify         run the slow tests: theory, reference figures, fuzzing, clusters of real agents
 # make mutants IN=priomon_core   plant faults, and show those that no test catches; see CONTRIBUTING.md
 # make test-node      run the quick tests of the node while the monitor is hidden
-# make test-plain     test the core as plain Python, and compiled with AddressSanitizer
+# make test-plain     test the core as plain Python
+# make test-journeys  follow the README and the tutorials; needs chromium and chromedriver
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
-# make test-windows   test the simulator and the agent under Wine; see docs/getting-started/platforms.md
-# make test-arm       test the agent on 32-bit ARM under QEMU
+# make release-check  test other compilers and systems, and compare with the last release; see CONTRIBUTING.md
 # make docs           build the documentation as a searchable site in build/site
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
-# make packages       build a wheel, a source distribution and Debian packages in dist/
+# make packages       build a plain and a compiled wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
 # make test-lowest    test the agent with the lowest versions of its dependencies that setup.cfg allows
 # make lint           run ruff and mypy
 # make lint-page      lint the web page's scripts and styles, and check their types; needs Node 18 or later
-# make compile        recompile the core and the simulator; changed modules run as plain Python until then
+# make compile        compile the modules of the core and the simulator that have changed
 # make clean          remove the environment and all build output
 #
 # PYTHON=/path/to/python chooses another interpreter (3.11 to 3.14).
@@ -29,7 +29,8 @@ PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constra
 UV = $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint constraints.txt
 PYTEST = $(BIN)/python -m pytest --quiet
 ON_ALL_CORES = --numprocesses logical --dist worksteal
-TYPED := $(shell find priomon_* -name '*.pxd')
+COMPILE = PRIOMON_PURE=1 $(BIN)/python -m priomon_sim compile
+RELEASE_CHECKS := test-answers test-sanitizer test-clang test-debian test-windows test-arm
 
 # Make uv use the system's CA certificates, as pip does.
 export UV_SYSTEM_CERTS = true
@@ -37,15 +38,19 @@ export UV_SYSTEM_CERTS = true
 unexport PYTHONDONTWRITEBYTECODE
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test check verify mutants test-node test-plain test-browser test-containers test-windows test-arm docs figures packages test-packages test-lowest lint lint-page node-tools compile clean
+.PHONY: help demo test check verify mutants docs figures packages lint lint-page node-tools compile compiler clean
+.PHONY: test-node test-plain test-journeys test-browser test-containers test-packages test-lowest release-check $(RELEASE_CHECKS)
 
 help:
 	@sed -n 's/^# \{0,1\}//p; /^$$/q' Makefile
 
-demo: .venv/demo.stamp
+# The command compiles the simulator first.
+demo: .venv/demo.stamp compiler
 	$(BIN)/python -m priomon_sim scenarios/loss20.yaml
 
-test: lint compile
+# Where the simulator cannot be compiled, the tests run as plain Python.
+test: lint compiler
+	-$(COMPILE)
 	$(PYTEST) $(ON_ALL_CORES)
 
 verify: compile
@@ -60,23 +65,43 @@ check: lint compile
 mutants: compile
 	$(BIN)/python -m tests.mutants $(IN) $(OPTIONS)
 
-# Plain Python notices an index out of range, and gcc's address sanitizer notices what compiled code reads or writes beyond its memory.
-CHECKED := .venv/checked
+# Plain Python notices an index that is out of range, and compiled code does not.
 test-plain: .venv/test.stamp
 	PRIOMON_PURE=1 $(PYTEST) $(ON_ALL_CORES) tests/core
-	rm -rf $(CHECKED)
-	git checkout-index --all --prefix=$(CHECKED)/
-	cd $(CHECKED) && CFLAGS=-fsanitize=address LDFLAGS=-fsanitize=address PRIOMON_COMPILE=1 \
-		../../$(BIN)/python setup.py --quiet build_ext --inplace
-	cd $(CHECKED) && LD_PRELOAD=$$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=. \
-		../../$(PYTEST) $(ON_ALL_CORES) tests/core/state/test_update_log.py tests/core/tree/test_pushing.py tests/core/state/test_table.py
 
 test-browser: node-tools
-test-browser test-containers: test-%: compile
-	$(PYTEST) -m $*
+test-journeys test-browser test-answers: test-%: compile
+	$(PYTEST) $(ON_ALL_CORES) -m $*
 
-# The emulated systems are kept in this folder for the next run.
+test-containers: compile
+	$(PYTEST) -m containers
+
+release-check: $(RELEASE_CHECKS)
+
+# Copies the staged files to .venv/TARGET, and compiles them there with the variables $(1).
+define compile-copy
+	rm -rf .venv/$@
+	git checkout-index --all --prefix=.venv/$@/
+	cd .venv/$@ && $(1) ../../$(BIN)/python -m priomon_sim compile
+endef
+SAME_TRACES := -m verify tests/sim/test_compiled.py
+
+test-sanitizer: .venv/test.stamp
+	$(call compile-copy,CC=gcc CFLAGS=-fsanitize=address LDFLAGS=-fsanitize=address)
+	cd .venv/$@ && LD_PRELOAD=$$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYTHONPATH=. \
+		../../$(PYTEST) $(ON_ALL_CORES) tests/core/state/test_update_log.py tests/core/tree/test_pushing.py tests/core/state/test_table.py
+
+# Zig contains a current Clang, and is the fallback on machines without a compiler.
+test-clang: .venv/test.stamp
+	$(UV) ziglang
+	$(call compile-copy,CC=no-such-compiler)
+	cd .venv/$@ && PYTHONPATH=. ../../$(PYTEST) $(SAME_TRACES)
+
+# The other systems are kept in this folder for the next run.
 export EMULATED ?= $(CURDIR)/.venv/emulated
+test-debian:
+	tests/platforms/on-debian "$(EMULATED)/debian-13" trixie 'make demo && make test && $(PYTEST) $(SAME_TRACES)'
+
 test-windows test-arm: test-%: compile
 	PATH="$(CURDIR)/$(BIN):$$PATH" tests/platforms/prepare-$* "$(EMULATED)/$*"
 	$(PYTEST) -m $* tests/platforms
@@ -88,19 +113,21 @@ docs: .venv/site.stamp
 figures: compile
 	$(BIN)/python -m benchmarks.figures $(PARTS)
 
-packages: .venv/bin/python
+BUILD = $(BIN)/uv build --quiet --python $(BIN)/python --build-constraint constraints.txt --out-dir dist
+packages: .venv/demo.stamp compiler
 	rm -rf dist
-	$(PIP) uv
-	$(BIN)/uv build --quiet --python $(BIN)/python --out-dir dist
-	PATH=$(CURDIR)/$(BIN):$$PATH deploy/debian/build dist/*.whl
+	$(BUILD)
+	PATH="$(CURDIR)/$(BIN):$$PATH" deploy/debian/build dist/*.whl
+	$(COMPILE)  # shows progress and errors, and the wheel reuses its modules
+	PRIOMON_COMPILE=1 $(BUILD) --wheel dist/*.tar.gz
 
 test-packages: packages .venv/test.stamp
-	$(PYTEST) -m packages
+	$(PYTEST) $(ON_ALL_CORES) -m packages
 
 test-lowest: .venv/test.stamp
 	$(BIN)/uv venv --quiet --clear --python $(BIN)/python .venv/lowest
 	$(BIN)/uv pip install --quiet --python .venv/lowest --constraint constraints.txt pytest hypothesis selenium truststore
-	$(BIN)/uv pip install --quiet --python .venv/lowest --resolution lowest-direct --requirements pyproject.toml
+	$(BIN)/uv pip install --quiet --python .venv/lowest --resolution lowest-direct --requirements deploy/agent/pyproject.toml
 	.venv/lowest/bin/python -m pytest --quiet tests/node/probes tests/node/network/test_seal.py \
 		tests/monitor/heartbeats/test_status.py tests/node/web/test_access.py tests/monitor/status/test_middleware.py
 
@@ -122,33 +149,33 @@ $(NODE_TOOLS)/installed.stamp: tools/page/package.json
 	npm install --prefix $(NODE_TOOLS) --ignore-scripts --no-audit --no-fund --no-package-lock --loglevel error
 	@touch $@
 
-compile: .venv/compiled.stamp
+compile: .venv/test.stamp compiler
+	$(COMPILE)
 
-.venv/compiled.stamp: setup.py priomon_sim/compiling.py $(TYPED) $(TYPED:.pxd=.py) | .venv/test.stamp
-	@for built in $$(find priomon_* -name '*.so'); do test -e "$${built%%.*}.pxd" || rm "$$built"; done  # left by deleted modules
-	PRIOMON_COMPILE=1 $(BIN)/python setup.py --quiet build_ext --inplace
-	@touch $@
+compiler: .venv/bin/python
+	@for each in $(firstword $(CC)) gcc clang; do command -v $$each >/dev/null && exit; done; \
+		echo "There is no C compiler, so ziglang is used."; $(PIP) ziglang
 
 # uv is six times faster than pip, but ignores pip's configuration, so pip is the fallback.
-define install
-	$(PIP) uv
-	export PRIOMON_COMPILE=1; $(UV) --editable '.[$(1)]' || $(PIP) --editable '.[$(1)]'
-endef
+install = $(UV) --editable '.[$(1)]' || $(PIP) --editable '.[$(1)]'
+DEPENDENCIES := setup.cfg setup.py pyproject.toml constraints.txt
 
 # A stamp file records that an extra is installed, until the dependencies change.
-.venv/demo.stamp: .venv/bin/python setup.cfg pyproject.toml constraints.txt
+.venv/demo.stamp: $(DEPENDENCIES) | .venv/bin/uv
 	$(call install,sim)
 	@touch $@
 
-.venv/test.stamp: .venv/bin/python setup.cfg pyproject.toml constraints.txt
+.venv/test.stamp: $(DEPENDENCIES) | .venv/bin/uv
 	$(call install,test)
-	@touch $@ .venv/demo.stamp .venv/compiled.stamp
+	@touch $@ .venv/demo.stamp
 
 # Building the site does not need PrioMon itself, so uv installs only the dependencies.
-.venv/site.stamp: .venv/bin/python setup.cfg pyproject.toml constraints.txt
-	$(PIP) uv
+.venv/site.stamp: $(DEPENDENCIES) | .venv/bin/uv
 	$(UV) --requirements pyproject.toml --extra site || $(PIP) --editable '.[site]'
 	@touch $@
+
+.venv/bin/uv: | .venv/bin/python
+	$(PIP) uv
 
 .venv/bin/python:
 	@test -n "$(PYTHON)" || { \

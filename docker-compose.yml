@@ -7,7 +7,7 @@ services:
   key:
     image: priomon
     pull_policy: build  # an image of this name in a registry would be a stranger's
-    build: .
+    build: {context: ., args: {COMPILE: ""}}  # ten nodes need no compiled simulator
     entrypoint: [sh, -ec]
     command:
       - |

@@ -1,18 +1,21 @@
-"""Compiles the core and the simulator if PRIOMON_COMPILE is set. See setup.cfg for the rest.
+"""The parts of the package's definition that setup.cfg cannot express.
 
-Otherwise, and where that is impossible, PrioMon is installed as plain Python, which gives the same
-results. Agents do not need more; simulations take several times as long, until `priomon sim
-compile`.
+If PRIOMON_COMPILE is set, the core and the simulator are compiled. Otherwise, and where that is
+impossible, PrioMon is installed as plain Python, and the first long simulation compiles it.
 """
 
 import os
 import sys
+from configparser import ConfigParser
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from typing import Any
 
 from setuptools import setup
 from setuptools.command.build_py import build_py
+
+# numpy and matplotlib have wheels for these machines.
+SIMULATOR_MACHINES = ("x86_64", "AMD64", "aarch64", "arm64", "ARM64")
 
 
 class BuildWithScenarios(build_py):
@@ -27,6 +30,18 @@ class BuildWithScenarios(build_py):
                 copy = Path(self.build_lib, "priomon_sim", file)
                 self.mkpath(str(copy.parent))
                 self.copy_file(str(file), str(copy))
+
+
+def list_requirements() -> list[str]:
+    """Return the agent's libraries, and on 64-bit systems also those of the simulator."""
+    config = ConfigParser()
+    config.read("setup.cfg", "utf-8")
+    agent = config["options"]["install_requires"].strip().splitlines()
+    if os.environ.get("PRIOMON_AGENT_ONLY"):  # see deploy/agent
+        return agent
+    simulator = config["options.extras_require"]["sim"].strip().splitlines()
+    marker = " or ".join(f'platform_machine == "{name}"' for name in SIMULATOR_MACHINES)
+    return [*agent, *(f"{library}; {marker}" for library in simulator)]
 
 
 def compiled() -> dict[str, Any]:
@@ -60,4 +75,4 @@ def compiled() -> dict[str, Any]:
 if __name__ == "__main__":  # processes that translate import this file
     arguments = compiled() if os.environ.get("PRIOMON_COMPILE") else {}
     arguments.setdefault("cmdclass", {})["build_py"] = BuildWithScenarios
-    setup(**arguments)
+    setup(install_requires=list_requirements(), **arguments)

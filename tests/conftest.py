@@ -9,9 +9,16 @@ from pathlib import Path
 from typing import IO, Any
 
 import pytest
-from hypothesis import settings
 
-from tests.support.agent_process import NO_INSPECTION
+try:
+    from hypothesis import settings
+
+    from tests.support.agent_process import NO_INSPECTION
+except ModuleNotFoundError as error:
+    raise SystemExit(
+        f"The tests need {error.name}, which is not installed. "
+        "Run `make test`, or `pip install --editable '.[test]'`."
+    ) from None
 
 pytest_plugins = ["pytester", "tests.support.no_skips"]
 

@@ -75,7 +75,7 @@ def cluster(
 
     Each node is an agent process on the loopback interface. It samples the scenario's workload, or
     this machine if the scenario has no workload. The scenario's latency and loss are applied to its
-    datagrams. Requires the `sim` extra.
+    datagrams.
 
     With `--network kernel`, each agent runs in its own network namespace, and adds only the delay.
     This needs Linux, and either root or user namespaces. The host's network is not changed.

@@ -99,7 +99,7 @@ def orchestrate(
     also simulated, and the results are compared.
 
     Use --agents to name agents that are already running (`python -m priomon_lab agent`). Without
-    it, each run starts its own agents on this machine. Requires the `sim` extra.
+    it, each run starts its own agents on this machine.
 
     SIGTERM or Ctrl-C stops the server and stores an unfinished run as interrupted.
 

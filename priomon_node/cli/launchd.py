@@ -127,7 +127,7 @@ def _require_readable_installation() -> None:
         if IMPORT_ROOT.is_relative_to(folder) or Path(sys.prefix).is_relative_to(folder):
             raise click.ClickException(
                 f"macOS does not let a service read {folder}, where this program is installed; "
-                "in a clone of PrioMon: uv tool install ."
+                "in a clone of PrioMon: uv tool install ./deploy/agent"
             )
 
 

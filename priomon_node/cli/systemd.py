@@ -104,7 +104,7 @@ def require_permanent_installation() -> None:
     if is_temporary_installation():
         raise click.ClickException(
             "uvx and `pipx run` install programs only temporarily; "
-            "in a clone of PrioMon: uv tool install ."
+            "in a clone of PrioMon: uv tool install ./deploy/agent"
         )
 
 

@@ -21,13 +21,14 @@ from zipfile import ZipFile, ZipInfo
 
 from priomon_core import ROOT, __version__
 from priomon_core.errors import PriomonError
+from priomon_node.installation.libraries import list_agent_requirements
 
 FILE_NAME = f"priomon-{__version__}-py3-none-any.whl"
 DIST_INFO = f"priomon-{__version__}.dist-info"
 WHEEL_HEADERS = (
     b"Wheel-Version: 1.0\nGenerator: priomon\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 )
-METADATA_FIELDS = ("Summary", "License", "Requires-Python", "Provides-Extra", "Requires-Dist")
+METADATA_FIELDS = ("Summary", "License", "Requires-Python", "Provides-Extra")
 COMPILED_SUFFIXES = (".pyc", ".so", ".pyd")
 ZIP_SYSTEM_UNIX = 3
 FILE_MODE = 0o100644
@@ -101,6 +102,7 @@ def _format_metadata(installed: Distribution) -> bytes:
     lines = ["Metadata-Version: 2.1", "Name: priomon", f"Version: {__version__}"]
     for field in METADATA_FIELDS:
         lines += sorted(f"{field}: {value}" for value in installed.metadata.get_all(field, ()))
+    lines += sorted(f"Requires-Dist: {line}" for line in list_agent_requirements(installed))
     return _encode_lines(lines)
 
 

@@ -50,6 +50,7 @@ OTHER_VARIABLES = (
     "PRIOMON_CA_FILE",
     "PRIOMON_PURE",
     "PRIOMON_COMPILE",
+    "PRIOMON_AGENT_ONLY",
 )
 # Kubernetes sets these variables in every container if a service's name starts with "priomon".
 KUBERNETES = re.compile(r"PRIOMON_(\w+_)?(SERVICE_(HOST|PORT\w*)|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")

@@ -36,7 +36,7 @@ DEPLOY = ROOT / "deploy"
 FILES = sorted(
     path
     for path in [*ROOT.glob("docker-compose*.yml"), ROOT / "Dockerfile", *DEPLOY.rglob("*")]
-    if path.is_file()
+    if path.is_file() and path.suffix != ".pyc"
 )
 COMPOSE = ["docker-compose.yml", "docker-compose.loss.yml", "deploy/swarm/stack.yml"]
 CLIS: dict[str, click.Group] = {

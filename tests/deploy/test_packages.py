@@ -12,6 +12,8 @@ from zipfile import ZipFile
 import pytest
 
 from priomon_core import __version__
+from priomon_node.installation.wheel import FILE_NAME, build_wheel
+from priomon_results.store import Store
 from tests.released.make import last_release
 from tests.support.agent_process import NO_INSPECTION
 from tests.support.waiting import WAIT_SECONDS
@@ -65,14 +67,26 @@ def run(*words: str, folder: Path) -> str:
     return done.stdout
 
 
+def install(source: str, folder: Path) -> None:
+    """Install a package in the new environment `folder`/new."""
+    run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=folder)
+    run(UV, "pip", "install", "--quiet", "--python", "new", source, folder=folder)
+
+
+def simulate(name: str, folder: Path) -> str:
+    """Run a shipped scenario, and return whether the core was "compiled" or "plain Python"."""
+    run("new/bin/python", "-m", "priomon_sim", f"scenarios/{name}.yaml", folder=folder)
+    with Store(folder / f"results/{name}/{name}.db", readonly=True) as store:
+        return store.run().machine["core"]
+
+
 def test_wheel_contains_every_package_file() -> None:
     files = run("git", "ls-files", "priomon", "priomon_*", folder=ROOT).splitlines()
-    assert set(files) - set(ZipFile(package(".whl")).namelist()) == set()
+    assert set(files) - set(ZipFile(package("-any.whl")).namelist()) == set()
 
 
 def test_checkout_and_installed_package_serve_the_same_wheel(tmp_path: Path) -> None:
-    run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
-    run(UV, "pip", "install", "--quiet", "--python", "new", package(".whl"), folder=tmp_path)
+    install(package("-any.whl"), tmp_path)
     program = (
         "import hashlib, priomon_node.installation.wheel as wheel; "
         "print(hashlib.sha256(wheel.build_wheel()).hexdigest())"
@@ -85,6 +99,7 @@ def test_only_root_can_change_the_files_of_the_debian_package(tmp_path: Path) ->
     """Otherwise `priomon up --service --inspect` makes a copy, which apt does not upgrade."""
     listing = run("dpkg-deb", "--contents", package("_amd64.deb"), folder=tmp_path).splitlines()
     assert len(listing) > 100
+    assert not any("/numpy/" in line for line in listing)
     for line in listing:
         mode, owner, *_ = line.split()
         assert owner == "root/root", line
@@ -99,18 +114,45 @@ def test_distributions_pass_twine_check(tmp_path: Path) -> None:
         "twine",
         "check",
         "--strict",
-        package(".whl"),
+        package("-any.whl"),
         package(".tar.gz"),
         folder=tmp_path,
     )
 
 
-@pytest.mark.parametrize("ending", [".whl", ".tar.gz"])
-def test_base_install_runs_the_agent_and_explains_the_sim_extra(
-    ending: str, tmp_path: Path
-) -> None:
+@pytest.mark.parametrize("ending", ["-any.whl", ".tar.gz"])
+def test_plain_install_runs_a_short_simulation_without_compiling(ending, tmp_path):
+    install(package(ending), tmp_path)
+    assert simulate("quick", tmp_path) == "plain Python"
+
+
+def test_compiled_wheel_needs_no_compiler(tmp_path):
+    install(package("-linux_*.whl"), tmp_path)
+    assert simulate("quick", tmp_path) == "compiled"
+
+
+def test_pip_install_from_git_runs_the_demo_compiled_and_uninstalls_whole(tmp_path):
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
-    run(UV, "pip", "install", "--quiet", "--python", "new", package(ending), folder=tmp_path)
+    pip = sys.executable, "-m", "pip", "--python", "new/bin/python"
+    pinned = "--constraint", str(ROOT / "constraints.txt")
+    run(*pip, "install", "--no-compile", *pinned, f"git+{ROOT.as_uri()}", folder=tmp_path)
+    assert simulate("loss20", tmp_path) == "compiled"
+    run(*pip, "uninstall", "--yes", "priomon", folder=tmp_path)
+    assert list(tmp_path.glob("new/lib/*/site-packages/priomon*/**/*.so")) == []
+
+
+def test_bare_pytest_says_how_to_get_the_test_libraries(tmp_path):
+    install("pytest", tmp_path)
+    done = subprocess.run([tmp_path / "new/bin/pytest"], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode != 0
+    assert done.stderr.startswith("The tests need hypothesis, which is not installed. Run `make")
+
+
+@pytest.mark.parametrize("way", ["clone", "invitation"])
+def test_agent_installs_without_the_simulator_and_says_how_to_add_it(way, tmp_path):
+    source = {"clone": ROOT / "deploy/agent", "invitation": tmp_path / FILE_NAME}[way]
+    (tmp_path / FILE_NAME).write_bytes(build_wheel())
+    install(str(source), tmp_path)
     assert "priomon" in run("new/bin/priomon", "--version", folder=tmp_path)
     missing = (
         "Error: pydantic is not installed; simulations need it: "
@@ -129,14 +171,14 @@ def test_base_install_runs_the_agent_and_explains_the_sim_extra(
             text=True,
         )
         assert (failed.returncode, failed.stderr[: len(missing)]) == (1, missing)
-        assert f" 'priomon[sim] @ file://{package(ending)}'" in failed.stderr
+        assert f" 'priomon[sim] @ {source.as_uri()}'" in failed.stderr
 
 
 def test_wheel_upgrades_the_previous_release(last_source: Path, tmp_path: Path) -> None:
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
     for place, version in (
         (str(last_source), last_release()["version"]),
-        (package(".whl"), __version__),
+        (package("-any.whl"), __version__),
     ):
         run(UV, "pip", "install", "--quiet", "--python", "new", place, folder=tmp_path)
         assert (

@@ -20,7 +20,7 @@ def apprise(target: str, message: Message) -> Answer:
     try:
         from apprise import Apprise, LogCapture
     except ImportError:
-        advice = "run `pip install '.[apprise]'` in a clone of PrioMon"
+        advice = "run `pip install './deploy/agent[apprise]'` in a clone of PrioMon"
         raise ProviderError(f"Apprise is not installed; {advice}") from None
     services = Apprise()
     with LogCapture(level=WARNING, fmt="%(message)s") as log:  # type: ignore[no-untyped-call]
