@@ -39,7 +39,9 @@ from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.plots import line_panel
 from priomon_results.sweep.table import read_table
-from priomon_sim.engine.driver import Backlog, Driver
+from priomon_sim.engine import driver as driver_module
+from priomon_sim.engine.driver import Driver, ReplicaNode
+from priomon_sim.engine.lifecycle import Backlog
 from priomon_sim.runner import build as build_module
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import Simulation, build_simulation
@@ -121,36 +123,49 @@ ANOMALIES = ((4, 16384, 256), (8, 8192, 1024), (16, 2048, 256))
 RECOVERY_NS = 18 * SECOND  # a node counts as unhealthy for this long after it was blocked
 
 
-class BlockingDriver(Driver):
-    """A driver whose paused nodes neither send nor receive, while their timers keep running."""
+class BlockingNode(ReplicaNode):
+    """A node that neither sends nor receives while it is blocked, but keeps running its timers."""
 
-    def __init__(self, *arguments: Any, **named: Any) -> None:
-        super().__init__(*arguments, **named)
-        self._unsent: dict[int, Outbox] = {}
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.is_blocked = False
+        self._unsent: Outbox = []
+        self._unread = Backlog()
+
+    def unblock(self, now: int) -> None:
+        """Send the queued messages, then receive those that arrived meanwhile."""
+        self.is_blocked = False
+        self.core.outbox += self._unsent
+        self.flush()
+        for source, message in self._unread.messages:
+            self.receive(source, message, now)
+        self._unsent, self._unread = [], Backlog()
+
+    def flush(self) -> None:
+        """See `ReplicaNode.flush`."""
+        if self.is_blocked:
+            self._unsent += self.core.outbox
+            self.core.outbox.clear()
+        super().flush()
+
+    def receive(self, source: int, content: Message, now: int) -> None:
+        """See `ReplicaNode.receive`."""
+        if self.is_blocked:
+            self._unread.add(source, content, content.size, content.stream)
+        else:
+            super().receive(source, content, now)
+
+
+class BlockingDriver(Driver):
+    """A driver that blocks its `BlockingNode`s instead of pausing them."""
 
     def pause(self, index: int) -> None:
-        """See `Driver.pause`."""
-        self._paused.setdefault(index, Backlog())
+        """Block a node."""
+        self.members[index].is_blocked = True
 
     def resume(self, index: int) -> None:
-        """Send the queued messages, then deliver those that arrived meanwhile."""
-        backlog = self._paused.pop(index)
-        self._send(index, self._unsent.pop(index, []), self.now)
-        for message, source in backlog.messages:
-            self._receive(index, message, source, self.now)
-
-    def _send(self, index: int, outbox: Outbox, now: int) -> None:
-        if index in self._paused:
-            self._unsent.setdefault(index, []).extend(outbox)
-            outbox.clear()
-        else:
-            super()._send(index, outbox, now)
-
-    def _receive(self, index: int, message: Message, source: int, now: int) -> None:
-        if index in self._paused:
-            self._paused[index].receive(message, source, now)
-        else:
-            super()._receive(index, message, source, now)
+        """Unblock a node."""
+        self.members[index].unblock(self.now)
 
 
 class NoAwareness(Awareness):
@@ -184,6 +199,7 @@ def blocked(seeds: Sequence[int] = (1,), size: int = 128) -> None:
     """Print the false deaths of healthy nodes, and the total traffic."""
     if IS_COMPILED:
         sys.exit("parts of nodes can be replaced in plain Python only: set PRIOMON_PURE=1")
+    driver_module.ReplicaNode = BlockingNode  # type: ignore[misc]
     build_module.Driver = BlockingDriver  # type: ignore[misc]
     totals: dict[str, list[int]] = {}
     for kind, longest in ((WithoutLifeguard, 1), (FailureDetection, 6)):

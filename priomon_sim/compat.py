@@ -9,6 +9,7 @@ from inspect import getattr_static, getmembers, isfunction, signature
 from itertools import pairwise
 from typing import Any
 
+from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
 
 
@@ -61,6 +62,7 @@ _PLACEHOLDERS = {"me": (None, 0, -1), "neighbours": (None, [], ()), "random": (N
 _PLACEHOLDER_TYPES = (int, list, tuple, type(None))
 
 STREAM = -1  # `priomon_sim.links` exported this marker of TCP messages
+NO_MESSAGE = Message(0, 0)  # `priomon_sim.driver` exported this placeholder
 
 
 def fill_placeholders(protocol: object, base: type) -> None:

@@ -19,7 +19,7 @@ examples/plumtree.py use it.
 from __future__ import annotations
 
 import typing
-import warnings
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -47,6 +47,7 @@ from priomon_core.strategy import Peer
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim import compat
 from priomon_sim.hooks import find_hook
+from priomon_sim.message_checks import check_size
 
 
 class ProtocolMessage(Message):
@@ -61,14 +62,6 @@ class ReliableMessage(ProtocolMessage):
     """A message that was sent with `reliable=True`."""
 
     stream = True
-
-
-def check_size(size: int) -> int:
-    """Return the size of a message, or warn and return 0 if it is negative."""
-    if size >= 0:
-        return size
-    warnings.warn("send: a negative size counts as 0 bytes", RuntimeWarning, stacklevel=2)
-    return 0
 
 
 class ValuesMessage(ProtocolMessage):
@@ -101,6 +94,7 @@ class Host:
     `call_later(delay, callback)` calls `callback(now)` after `delay` ns on the node's clock.
     `send(peer, message, size, reliable)` is set only for a protocol without a replica.
     `clock` has the true time. It is None for an observer, whose own time is never skewed.
+    `storage` has the `stable_storage` of each node, by number.
     """
 
     call_later: Callable[[int, Callable[[int], None]], None]
@@ -109,6 +103,9 @@ class Host:
     cluster_size: int = field(kw_only=True)
     stop_run: Callable[[], None] = field(kw_only=True)
     clock: TrueClock | None = field(default=None, kw_only=True)
+    storage: Mapping[int, dict[Any, Any]] = field(
+        default_factory=lambda: defaultdict(dict), kw_only=True
+    )
 
 
 class ProtocolTimer:
@@ -258,6 +255,11 @@ class Protocol(Scuttlebutt):
         clock = self.__simulator().clock
         return self.now if clock is None else int(clock.now)
 
+    @shadowable
+    def stable_storage(self) -> dict[Any, Any]:
+        """A dict that survives this node's restarts, like a disk. Each run starts with it empty."""
+        return self.__simulator().storage[self.__me]
+
     def stop_run(self) -> None:
         """End the run after the events of the current instant, and a last probe."""
         self.__simulator().stop_run()
@@ -319,8 +321,9 @@ class Protocol(Scuttlebutt):
             return self.__host
         except AttributeError:
             raise SettingError(
-                f"{type(self).__name__}: timers, measures and the cluster's size are available "
-                "only in the simulator, and not in __init__(); use them in setup() or later"
+                f"{type(self).__name__}: timers, measures, stable_storage and the cluster's size "
+                "are available only in the simulator, and not in __init__(); "
+                "use them in setup() or later"
             ) from None
 
     def ask(self, peer: int) -> None:

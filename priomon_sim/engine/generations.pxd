@@ -2,9 +2,7 @@
 
 cimport cython
 
-from priomon_core.state.messages cimport Message
 from priomon_core.state.replica cimport Replica
-from priomon_core.strategy cimport Receiver
 from priomon_core.state.table cimport LongRow, Row
 
 cdef class Addresses:

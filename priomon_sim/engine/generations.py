@@ -8,19 +8,13 @@ are the same.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
-from typing import Any
 
 from priomon_core.state.identity import Identity
-from priomon_core.state.messages import Message
 from priomon_core.state.replica import Replica
-from priomon_core.strategy import Receiver
-from priomon_sim.engine.clock import Scheduled
 from priomon_sim.network.identities import node_identities
-
-SOCKET_BUFFER_BYTES = 212_992  # the default of net.core.rmem_default on Linux
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,23 +116,3 @@ class Addresses:
         if slot is None:
             return None
         return self._nat_groups[self._nodes[slot]] or None
-
-
-class Backlog(Receiver):
-    """The timers and messages that are queued until a paused node resumes."""
-
-    def __init__(self, count_lost: Callable[[str], None] = lambda cause: None) -> None:
-        self._count_lost = count_lost
-        self.messages: list[tuple[Message, Any]] = []
-        self.timers: list[Scheduled] = []
-        self._size = 0
-
-    def receive(self, message: Message, source: Any, now: int) -> None:
-        """Buffer a message, or drop it if the socket buffer is full."""
-        if message.stream:  # flow control holds it back instead of dropping it
-            self.messages.append((message, source))
-        elif self._size + message.size > SOCKET_BUFFER_BYTES:
-            self._count_lost("buffer")
-        else:
-            self._size += message.size
-            self.messages.append((message, source))

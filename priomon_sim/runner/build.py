@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from math import isqrt
-from typing import Any
 
 import numpy as np
 import psutil
@@ -23,13 +22,7 @@ from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.workload import true_values
 from priomon_sim.faults.actions import (
     Action,
-    PauseNode,
-    ResumeNode,
-    SkewClock,
-    StartNode,
-    StopNode,
     announce_changes,
-    change_links,
 )
 from priomon_sim.network import links, topology
 from priomon_sim.planning.fault_plan import plan_faults
@@ -241,27 +234,11 @@ def schedule_faults(driver: Driver, timeline: Timeline) -> None:
     """Schedule the actions of a timeline on the driver's clock."""
     announce_changes(driver.links, timeline.actions)
     for when, action in timeline.actions:
-        driver.clock.call_at(when, partial(apply_action, driver, action))
+        driver.clock.call_at(when, partial(_apply_action, driver, action))
 
 
-def apply_action(driver: Driver, action: Action, event: Any = None) -> None:
-    """Apply a fault action, such as stopping a node or cutting links, to the simulation now.
-
-    `event` is unused. The parameter lets this function serve as a clock callback.
-    """
-    match action:
-        case StopNode(node, announced):
-            driver.stop(node, announced)
-        case StartNode(node, generation):
-            driver.start(node, generation)
-        case PauseNode(node):
-            driver.pause(node)
-        case ResumeNode(node):
-            driver.resume(node)
-        case SkewClock(node, rate):
-            driver.set_clock_rate(node, rate)
-        case _:
-            change_links(driver.links, action)
+def _apply_action(driver: Driver, action: Action, event: object) -> None:
+    driver.apply(action)
 
 
 # Workload

@@ -38,7 +38,7 @@ from priomon_sim.faults.actions import (
     StopNode,
 )
 from priomon_sim.faults.targets import NumberedNames, match_nodes
-from priomon_sim.runner.build import Simulation, apply_action
+from priomon_sim.runner.build import Simulation
 from priomon_sim.runner.lean_build import LeanSimulation
 from priomon_sim.runner.lean_probes import LeanProber
 from priomon_sim.runner.probes import Prober
@@ -297,7 +297,7 @@ class Cluster(BaseCluster):
         insort(
             self._simulation.plan.timeline.actions, (now, action), key=lambda planned: planned[0]
         )
-        apply_action(self._driver, action)
+        self._driver.apply(action)
         self._prober.note_fault(action)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 import priomon_sim as sim
 from priomon import PriomonError
-from priomon_sim.engine.generations import SOCKET_BUFFER_BYTES
+from priomon_sim.engine.lifecycle import SOCKET_BUFFER_BYTES
 from priomon_sim.network.conditions import CABLE
 from priomon_sim.network.rng import link_id
 

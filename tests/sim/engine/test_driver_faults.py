@@ -7,9 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from priomon_core.events import Died, Left, Restarted, Suspected
-from priomon_core.state.messages import Message
 from priomon_sim.engine.driver import Driver
-from priomon_sim.engine.generations import SOCKET_BUFFER_BYTES, Backlog
+from priomon_sim.engine.lifecycle import SOCKET_BUFFER_BYTES, Backlog
 from priomon_sim.network.identities import node_identities
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import build_simulation
@@ -118,7 +117,7 @@ def test_resumed_node_handles_buffered_datagrams_and_samples_once(
 def test_paused_node_drops_messages_that_overflow_its_socket_buffer() -> None:
     waiting = Backlog()
     for _ in range(500):
-        waiting.receive(Message(sender=0, size=1_000), 0, 0)
+        waiting.add(0, "hello", 1_000, is_stream=False)
     assert len(waiting.messages) == SOCKET_BUFFER_BYTES // 1_000
 
 
