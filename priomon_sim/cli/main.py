@@ -277,7 +277,7 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
         edges, memory, notes = plan.graph.edge_count, plan.peak_memory, plan.notes
     else:
         lean_plan = plan_lean_cluster(loaded)
-        edges, notes = lean_plan.peers.edge_count, lean_plan.notes
+        edges, notes = lean_plan.adjacency.edge_count, lean_plan.notes
         memory = PROCESS_BYTES + estimate_memory(loaded)
     size = f"{loaded.nodes:,} nodes, {edges:,} edges, {loaded.duration / 1e9:g} s"
     click.echo(f"{scenario}: ok: {size}, {ceil(memory / 1e6):,} MB of memory, hash {loaded.hash}")

@@ -5,29 +5,30 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import groupby
 from math import isqrt
+from operator import itemgetter
 
 import numpy as np
 import psutil
 from numpy.typing import NDArray
 
-from priomon_core.config import SEAL_OVERHEAD, UDP_IPV4_HEADERS, GossipSettings
+from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.metrics import Metric
 from priomon_core.strategy import create_strategy
-from priomon_sim.engine.clock import Clock
+from priomon_sim.engine.array_driver import ArrayDriver
+from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations
+from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.workload import true_values
 from priomon_sim.faults.actions import (
-    Action,
-    announce_changes,
+    TimedAction,
 )
-from priomon_sim.network import links, topology
-from priomon_sim.planning.fault_plan import plan_faults
-from priomon_sim.planning.network_notes import find_notes
-from priomon_sim.planning.network_plan import NetworkPlan
+from priomon_sim.network import links
+from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
 from priomon_sim.runner.host import free_swap_bytes
@@ -49,29 +50,22 @@ EDGE_BYTES = 1000  # per edge of a random graph, while networkx builds and check
 MAX_HISTORY_BYTES = 10**12  # a scenario whose samples need more is refused on any machine
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class ClusterPlan:
-    """Everything that a scenario specifies about its cluster, for simulated or real nodes."""
+@dataclass(frozen=True, kw_only=True)
+class ClusterPlan(Plan):
+    """The plan of a cluster with replicas, for simulated or real nodes."""
 
     metrics: tuple[Metric, ...]
     gossip: GossipSettings
-    overhead: int  # the bytes that each datagram adds to its payload
-    graph: topology.Graph
-    peers: Sequence[Sequence[int]]  # by node: the nodes that it gossips with
     sample_every: int  # ns
     # By node: its true values, float64 [samples, metrics]. None if agents measure their machines.
     series: Series | None
-    network: NetworkPlan
     link: links.LinkModel  # the default model
     lines: dict[int, links.LinkModel]  # see `Links`
     links: LinkOverrides
     hops: Callable[[int, int], int] | None  # see `Links`
     nat_groups: list[int] | None  # see `Links`
     legacy_nodes: frozenset[int]  # see `Driver`
-    timeline: Timeline
-    notes: list[str]  # caveats for readers of the results
     budgets: list[int]  # by node: its data budget in bytes per month, or 0
-    names: Sequence[str] = ()
     history_bytes: int = 0  # the memory that grows with the duration of the run
 
     @property
@@ -111,9 +105,8 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     """
     require_replicas(scenario)
     _check_size(scenario, has_workload=series is None and scenario.workload is not None)
-    graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
-    topology.check_connected(graph, scenario.topology.allow_disconnected)
-    names = graph.names or scenario.node_names()
+    plan = create_plan(scenario)
+    names, network = plan.names, plan.network
     metrics = scenario.enabled_metrics()
     sample_every = scenario.sample_every or scenario.gossip.period
 
@@ -131,32 +124,27 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
             "and simulated nodes use the built-in models"
         )
 
+    if note:
+        plan.notes.insert(0, note)
+
     gossip = scenario.gossip.settings()
-    seal = SEAL_OVERHEAD if scenario.gossip.sealed else 0
-    network = NetworkPlan(scenario, graph, names)
-    timeline = plan_faults(scenario, names, graph)
+    seal = plan.overhead - UDP_IPV4_HEADERS
     budgets = [0] * scenario.nodes
     if scenario.data is not None:
         budgets = scenario.data.budgets_by_node(names, scenario.seed)
 
     return ClusterPlan(
+        **vars(plan),
         metrics=metrics,
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
-        overhead=UDP_IPV4_HEADERS + seal,
-        graph=graph,
-        peers=_gossip_peers(scenario, graph),
         sample_every=sample_every,
         series=series,
-        network=network,
         link=network.default,
         links=network.overrides,
         lines=network.lines,
         hops=network.hops,
         nat_groups=network.nat_groups,
         legacy_nodes=frozenset(scenario.older_nodes(names, network.nat_groups)),
-        timeline=timeline,
-        notes=[*filter(None, [note]), *graph.notes, *find_notes(scenario, network, timeline)],
-        names=names,
         history_bytes=_history_bytes(scenario),
         budgets=budgets,
     )
@@ -187,7 +175,7 @@ def build_simulation(
         plan.gossip,
         partial(create_strategy, cls=scenario.gossip.load_class()),
         plan.peers,
-        plan.network.create_links(),
+        plan.create_links(),
         series,
         plan.sample_every,
         scenario.seed,
@@ -230,15 +218,15 @@ def create_dispatcher(
     return EventDispatcher(plan.timeline.actions, generations, grace)
 
 
-def schedule_faults(driver: Driver, timeline: Timeline) -> None:
-    """Schedule the actions of a timeline on the driver's clock."""
-    announce_changes(driver.links, timeline.actions)
-    for when, action in timeline.actions:
-        driver.clock.call_at(when, partial(_apply_action, driver, action))
+def schedule_faults(driver: EventDriver | ArrayDriver, timeline: Timeline) -> None:
+    """Schedule the actions of a timeline, with one event for all that have the same time."""
 
+    def apply_all(actions: Sequence[TimedAction], event: Scheduled) -> None:
+        for _, action in actions:
+            driver.apply(action)
 
-def _apply_action(driver: Driver, action: Action, event: object) -> None:
-    driver.apply(action)
+    for when, group in groupby(timeline.actions, key=itemgetter(0)):
+        driver.clock.call_at(when, partial(apply_all, list(group)))
 
 
 # Workload
@@ -270,34 +258,6 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
         )
     series, _ = true_values(scenario, workload, metrics, every)
     return series
-
-
-# Network
-
-
-def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequence[int]]:
-    """Return each node's gossip peers.
-
-    The peers are the node's graph neighbours, or all other nodes if the graph only routes messages
-    (an underlay).
-    """
-    if scenario.topology.role == "underlay":
-        return [topology.OtherNodes(scenario.nodes, node) for node in range(scenario.nodes)]
-    peers = graph.successors or graph.neighbours
-    least_connected = min(range(len(peers)), key=lambda node: len(peers[node]))
-    if not scenario.topology.allow_disconnected:
-        check_fanout(scenario, least_connected, len(peers[least_connected]))
-    return peers
-
-
-def check_fanout(scenario: Scenario, node: int, degree: int) -> None:
-    """Raise `SettingError` if a node has fewer neighbours than the fan-out."""
-    if degree < scenario.gossip.fanout:
-        raise SettingError(
-            f"gossip.fanout: found {scenario.gossip.fanout}, "
-            f"but node {node} of the topology has {degree} neighbours; "
-            "lower the fan-out or add links"
-        )
 
 
 # Memory

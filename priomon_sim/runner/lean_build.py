@@ -2,38 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import cached_property, partial
-from itertools import groupby
-from operator import itemgetter
+from functools import cached_property
 from typing import Any
 
 import numpy as np
 
-from priomon_core.config import SEAL_OVERHEAD, UDP_IPV4_HEADERS
 from priomon_core.errors import SettingError
 from priomon_sim.engine.array_driver import ArrayDriver, check_can_restart
 from priomon_sim.engine.churn import ChurnPlayer
-from priomon_sim.engine.clock import Clock, Scheduled
+from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.lean_driver import LeanDriver
 from priomon_sim.engine.workload import true_values
-from priomon_sim.faults.actions import TimedAction, announce_changes
-from priomon_sim.network import topology
 from priomon_sim.network.rng import delay_quantile
-from priomon_sim.network.sparse import Adjacency, CompleteGraph, SparseGraph
-from priomon_sim.planning.fault_plan import plan_faults
-from priomon_sim.planning.network_notes import find_notes
-from priomon_sim.planning.network_plan import NetworkPlan
-from priomon_sim.planning.steps import SteppedLatency
-from priomon_sim.planning.timeline import Timeline
+from priomon_sim.planning.plan import MAX_NETWORKX_NODES, Plan, create_plan
 from priomon_sim.runner import build
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.topology import GeneratedTopology
-
-# Up to this size, random graphs come from networkx, and are the same as in a run with replicas.
-MAX_NETWORKX_NODES = 10_000
-GRAPH_STREAM = 1  # keeps the random numbers of a graph apart from those of the run
 
 # Estimates of memory use, for a protocol like push-sum.
 NODE_BYTES = {"lean": 1600, "array": 60}
@@ -41,19 +27,6 @@ MESSAGE_BYTES = {"lean": 300, "array": 50}  # per message in flight
 LINK_BYTES = 96  # per link that has been used, unless the network is simple
 FAULT_BYTES = 300  # per node, while the faults select their nodes
 SPARSE_EDGE_BYTES = 100  # per edge, while the graph is generated
-
-
-@dataclass(frozen=True, slots=True)
-class LeanPlan:
-    """The graph, node names and faults of a scenario without replicas."""
-
-    graph: topology.Graph
-    peers: Adjacency  # the nodes that each node gossips with
-    names: Sequence[str]
-    network: NetworkPlan
-    timeline: Timeline
-    notes: Sequence[str]
-    latency: SteppedLatency | None  # only for an `ArrayProtocol`
 
 
 class Samples:
@@ -87,7 +60,7 @@ class LeanSimulation:
     """A cluster without replicas that is ready to run."""
 
     scenario: Scenario
-    plan: LeanPlan
+    plan: Plan
     driver: LeanDriver | ArrayDriver
     samples: Samples
     churn: ChurnPlayer
@@ -129,26 +102,13 @@ def check_memory(scenario: Scenario, needed: int) -> None:
         )
 
 
-def plan_lean_cluster(scenario: Scenario) -> LeanPlan:
+def plan_lean_cluster(scenario: Scenario) -> Plan:
     """Work out the cluster that a scenario describes. Raises `PriomonError`."""
     check_memory(scenario, estimate_memory(scenario))
-    graph = _build_graph(scenario)
-    names = graph.names or scenario.node_names()
-    if scenario.level == "array" and graph.conditions:
-        raise SettingError(
-            "topology.edge_attributes: an ArrayProtocol does not support latency, loss or "
-            "bandwidth on single edges; set it to false"
-        )
-    timeline = plan_faults(scenario, names, graph)
-    if scenario.level == "array" and timeline.has_restarts():
+    plan = create_plan(scenario)
+    if scenario.level == "array" and plan.timeline.has_restarts():
         check_can_restart(scenario.gossip.load_class())
-    network = NetworkPlan(scenario, graph, names)
-    notes = [*graph.notes, *find_notes(scenario, network, timeline)]
-    latency = None
-    if scenario.level == "array":
-        latency = SteppedLatency(scenario.gossip, network.default, network.regions)
-        notes += latency.notes()
-    return LeanPlan(graph, _gossip_peers(scenario, graph), names, network, timeline, notes, latency)
+    return plan
 
 
 def build_lean_simulation(scenario: Scenario, stand_in: Any = None) -> LeanSimulation:
@@ -161,21 +121,19 @@ def build_lean_simulation(scenario: Scenario, stand_in: Any = None) -> LeanSimul
     samples = Samples(scenario, clock)
     protocol_class = stand_in or scenario.gossip.load_class()
     settings = scenario.gossip.settings()
-    overhead = UDP_IPV4_HEADERS + (SEAL_OVERHEAD if scenario.gossip.sealed else 0)
-    common = scenario.seed, scenario.together, overhead
+    common = scenario.seed, scenario.together, plan.overhead
     driver: LeanDriver | ArrayDriver
     if plan.latency is not None:
         loss = plan.network.default.loss.usual
         driver = ArrayDriver(
-            clock, protocol_class(), settings, plan.peers, plan.latency, loss, *common
+            clock, protocol_class(), settings, plan.adjacency, plan.latency, loss, *common
         )
     else:
-        network = plan.network.create_links()
-        announce_changes(network, plan.timeline.actions)
+        network = plan.create_links()
         driver = LeanDriver(
             clock, protocol_class, settings, plan.peers, network, samples.latest, *common
         )
-    _schedule_faults(driver, plan.timeline.actions)
+    build.schedule_faults(driver, plan.timeline)
     churn = ChurnPlayer(driver, plan.timeline.stream_churn())
     if isinstance(driver, ArrayDriver):
         driver.start()
@@ -185,51 +143,3 @@ def build_lean_simulation(scenario: Scenario, stand_in: Any = None) -> LeanSimul
         ]
         check_memory(scenario, sum(array.nbytes for array in arrays))
     return LeanSimulation(scenario, plan, driver, samples, churn)
-
-
-def _build_graph(scenario: Scenario) -> topology.Graph:
-    nodes, settings = scenario.nodes, scenario.topology
-    if settings.kind == "complete":
-        return topology.Graph(CompleteGraph(nodes))
-    if nodes <= MAX_NETWORKX_NODES or not isinstance(settings, GeneratedTopology):
-        graph = settings.graph(nodes, scenario.seed, scenario.locate)
-        topology.check_connected(graph, settings.allow_disconnected)
-        return graph
-
-    a, b = settings.generate_edges(nodes, np.random.default_rng([scenario.seed, GRAPH_STREAM]))
-    sparse = SparseGraph.from_edges(nodes, a, b)
-    if not settings.allow_disconnected and (parts := sparse.count_components()) > 1:
-        raise topology.TopologyError(
-            f"the topology has {parts:,} disconnected parts; "
-            "add links, use another seed, or set topology.allow_disconnected: true"
-        )
-    notes = []
-    if repeated := len(a) - sparse.edge_count:
-        notes.append(f"{repeated:,} of {len(a):,} random edges were drawn twice, and count once")
-    return topology.Graph(sparse, notes=notes)
-
-
-def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Adjacency:
-    """Return each node's gossip peers. Raises `SettingError` if a node has too few."""
-    if scenario.topology.role == "underlay":
-        return CompleteGraph(scenario.nodes)
-    peers = graph.successors or graph.neighbours
-    if not isinstance(peers, Adjacency):
-        peers = SparseGraph.from_lists(peers)
-    degrees = peers.degrees(np.arange(scenario.nodes))
-    if scenario.level == "array" or not scenario.topology.allow_disconnected:
-        build.check_fanout(scenario, int(np.argmin(degrees)), int(np.min(degrees)))
-    return peers
-
-
-def _schedule_faults(driver: LeanDriver | ArrayDriver, actions: Sequence[TimedAction]) -> None:
-    """Schedule one event for all actions that have the same time."""
-    for when, group in groupby(actions, key=itemgetter(0)):
-        driver.clock.call_at(when, partial(_apply_all, driver, list(group)))
-
-
-def _apply_all(
-    driver: LeanDriver | ArrayDriver, actions: Sequence[TimedAction], event: Scheduled
-) -> None:
-    for _, action in actions:
-        driver.apply(action)
