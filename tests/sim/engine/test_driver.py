@@ -73,11 +73,18 @@ class CountingLinks(Links):
         self.given = 0
         self.arriving: list[tuple[int, int]] = []
 
-    def arrivals(self, source: int, target: int, size: int, now: int) -> tuple[int, ...]:
-        found = super().arrivals(source, target, size, now)
+    def simple_delay(self, source, target, number, size):
+        delay = super().simple_delay(source, target, number, size)
         self.given += size
-        self.arriving += [(at, size) for at in found]
-        return found
+        if delay >= 0:
+            self.arriving.append((self.clock.now + delay, size))
+        return delay
+
+    def cross(self, source, target, number, position, size, now):
+        steps = super().cross(source, target, number, position, size, now)
+        self.given += size
+        self.arriving += [(at, size) for at, _ in steps]
+        return steps
 
     def stream_arrival(self, source: int, target: int, size: int, now: int) -> tuple[int, int]:
         arrival, retransmitted = super().stream_arrival(source, target, size, now)
@@ -264,6 +271,7 @@ def test_traffic_counters_match_the_bytes_on_the_links(
     driver = make_driver(
         strategy, nodes=6, links=links, seed=seed, settings=GossipSettings(fanout=2)
     )
+    links.clock = driver.clock
     driver.clock.run_to(8 * SECOND)
     assert sum(driver.traffic.bytes_sent) == links.given
     assert sum(driver.traffic.bytes_received) == sum(
