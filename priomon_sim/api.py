@@ -61,8 +61,8 @@ from priomon_sim.scenario.units import Share as Share
 from priomon_sim.scenario.units import Size as Size
 from priomon_sim.scenario.yaml_source import Location, Source, read_yaml
 from priomon_sim.shipped import locate_scenario
-from priomon_sim.sweeps.inputs import save_inputs
-from priomon_sim.sweeps.plan import make_plan
+from priomon_sim.sweeps.inputs import current_code, save_inputs
+from priomon_sim.sweeps.plan import Plan, make_plan
 from priomon_sim.sweeps.run import FailedRunsError, describe_failures, run_plan
 
 MAX_NOTEBOOK_POINTS = 50  # rows in the table that a notebook displays for a sweep
@@ -337,6 +337,8 @@ def sweep(
     With `folder`, the sweep is saved there and can be loaded again with `reopen`. The same call
     then computes only the missing runs, for example after an interruption.
 
+    Each run has its own copy of your global variables and class attributes.
+
     With `jobs` above 1, the runs are spread over worker processes. The workers import the calling
     script, so put the call under `if __name__ == "__main__":`. They cannot use classes that are
     defined in a notebook.
@@ -348,9 +350,13 @@ def sweep(
     source, base_folder = _merge_settings(
         file, settings | {"sweep": {"grid": yaml_grid, "seeds": seeds}}
     )
-    plan = make_plan(source, base_folder)
+    with current_code(source.data):
+        return _run_sweep(make_plan(source, base_folder), jobs, folder, quiet)
+
+
+def _run_sweep(plan: Plan, jobs: int, folder: str | Path | None, quiet: bool) -> Sweep:
     for note in plan.notes():
-        warnings.warn(note, ScenarioWarning, stacklevel=2)
+        warnings.warn(note, ScenarioWarning, stacklevel=3)
     with _open_store(folder, f"{plan.scenario.name}-sweep.db") as store:
         if folder is not None:
             save_inputs(plan, Path(folder))

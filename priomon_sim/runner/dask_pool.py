@@ -6,17 +6,25 @@ docs/guides/sweeps.md has examples for SSH, Kubernetes and SLURM.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from concurrent.futures import CancelledError
+from concurrent.futures import CancelledError, Executor, Future
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
 
 from priomon_core.errors import PriomonError
 from priomon_results.sweep.store import Outcome, Point
 from priomon_sim.runner.experiment import code_version
-from priomon_sim.runner.pools import WorkerDiedError, WorkerPool
+from priomon_sim.runner.pools import Pool, WorkerDiedError
 
 CONNECT_TIMEOUT_SECONDS = 10
 WORKER_TIMEOUT_SECONDS = 60  # how long to wait for the first worker
+QUEUED_RUNS = 1000  # these wait at the scheduler, which also gives them to workers that join later
+INSTALL_ADVICE = (
+    "a worker cannot run PrioMon; on each worker, in a clone of PrioMon: pip install '.[sim,dask]'"
+)
+RESUME_ADVICE = (
+    "lost the connection to the Dask scheduler; finished runs are saved, "
+    "so repeat the command to resume"
+)
 
 
 class ClusterError(PriomonError):
@@ -27,7 +35,7 @@ class CodeMismatchError(PriomonError):
     """A worker runs a different version of PrioMon, so its results would not be comparable."""
 
 
-class DaskPool(WorkerPool[Point, Outcome]):
+class DaskPool(Pool[Point, Outcome]):
     """A pool on a Dask cluster. Dask replaces lost workers and retries their runs three times."""
 
     def __init__(
@@ -36,7 +44,6 @@ class DaskPool(WorkerPool[Point, Outcome]):
         work: Callable[[Point], Outcome],
         on: str,
         jobs: int,
-        timeout: float | None,
     ) -> None:
         """Connect to a scheduler if `on` is `dask://host:port`, or start `jobs` local workers.
 
@@ -73,14 +80,12 @@ class DaskPool(WorkerPool[Point, Outcome]):
             with self._translate_errors(TimeoutError, advice):
                 self._client.wait_for_workers(1, timeout=WORKER_TIMEOUT_SECONDS)
 
-            advice = (
-                "a worker cannot run PrioMon; on each worker, in a clone of PrioMon: "
-                "pip install '.[sim,dask]'"
-            )
-            with self._translate_errors(Exception, advice):
+            with self._translate_errors(Exception, INSTALL_ADVICE):
                 self._client.run(_check_version, version)
 
-            super().__init__(work, sum(self._client.nthreads().values()), timeout)
+            super().__init__(work)
+            self.slots = sum(self._client.nthreads().values()) + QUEUED_RUNS
+            self._executor: Executor = self._client.get_executor(pure=False)
             self._resources = stack.pop_all()
 
     @contextmanager
@@ -93,36 +98,34 @@ class DaskPool(WorkerPool[Point, Outcome]):
         except PriomonError:
             raise
         except errors as error:
-            raise ClusterError(f"--on {self._on}: {advice} ({error})") from None
+            detail = f" ({error})" if str(error) else ""
+            raise ClusterError(f"--on {self._on}: {advice}{detail}") from None
 
-    def compute(self, task: Point) -> Outcome:
-        """Submit a run to the scheduler and wait for the result.
+    def submit(self, task: Point) -> Future[Outcome]:
+        """Queue a run at the scheduler. Raises `ClusterError` if the scheduler is lost."""
+        with self._translate_errors(Exception, RESUME_ADVICE):
+            return self._executor.submit(_run_on_worker, self._version, self.work, task)
+
+    def result(self, future: Future[Outcome]) -> Outcome:
+        """Return the outcome of a run.
 
         Raises `WorkerDiedError`, `RunTimeoutError`, `CodeMismatchError` if the worker runs other
         code, and `ClusterError` if the scheduler is lost.
         """
-        advice = (
-            "lost the connection to the Dask scheduler; finished runs are saved, "
-            "so repeat the command to resume"
-        )
-        with self._translate_errors((CancelledError, RuntimeError), advice):
-            future = self._client.submit(_run_on_worker, self._version, self.work, task, pure=False)
+        with (
+            self._translate_errors((CancelledError, RuntimeError, OSError), RESUME_ADVICE),
+            self._translate_errors(ImportError, INSTALL_ADVICE),
+        ):
             try:
-                outcome: Outcome = future.result(self.timeout)
-                return outcome
+                return future.result()
             except self._dask.KilledWorker:
                 raise WorkerDiedError(
                     "Dask workers died repeatedly on this run, perhaps because memory ran out; "
                     "see their logs"
                 ) from None
-            except TimeoutError:
-                # Dask cannot interrupt a running task, so the worker stays busy until it ends.
-                future.cancel()
-                raise self.timeout_error() from None
 
     def close(self) -> None:
         """Disconnect, and stop the cluster if this pool started it."""
-        self.threads.shutdown(wait=False, cancel_futures=True)
         self._resources.close()
 
 

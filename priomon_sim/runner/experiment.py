@@ -127,6 +127,7 @@ def execute(
     known_as: Scenario | None = None,
     processes: Processes | None = None,
     keep_state: Callable[[Any], None] | None = None,
+    describe: Callable[[Scenario, Literal["sim"], Sequence[str]], RunHeader] | None = None,
 ) -> tuple[int, Summary]:
     """Run a scenario to its end, store it, and return the run's ID and summary.
 
@@ -137,6 +138,7 @@ def execute(
     - `known_as`: the scenario under whose name and hash the run is stored.
     - `processes`: the user's SimPy processes.
     - `keep_state`: called at the end with the state of the protocol; see `Run.state`.
+    - `describe`: replaces `run_header`.
 
     Raises `InterruptedRunError` after Ctrl-C, and `PriomonError` if the run cannot be built or
     stored.
@@ -153,7 +155,7 @@ def execute(
     else:
         simulation = build_lean_simulation(scenario)
     notes = [*simulation.plan.notes, *_describe_hooks(scenario)]
-    header = run_header(known_as or scenario, "sim", notes)
+    header = (describe or run_header)(known_as or scenario, "sim", notes)
     if processes is not None:
         header = _mark_processes(header, processes)
     if processes is not None or scenario.classes:

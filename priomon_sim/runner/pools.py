@@ -15,7 +15,7 @@ from multiprocessing import get_all_start_methods, get_context
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from queue import SimpleQueue
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Self, TypeVar
 
 from priomon_core.errors import PriomonError
 
@@ -25,7 +25,7 @@ R = TypeVar("R")
 # These limit the threads of numerical libraries, so that each worker uses one core.
 THREAD_COUNT_VARIABLES = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
 # The fork server imports these once, so that workers start with the simulator loaded.
-PRELOADED_MODULES = ["priomon_sim.sweeps.worker"]
+PRELOADED_MODULES = ["priomon_sim.sweeps.isolation"]
 # How long the pool waits beyond a run's time limit, so that the worker can stop the run itself.
 GRACE_SECONDS = 30.0
 # The likely cause of a worker's death, by exit code.
@@ -38,15 +38,28 @@ EXIT_CODE_HINTS = {
 class WorkerDiedError(PriomonError):
     """A worker exited before it finished its task."""
 
+    @classmethod
+    def with_code(cls, code: int | None) -> Self:
+        """Return the error for a process with this exit code."""
+        return cls(f"the process exited with code {code}{EXIT_CODE_HINTS.get(code or 0, '')}")
+
 
 class RunTimeoutError(PriomonError):
     """A worker did not return a result within the pool's timeout."""
+
+    @classmethod
+    def after(cls, seconds: float) -> Self:
+        """Return the error for a timeout of this length."""
+        return cls(
+            f"the worker did not respond for {seconds:g} s (sweep.time_limit plus "
+            f"{GRACE_SECONDS:g} s)"
+        )
 
 
 class Pool(Generic[T, R]):
     """A pool that applies `work` to one task at a time, in this process."""
 
-    slots = 1  # the number of tasks that can run at the same time
+    slots = 1  # the number of tasks that may be submitted and unfinished
 
     def __init__(self, work: Callable[[T], R]) -> None:
         self.work = work
@@ -64,8 +77,14 @@ class Pool(Generic[T, R]):
             future.set_exception(error)
         return future
 
+    def result(self, future: Future[R]) -> R:
+        """Return the result of a submitted task, or raise its error."""
+        return future.result()
+
     def close(self) -> None:
-        """Stop all running tasks."""
+        """Stop all running tasks, and close `work` if it has such a method."""
+        if hasattr(self.work, "close"):
+            self.work.close()
 
 
 class WorkerPool(Pool[T, R]):
@@ -82,13 +101,6 @@ class WorkerPool(Pool[T, R]):
 
     def submit(self, task: T) -> Future[R]:
         return self.threads.submit(self.compute, task)
-
-    def timeout_error(self) -> RunTimeoutError:
-        """Return the error for a task that exceeded `timeout`."""
-        return RunTimeoutError(
-            f"the worker did not respond for {self.timeout:g} s (sweep.time_limit plus "
-            f"{GRACE_SECONDS:g} s)"
-        )
 
 
 def _has_fork_server() -> bool:
@@ -126,7 +138,7 @@ class ProcessPool(WorkerPool[T, R]):
     def _start_worker(self) -> tuple[BaseProcess, Connection]:
         context = get_context("forkserver") if _has_fork_server() else get_context("spawn")
         parent_end, child_end = context.Pipe()
-        process = context.Process(target=_serve_tasks, args=(child_end, self.work), daemon=True)
+        process = context.Process(target=serve_tasks, args=(child_end, self.work), daemon=True)
         process.start()
         child_end.close()
         self.processes.append(process)
@@ -139,17 +151,16 @@ class ProcessPool(WorkerPool[T, R]):
         answered = False
         try:
             pipe.send(task)
-            if not pipe.poll(self.timeout):
-                raise self.timeout_error()
-            result: R = pipe.recv()
+            if self.timeout is not None and not pipe.poll(self.timeout):
+                raise RunTimeoutError.after(self.timeout)
+            result: R | WorkerDiedError = pipe.recv()
             answered = True
+            if isinstance(result, WorkerDiedError):
+                raise result
             return result
         except (EOFError, OSError):
             process.join()
-            hint = EXIT_CODE_HINTS.get(process.exitcode or 0, "")
-            raise WorkerDiedError(
-                f"the process exited with code {process.exitcode}{hint}"
-            ) from None
+            raise WorkerDiedError.with_code(process.exitcode) from None
         finally:
             if answered:
                 self._idle.put(worker)
@@ -183,10 +194,13 @@ def compute_all(work: Callable[[T], R], tasks: Sequence[T], jobs: int) -> Iterat
             ) from error
 
 
-def _serve_tasks(pipe: Connection, work: Callable[[Any], Any]) -> None:
+def serve_tasks(pipe: Connection, work: Callable[[Any], Any]) -> None:
     """Run a worker's main loop until the pipe closes, as it does when the parent dies."""
     # Ctrl-C reaches the whole process group, but only the parent should handle it.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     with suppress(EOFError, OSError):
         while True:
-            pipe.send(work(pipe.recv()))
+            try:
+                pipe.send(work(pipe.recv()))
+            except WorkerDiedError as error:  # `work` has a process of its own
+                pipe.send(error)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Callable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field
@@ -40,6 +39,7 @@ from priomon_sim.scenario.topology import Complete, Topology
 from priomon_sim.scenario.units import DURATION, PositiveDuration
 from priomon_sim.scenario.workload import Workload
 from priomon_sim.scenario.yaml_source import Location, Source
+from priomon_sim.user_code.sources import hash_class
 
 # These keys are not part of a scenario's hash. The seed is stored separately with each run.
 UNHASHED_KEYS = {"name", "description", "seed", "plots"}
@@ -247,7 +247,7 @@ class Scenario(Settings):
     def hash(self) -> str:
         """Twelve hex digits that identify the scenario, ignoring the `UNHASHED_KEYS`.
 
-        Input files and the source files of custom classes are hashed by content, not by path.
+        Input files and the modules that custom classes use are hashed by content, not by path.
         Raises `SettingError` if one cannot be read.
         """
         content = self.model_dump(
@@ -256,7 +256,7 @@ class Scenario(Settings):
             exclude=UNHASHED_KEYS,
             context=lambda path: hash_file(self.locate(path)),
         )
-        if classes := {name: hash_source_files(cls) for name, cls in self.classes.items()}:
+        if classes := {name: hash_class(cls) for name, cls in self.classes.items()}:
             content["classes"] = classes
         return blake2b(dumps(content).encode(), digest_size=6).hexdigest()
 
@@ -268,19 +268,3 @@ def find_source_file(cls: type) -> Path | None:
     except (OSError, TypeError):
         return None
     return file if file.is_file() else None
-
-
-def find_source_files(cls: type) -> dict[str, Path]:
-    """Return the files of a class and its base classes by module, except PrioMon's and Python's."""
-    files = {}
-    for base in cls.__mro__:
-        package = base.__module__.partition(".")[0]
-        is_users = package not in (*sys.stdlib_module_names, "priomon_core", "priomon_sim")
-        if is_users and (file := find_source_file(base)):
-            files[base.__module__] = file
-    return files
-
-
-def hash_source_files(cls: type) -> str:
-    """Return the hashes of the files of a class and its base classes, as one string."""
-    return "".join(map(hash_file, find_source_files(cls).values()))

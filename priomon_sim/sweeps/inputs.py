@@ -2,38 +2,92 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
-from functools import cache, partial
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from pkgutil import resolve_name
 from typing import Any
 
-from priomon_core.config import CLASS_PATH
+from priomon_core.config import DETECTORS, FILTERS
+from priomon_core.errors import SettingError
 from priomon_sim.runner.experiment import write_settings
 from priomon_sim.runner.inputs import InputCopies
 from priomon_sim.scenario.fields import hash_file
-from priomon_sim.scenario.model import hash_source_files
-from priomon_sim.sweeps.plan import Plan
+from priomon_sim.scenario.gossip import ALL_STRATEGIES
+from priomon_sim.sweeps.plan import BaseScenario, Plan
+from priomon_sim.user_code.loading import importing_from, portable_sources, set_aside
+from priomon_sim.user_code.sources import (
+    find_outdated,
+    find_sources,
+    hash_class,
+    modules_without_file,
+)
+
+PLUGIN_KINDS = {"strategy": ALL_STRATEGIES, "detector": DETECTORS, "filter": FILTERS}
 
 
-def strings_in(value: Any) -> Iterator[str]:
-    """Yield `value` if it is a string, or else all strings in its nested mappings and lists."""
+def _find_strings(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield each string in nested mappings and lists, with the keys that lead to it."""
     if isinstance(value, str):
-        yield value
-    elif isinstance(value, Mapping | list):
-        for inner in value.values() if isinstance(value, Mapping) else value:
-            yield from strings_in(inner)
+        yield path, value
+    elif isinstance(value, Mapping):
+        for key, inner in value.items():
+            yield from _find_strings(inner, (*path, *str(key).split(".")))
+    elif isinstance(value, list):
+        for inner in value:
+            yield from _find_strings(inner, path)
 
 
-def hash_input(folder: Path, text: str) -> str:
-    """Return the hash of the file or of the class's source that `text` names, or else ""."""
-    if (folder / text).is_file():
-        return hash_file(folder / text)
-    if CLASS_PATH.fullmatch(text):
-        with suppress(ImportError, AttributeError, ValueError):  # other text can contain a colon
-            return hash_source_files(resolve_name(text))
-    return ""
+def find_classes(settings: Mapping[str, Any]) -> dict[str, type]:
+    """Import the custom classes that a scenario or its sweep names, and return them by name."""
+    classes = {}
+    for path, name in _find_strings(settings):
+        kind = PLUGIN_KINDS.get(path[-1])
+        if kind and name not in kind.built_in and {"parameters", "plots"}.isdisjoint(path):
+            with suppress(SettingError):  # the validation or the run reports it
+                classes[name] = kind.load(name)
+    return classes
+
+
+class InputHashes:
+    """The hashes of the classes and files that the values of a sweep name."""
+
+    def __init__(self, base: BaseScenario) -> None:
+        self._folder = base.folder
+        classes = find_classes(base.source.data)
+        self._hashes = {name: hash_class(cls) for name, cls in classes.items()}
+
+    def of_name(self, text: str) -> str:
+        """Return the hash of the class or file that `text` names, or else ""."""
+        if text not in self._hashes:
+            # Any text can be a file's name, because a protocol may open its parameter.
+            file = self._folder / text
+            is_file = os.path.isfile(file)  # noqa: PTH113 (Path.is_file raises for a long text)
+            self._hashes[text] = hash_file(file) if is_file else ""
+        return self._hashes[text]
+
+    def of_values(self, values: Mapping[str, Any]) -> dict[str, str]:
+        """Return the hashes of a point's inputs, by name."""
+        return {text: self.of_name(text) for _, text in _find_strings(values) if self.of_name(text)}
+
+
+@contextmanager
+def current_code(settings: Mapping[str, Any]) -> Iterator[None]:
+    """Use the current version of the modules that were edited after the caller imported them."""
+    classes = find_classes(settings).values()
+    sources = portable_sources(find_sources(classes))
+    edited = {}
+    if outdated := find_outdated(sources):
+        if any(cls.__module__ == "__main__" or modules_without_file(cls) for cls in classes):
+            effect = "the sweep uses the old code; reload it, and define your class again"
+        else:
+            effect = "the sweep imports the new code, without the attributes that you have set"
+            edited = {name: sources[name].read_again() for name in outdated}
+        names = ", ".join(sorted(outdated))
+        print(f"note: code has changed since you imported {names}; {effect}", file=sys.stderr)
+    with set_aside(edited), importing_from(edited):
+        yield
 
 
 def save_inputs(plan: Plan, folder: Path) -> None:
@@ -43,10 +97,10 @@ def save_inputs(plan: Plan, folder: Path) -> None:
     """
     inputs = InputCopies(folder)
     inputs.add(plan.scenario)
-    is_input = cache(partial(hash_input, plan.base.folder))
+    hashes = InputHashes(plan.base)
     seen: set[str] = set()
     for point in plan.points:
-        if new := set(filter(is_input, strings_in(point.values))) - seen:
+        if new := hashes.of_values(point.values).keys() - seen:
             seen |= new
             inputs.add(plan.base.variant(point.values, plan.scenario.seed))
 
@@ -57,7 +111,7 @@ def save_inputs(plan: Plan, folder: Path) -> None:
             return [*map(relocate, value)]
         if isinstance(value, str) and (copy := inputs.copies.get(original_folder / value)):
             return copy.relative_to(folder).as_posix()
-        return value
+        return inputs.class_names.get(value, value) if isinstance(value, str) else value
 
     original_folder = plan.base.folder.resolve()
     path = folder / f"{plan.scenario.name}-sweep.yaml"

@@ -10,7 +10,7 @@ from typing import Any
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points
 from priomon_sim.scenario.model import UNHASHED_KEYS
-from priomon_sim.sweeps.inputs import hash_input
+from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.plan import Plan
 from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
@@ -79,8 +79,9 @@ def _changed_files(plan: Plan, store: Store, sweep: int) -> list[str]:
     stored_hashes = set()
     for point in planned_points(store, sweep, ["complete"]):
         stored_hashes.update(point.parameters.get(FILE_HASHES_KEY, {}).items())
+    inputs = InputHashes(plan.base)
     changed = set()
     for name, stored_hash in stored_hashes:
-        if hash_input(plan.base.folder, name) not in ("", stored_hash):
+        if inputs.of_name(name) not in ("", stored_hash):
             changed.add(name)
     return sorted(changed)

@@ -10,7 +10,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import closing
-from functools import cache, partial
+from functools import partial
 
 from priomon_core.errors import PriomonError
 from priomon_results.store import Store
@@ -35,10 +35,11 @@ from priomon_sim.runner.pools import (
 from priomon_sim.runner.progress import RunCounts, sweep_progress
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.units import to_plain_value
-from priomon_sim.sweeps.inputs import hash_input, strings_in
+from priomon_sim.sweeps.inputs import InputHashes
+from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, sample_in_order
 from priomon_sim.sweeps.resume import print_restart_note
-from priomon_sim.sweeps.worker import FILE_HASHES_KEY, run_point
+from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_WORKER_DEATHS = 3  # per run; after that, the run itself is assumed to be the cause
 MAX_LISTED_FAILURES = 20
@@ -81,13 +82,13 @@ def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
     `on` is `serial`, `processes`, `dask` or `dask://host:port`, and `jobs` is the number of local
     workers. Raises `ClusterError` and `CodeMismatchError`.
     """
-    work = partial(run_point, base)
+    work = IsolatedRunner(base)
     timeout = None if base.time_limit is None else base.time_limit / 1e9 + GRACE_SECONDS
     if on == "serial":
         return Pool(work)
     if on == "processes":
         return ProcessPool(work, jobs, timeout)
-    return DaskPool(base.code_version, work, on, jobs, timeout)
+    return DaskPool(base.code_version, partial(work.run_as_guest, timeout=timeout), on, jobs)
 
 
 def store_plan(plan: Plan, store: Store) -> int:
@@ -104,16 +105,12 @@ def store_plan(plan: Plan, store: Store) -> int:
         machine=machine_info(),
     )
 
-    hash_if_input = cache(partial(hash_input, plan.base.folder))
+    inputs = InputHashes(plan.base)
 
     def to_stored(point: Point, seed: int) -> stored.Point:
         # File hashes are part of a point's identity, so a changed file makes the point run again.
-        hashes = {}
-        for text in strings_in(point.values):
-            if digest := hash_if_input(text):
-                hashes[text] = digest
         parameters = dict(point.values)
-        if hashes:
+        if hashes := inputs.of_values(point.values):
             parameters[FILE_HASHES_KEY] = hashes
         axes = {path: to_plain_value(value)[0] for path, value in point.values.items()}
         return stored.Point(point.number, seed, parameters, axes, point.is_baseline, point.baseline)
@@ -147,7 +144,7 @@ def run_sweep(
             for future in wait(running, return_when=FIRST_COMPLETED).done:
                 point = running.pop(future)
                 try:
-                    outcomes.append(future.result())
+                    outcomes.append(pool.result(future))
                 except RunTimeoutError as error:
                     outcomes.append(Outcome(point.id, "failed", error=str(error)))
                 except WorkerDiedError as error:
@@ -186,8 +183,9 @@ def estimate_duration(plan: Plan, jobs: int) -> tuple[Point, float, float]:
     """
     pilot = plan.points[len(plan.points) // 2]
     task = stored.Point(pilot.number, plan.scenario.seed, pilot.values, {})
-    run_point(plan.base, task)  # a warm-up, which imports modules and fills caches
-    outcome = run_point(plan.base, task)
+    with closing(IsolatedRunner(plan.base)) as run:
+        run(task)  # a warm-up, which imports modules and fills caches
+        outcome = run(task)
     if outcome.error:
         raise PilotError(f"the pilot run ({pilot}) failed: {outcome.error}")
     runs = plan.count_runs()

@@ -8,10 +8,10 @@ from __future__ import annotations
 import json
 import time
 import traceback
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import Any, Self, cast
+from typing import Any, Literal, Self, cast
 
 from priomon_core.errors import PriomonError
 from priomon_results.measure.curves import CURVE_TABLES, all_curves
@@ -19,6 +19,7 @@ from priomon_results.schema import Rows, RunHeader
 from priomon_results.store import Store, column_types, to_arrays
 from priomon_results.sweep.store import Outcome, Point
 from priomon_sim.runner.experiment import InterruptedRunError, execute
+from priomon_sim.scenario.model import Scenario
 from priomon_sim.sweeps.plan import BaseScenario
 
 # The key in a stored point's parameters that holds the hashes of the files that it uses.
@@ -27,6 +28,11 @@ FILE_HASHES_KEY = "files"
 
 class TimeLimitError(PriomonError):
     """A run exceeded `sweep.time_limit`."""
+
+
+def values_of(point: Point) -> dict[str, Any]:
+    """Return the values that a run gives to the varied settings."""
+    return {path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY}
 
 
 def run_point(base: BaseScenario, point: Point) -> Outcome:
@@ -43,11 +49,12 @@ def run_point(base: BaseScenario, point: Point) -> Outcome:
     def failure(message: str) -> Outcome:
         return Outcome(point.id, "failed", time.perf_counter() - started, error=message)
 
-    values = {path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY}
     tables = _CurveTables()
     try:
-        scenario = base.variant(values, point.seed)
-        _, summary = execute(scenario, cast(Store, tables), check_time_limit)
+        scenario = base.variant(values_of(point), point.seed)
+        _, summary = execute(
+            scenario, cast(Store, tables), check_time_limit, describe=_brief_header
+        )
     except InterruptedRunError:
         raise KeyboardInterrupt from None  # Ctrl-C interrupts the whole sweep, not only this run
     except PriomonError as error:
@@ -61,6 +68,22 @@ def run_point(base: BaseScenario, point: Point) -> Outcome:
     encoded = json.dumps(summary).encode()
     curves = all_curves(summary, tables.read)
     return Outcome(point.id, "complete", time.perf_counter() - started, encoded, curves=curves)
+
+
+def _brief_header(scenario: Scenario, mode: Literal["sim"], notes: Sequence[str]) -> RunHeader:
+    """Return a header without the hashes and settings, which a sweep stores once for all runs."""
+    return RunHeader(
+        mode=mode,
+        scenario=scenario.name,
+        scenario_hash="",
+        seed=scenario.seed,
+        code_version="",
+        strategy=scenario.gossip.strategy,
+        nodes=scenario.nodes,
+        parameters={},
+        machine={},
+        notes=notes,
+    )
 
 
 class _CurveTables(AbstractContextManager["_CurveTables"]):

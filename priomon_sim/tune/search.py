@@ -39,7 +39,7 @@ GOLDEN_RATIO = 0.618
 
 
 class TuneError(PriomonError):
-    """No trial produced a value for the measure that is minimised."""
+    """No trial produced a value for the measure that is minimised, or an input changed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,12 +164,15 @@ def search(
     """
     seed_counts: dict[Candidate, int] = {}
     runs = 0
+    sweep = store_plan(problem.plan, store)
 
     def evaluate(candidates: Iterable[Candidate], seeds: int) -> list[Trial]:
         """Run the candidates with the first `seeds` seeds, and return all trials, best first."""
         nonlocal runs
         seed_counts.update(dict.fromkeys(candidates, seeds))
-        sweep = store_plan(replace(problem.plan, points=_make_points(problem, seed_counts)), store)
+        plan = replace(problem.plan, points=_make_points(problem, seed_counts))
+        if store_plan(plan, store) != sweep:
+            raise TuneError("a file of the scenario was edited during the search; start it again")
         earlier_runs = runs
 
         def show_total(counts: RunCounts) -> None:
@@ -182,7 +185,7 @@ def search(
             _read_trials(problem, seed_counts, store, sweep), key=lambda trial: trial.rank
         )
 
-    reset_failed_points(store, store_plan(problem.plan, store))
+    reset_failed_points(store, sweep)
 
     # Try every candidate with one seed.
     trials: list[Trial] = []

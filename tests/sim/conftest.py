@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import sys
 import warnings
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor
@@ -13,6 +14,7 @@ from typing import Any
 import pytest
 
 from priomon_sim.scenario.document import Scenario, load
+from tests.support.user_folder import UserFolder
 
 SMALL = """
 nodes: 8
@@ -74,3 +76,14 @@ def dask() -> Iterator[None]:
         warnings.simplefilter("ignore", ResourceWarning)
         yield
         gc.collect()
+
+
+@pytest.fixture
+def user_folder(tmp_path, monkeypatch):
+    """Return the current folder, from which a user's modules can be imported."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)  # it misses edits within one second
+    folder = UserFolder(tmp_path)
+    yield folder
+    folder.forget()

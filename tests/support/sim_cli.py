@@ -15,10 +15,10 @@ def fail_runs(monkeypatch, error, fanouts=None):
     """Make a sweep's runs raise `error`: those with one of `fanouts`, or all of them."""
     execute = worker.execute
 
-    def crash(scenario, *arguments):
+    def crash(scenario, *arguments, **options):
         if fanouts is None or scenario.gossip.fanout in fanouts:
             raise error
-        return execute(scenario, *arguments)
+        return execute(scenario, *arguments, **options)
 
     monkeypatch.setattr(worker, "execute", crash)
 

@@ -4,6 +4,7 @@ import math
 import sqlite3
 import sys
 from contextlib import closing
+from functools import cache
 
 import numpy as np
 import pytest
@@ -54,8 +55,11 @@ def sweep(folder):
     return found
 
 
+@cache
 def throws(nodes):
-    """Return what the protocol saw, by seed, probe and node."""
+    """Return what the protocol sees in single runs, by seed, probe and node."""
+    for seed in range(1, SEEDS + 1):
+        sim.run(**SETTINGS | {"nodes": nodes}, gossip={"strategy": Dice, "step": "1 s"}, seed=seed)
     return np.array([*THROWS[nodes].values()])
 
 
