@@ -42,7 +42,7 @@ def plot_traffic_by_node(groups: Groups) -> Chart:
         if len(rates):
             if typical := median(rates):
                 label += f": the busiest node sends {rates[-1] / typical:.2g} times the median"
-            panel.line(np.linspace(0, 1, len(rates)), rates, PALETTE[index % len(PALETTE)], label)
+            panel.series(np.linspace(0, 1, len(rates)), rates, PALETTE[index % len(PALETTE)], label)
     if not panel.shapes:
         return make_chart(title, groups, reason="No traffic by node was stored.")
     return make_chart(title, groups, [panel])

@@ -8,7 +8,7 @@ matplotlib only for PNG and PDF.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from textwrap import wrap
 from typing import Literal, NamedTuple
@@ -22,6 +22,14 @@ Box = tuple[float, float, float, float]  # left, top, width and height in px
 # The Okabe-Ito palette, which is safe for colour-blind readers. Yellow is left out, because it is
 # too light for a line on white.
 PALETTE = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000")
+# Each colour has its own dashes and marker, so that series also differ in black and white.
+DASHES = dict(
+    zip(PALETTE, ("", "6 3", "2 2", "8 2 2 2", "12 3", "6 2 2 2 2 2", "3 6"), strict=True)
+)
+# A marker is a regular polygon: its corners, and its clockwise rotation in degrees.
+MARKERS = dict(
+    zip(PALETTE, ((16, 0), (4, 45), (3, 0), (4, 0), (3, 180), (3, 90), (3, 270)), strict=True)
+)
 TEXT = "#222222"
 MUTED = "#666666"
 GRID = "#DDDDDD"
@@ -47,7 +55,8 @@ def format_percent_tick(share: float) -> str:
 class Shape(NamedTuple):
     """A polyline of the given stroke `width`, or a filled polygon if `width` is 0.
 
-    If `x` and `y` are two-dimensional, each row is a separate line.
+    If `x` and `y` are two-dimensional, each row is a separate line. With a `marker` from
+    `MARKERS`, the shape is one marker at each point, as large as a dot of that `width`.
     """
 
     x: Floats
@@ -57,6 +66,19 @@ class Shape(NamedTuple):
     width: float = 0.0
     dash: str = ""  # lengths of strokes and gaps in px
     opacity: float = 1.0
+    marker: tuple[int, int] | None = None
+
+    def place(self, x: Floats, y: Floats) -> Shape:
+        """Return the shape at the given pixel coordinates, with its markers as polygons."""
+        if self.marker is None:
+            return self._replace(x=x, y=y)
+        corners, rotation = self.marker
+        sector = math.tau / corners
+        radius = self.width / 2 * math.sqrt(sector / math.sin(sector))  # gives equal areas
+        angles = math.radians(rotation) + sector * np.arange(corners)
+        x_corners = x.reshape(-1, 1) + radius * np.sin(angles)
+        y_corners = y.reshape(-1, 1) - radius * np.cos(angles)
+        return Shape(x_corners, y_corners, self.colour, self.label)
 
 
 class Text(NamedTuple):
@@ -90,11 +112,20 @@ class Axis:
     formatter: Callable[[float], str] = format_tick
     names: Mapping[float, str] | None = None
 
+    @property
+    def end(self) -> float:
+        """The upper end of the axis, which is above `low` even if there is no data."""
+        return self.low + 1 if self.high is None or self.high == self.low else self.high
+
+    def shows(self, value: float) -> bool:
+        """Return whether a value lies between the ends of the axis."""
+        return bool(0 <= self.normalize(value) <= 1)
+
     def normalize(self, values: ArrayLike) -> Floats:
         """Scale values so that `low` maps to 0 and `high` to 1. Infinite values are clipped."""
         positions = np.asarray(values, np.float64)
         low = self.low
-        high = self.high or 1.0
+        high = self.end
         if self.log:
             positions = np.log10(np.maximum(positions, low / 1e3))
             low = math.log10(low)
@@ -114,14 +145,14 @@ class Axis:
 
     def with_span(self, span: float) -> Axis:
         """Return an axis that has the same centre and covers a range of `span`."""
-        middle = (self.low + (self.high or 1.0)) / 2
+        middle = (self.low + self.end) / 2
         return replace(self, low=middle - span / 2, high=middle + span / 2)
 
     def ticks(self, max_count: float) -> list[tuple[float, str]]:
         """Return up to about `max_count` tick marks at round values, as (value, label) pairs."""
         if self.names is not None:
             return [*self.names.items()]
-        low, high = self.low, self.high or 1.0
+        low, high = self.low, self.end
         if self.log:
             powers = range(math.floor(math.log10(high)), math.floor(math.log10(low)) - 1, -1)
             factors = (1, 2, 5) if len(powers) < 4 else (1,)
@@ -174,6 +205,19 @@ class Panel:
             Shape(np.asarray(x, np.float64), np.asarray(y, np.float64), colour, label, width, dash)
         )
 
+    def series(
+        self, x: ArrayLike, y: ArrayLike, colour: str, label: str = "", width: float = 2.0
+    ) -> None:
+        """Draw a line in a colour of the palette, with the dashes of that colour."""
+        self.line(x, y, colour, label, width, DASHES[colour])
+
+    def markers(
+        self, x: ArrayLike, y: ArrayLike, colour: str, label: str = "", width: float = 8.0
+    ) -> None:
+        """Draw points in a colour of the palette, with the marker of that colour."""
+        x, y = np.asarray(x, np.float64)[:, None], np.asarray(y, np.float64)[:, None]
+        self.shapes.append(Shape(x, y, colour, label, width, marker=MARKERS[colour]))
+
     def steps(
         self,
         x: ArrayLike,
@@ -213,12 +257,16 @@ class Panel:
         values: Floats = np.concatenate([[], *coordinates])
         return values[np.isfinite(values)]
 
-    def marks(self, left: float, top: float, width: float, height: float) -> Iterator[Mark]:
-        """Lay out the panel in a rectangle, and yield its shapes and text in pixel coordinates."""
+    def fit_open_axes(self) -> None:
+        """Fit each axis that has no upper end to the data."""
         if self.x.high is None:
             self.x.high = float(self.finite_values("x").max(initial=0.0)) or 1.0
         if self.y.high is None:
             self.y.high = HEADROOM * float(self.finite_values("y").max(initial=0.0)) or 1.0
+
+    def marks(self, left: float, top: float, width: float, height: float) -> Iterator[Mark]:
+        """Lay out the panel in a rectangle, and yield its shapes and text in pixel coordinates."""
+        self.fit_open_axes()
 
         # Reserve room for the labels. The rest of the rectangle is the plot area.
         y_characters = max(int(width / 2 / CHARACTER_WIDTH_PX), 1)
@@ -276,8 +324,7 @@ class Panel:
                 yield Text(float(x[0]), baseline, text, "middle", MUTED)
         for shape in self.shapes:
             if shape.x.size:  # a series without values appears only in the legend
-                x, y = to_pixels(shape.x, shape.y)
-                yield shape._replace(x=x, y=y), box
+                yield shape.place(*to_pixels(shape.x, shape.y)), box
         for note_x, note_y, text in self.notes:
             x, y = to_pixels(note_x, note_y)
             if fits((note_x, note_y, text)):
@@ -304,10 +351,21 @@ class Panel:
         """Return the axes for a plot area, widened to an equal scale if `is_map` is set."""
         if not self.is_map:
             return self.x, self.y
-        x_scale = ((self.x.high or 1.0) - self.x.low) / width
-        y_scale = ((self.y.high or 1.0) - self.y.low) / height
+        x_scale = (self.x.end - self.x.low) / width
+        y_scale = (self.y.end - self.y.low) / height
         scale = max(x_scale, y_scale)
         return self.x.with_span(scale * width), self.y.with_span(scale * height)
+
+
+def share_axes(panels: Sequence[Panel]) -> None:
+    """Give panels of one measure the same scales. An axis stays logarithmic only if all are."""
+    drawn = [panel for panel in panels if panel.finite_values("y").size]
+    for panel in drawn:
+        panel.fit_open_axes()
+    for axes in ([panel.x for panel in drawn], [panel.y for panel in drawn]):
+        for axis in axes:
+            axis.low, axis.high = min(each.low for each in axes), max(each.end for each in axes)
+            axis.log = all(each.log for each in axes)
 
 
 def _text_width(text: str) -> float:
@@ -321,7 +379,8 @@ class Chart:
 
     `width` is the width of the whole chart, and `height` is the height of one panel, both in
     pixels. `reason` is the message shown when there are no panels. The font size is fixed, so a
-    narrow chart has fewer columns and wraps its text.
+    narrow chart has fewer columns and wraps its text. With `has_formulas`, text between dollar
+    signs is typeset.
     """
 
     title: str
@@ -331,6 +390,7 @@ class Chart:
     height: int = 300
     reason: str = ""
     width: float = WIDTH_PX
+    has_formulas: bool = False
 
     def marks(self) -> tuple[float, list[Mark]]:
         """Lay out the chart, and return its height in pixels and the shapes and text to draw."""
@@ -375,9 +435,9 @@ class Chart:
             if x > MARGIN_PX and x + entry_width > self.width:
                 x = float(MARGIN_PX)
                 top += LINE_HEIGHT_PX
-            swatch = shape._replace(
-                x=np.array([x, x + 20]), y=np.full(2, top + 9), width=min(shape.width or 9, 9)
-            )
+            at = np.array([x + 10] if shape.marker else [x, x + 20])
+            example = shape._replace(width=min(shape.width or 9, 9))
+            swatch = example.place(at, np.full_like(at, top + 9))
             marks.append((swatch, (x, top, 20, LINE_HEIGHT_PX)))
             marks.append(Text(x + 25, top + 13, label))
             x += entry_width

@@ -134,9 +134,9 @@ def _draw_band(panel: Panel, x: Floats, runs: Sequence[Floats], colour: str, lab
     x, median = x[known], median[known]
     low, high = np.reshape([median_interval(column) for column in values.T[known]], (-1, 2)).T
     if len(x) <= 1:
-        panel.dots(x, median, colour, label)
+        panel.markers(x, median, colour, label)
         panel.line(np.column_stack([x, x]), np.column_stack([low, high]), colour)
         return
     if len(runs) > 1:
         panel.area(x, low, high, colour)
-    panel.line(x, median, colour, label)
+    panel.series(x, median, colour, label)

@@ -82,7 +82,7 @@ def plot_errors_in_bounds(run: RunRows) -> Chart:
     panel = Panel(Axis("error (multiples of the metric's bound)", low=0.05, log=True))
     for index, name in enumerate(metrics):
         if curve := _tail_curve(run, "error_in_bounds", name):
-            panel.line(*curve, PALETTE[index % len(PALETTE)], name)
+            panel.series(*curve, PALETTE[index % len(PALETTE)], name)
     if settled := _tail_curve(run, "settled_error", None):
         panel.line(*settled, TEXT, "all metrics, up-to-date nodes only", 2.5, "2 3")
     panel.line([1, 1], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")

@@ -54,7 +54,7 @@ def plot_detection(run: RunRows) -> Chart:
             label += f": median {median_time:.3g} s"
         else:
             label += ": at most half of the crashes"
-        panel.line(*cumulative_curve(times[column], end), PALETTE[colour], label)
+        panel.series(*cumulative_curve(times[column], end), PALETTE[colour], label)
     count = format_count(int(crashes.sum()), "crash event")
     note = f"{count}; a curve ends below 100% if some never reached that stage"
     return make_chart(title, {"": [run]}, [panel], note)

@@ -152,10 +152,7 @@ def draw_bands(panel: Panel, groups: Mapping[str, Sequence[Curve]]) -> None:
         if len(curves) > 1:
             panel.area(x, low, high, colour)
             label += f", {len(curves)} seeds"
-        if index:
-            panel.line(x, median, colour, label, dash="6 3")
-        else:
-            panel.line(x, median, colour, label, width=3 if len(groups) > 1 else 2)
+        panel.series(x, median, colour, label, width=3 if index == 0 and len(groups) > 1 else 2)
 
 
 def quartile_curves(curves: Sequence[Curve], shares: Sequence[float] = QUARTILES) -> Curve:

@@ -15,8 +15,8 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.files import replace_file
 from priomon_results.plots.chart import Box, Chart, Shape, Text
+from priomon_results.plots.formulas import FONT, Outline, typeset_formula
 
-FONT = "DejaVu Sans"
 WIDTH_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(mm|cm|in)")
 
 
@@ -24,7 +24,7 @@ def render_svg(chart: Chart, size: str = "") -> str:
     """Return a chart as SVG. `size` is extra attributes for the root element, such as a width."""
     height, marks = chart.marks()
     drawn = "".join(
-        _svg_text(mark) if isinstance(mark, Text) else _svg_path(*mark) for mark in marks
+        _svg_text(chart, mark) if isinstance(mark, Text) else _svg_path(*mark) for mark in marks
     )
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {chart.width:g} {height:g}"{size}'
@@ -89,9 +89,20 @@ def parse_width(width: str) -> float:
     return inches
 
 
-def _svg_text(text: Text) -> str:
+def _find_formula(chart: Chart, text: Text) -> Outline | None:
+    return typeset_formula(text.text, text.size) if chart.has_formulas else None
+
+
+def _svg_text(chart: Chart, text: Text) -> str:
     if not text.text:
         return ""
+    if outline := _find_formula(chart, text):
+        shift = outline.width * {"start": 0, "middle": -0.5, "end": -1}[text.anchor]
+        return (
+            f'<path transform="translate({text.x:.1f} {text.y:.1f}) rotate({-90 * text.vertical}) '
+            f'translate({shift:.1f})" d="{outline.path}" fill="{text.colour}" '
+            f'aria-label="{escape(text.text)}"/>'
+        )
     position = (
         f'transform="translate({text.x:.1f} {text.y:.1f}) rotate(-90)"'
         if text.vertical
@@ -156,7 +167,7 @@ def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: i
                 color=mark.colour,
                 rotation=90 * mark.vertical,
                 rotation_mode="anchor",
-                parse_math=False,
+                parse_math=bool(_find_formula(chart, mark)),
             )
             continue
         shape, (left, top, width, box_height) = mark

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import math
 import re
 import warnings
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal, SupportsFloat
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.formatting import short_class_name
-from priomon_results.plots.chart import Axis, Chart, Floats
+from priomon_results.plots.chart import Axis, Chart, Floats, Panel
 from priomon_results.plots.render import save_chart
 
 VIEWS = ("time", "distribution", "cdf")  # the values of `x` that are not settings
 SCALES = ("auto", "linear", "log")
+
+Limit = float | Literal["auto"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,6 +33,10 @@ class PlotSpec:
     y_label: str = ""
     x_scale: str = "auto"
     y_scale: str = "auto"
+    x_min: Limit = "auto"
+    x_max: Limit = "auto"
+    y_min: Limit = "auto"
+    y_max: Limit = "auto"
     labels: Mapping[str, str] = field(default_factory=dict)
     width: str = ""
 
@@ -37,10 +44,14 @@ class PlotSpec:
         for scale in (self.x_scale, self.y_scale):
             if scale not in SCALES:
                 raise SettingError(f"found the scale {scale!r}, expected {', '.join(SCALES)}")
+        _check_limits("x", self.x_min, self.x_max, self.x_scale)
+        _check_limits("y", self.y_min, self.y_max, self.y_scale)
 
     def restyle(self, chart: Chart) -> Chart:
-        """Apply the title, labels and scales to a chart, and return it."""
+        """Apply the title, labels, scales and limits to a chart, and return it."""
         chart.title = self.title or chart.title
+        texts = self.title, self.x_label, self.y_label, *self.labels.values()
+        chart.has_formulas = any("$" in text for text in texts)
         hides_values = False
         for panel in chart.panels:
             panel.title = self._rename(panel.title)
@@ -51,9 +62,24 @@ class PlotSpec:
             ):
                 self._restyle_axis(axis, label, scale, values)
                 hides_values |= scale == "log" and bool((values <= 0).any())
+            if {self.x_min, self.x_max, self.y_min, self.y_max} != {"auto"}:
+                self._crop(panel)
         if hides_values:
             chart.caption += " · a log axis cannot show values of 0 or less"
         return chart
+
+    def _crop(self, panel: Panel) -> None:
+        """Apply the limits to a panel, and remove the text that lies outside them."""
+        panel.fit_open_axes()
+        if not panel.finite_values("y").size:
+            return
+        _limit_axis("x", panel.x, self.x_min, self.x_max)
+        _limit_axis("y", panel.y, self.y_min, self.y_max)
+        panel.notes = [
+            (x, y, text) for x, y, text in panel.notes if panel.x.shows(x) and panel.y.shows(y)
+        ]
+        for header in panel.headers.values():
+            header[:] = [(x, text) for x, text in header if panel.x.shows(x)]
 
     def _restyle_axis(self, axis: Axis, label: str, scale: str, values: Floats) -> None:
         axis.label = label or self._rename(axis.label)
@@ -74,6 +100,34 @@ class PlotSpec:
         choices = "|".join(map(re.escape, sorted(replacements, key=len, reverse=True)))
         pattern = rf"(?<![\w.])(?:{choices})(?![\w.])"
         return re.sub(pattern, lambda match: replacements[match[0]], text).strip()
+
+
+def _check_limits(name: str, low: Limit, high: Limit, scale: str) -> None:
+    """Raise `SettingError` unless the limits suit the axis `name`, which is "x" or "y"."""
+    for key, limit in ((f"{name}_min", low), (f"{name}_max", high)):
+        if limit == "auto":
+            continue
+        if not isinstance(limit, SupportsFloat) or not math.isfinite(limit):
+            raise SettingError(f"{key}: found {limit!r}, expected a number or auto")
+        if scale == "log" and limit <= 0:
+            raise SettingError(f"{key}: found {limit:g}, expected more than 0 on a log axis")
+    if low != "auto" and high != "auto" and low >= high:
+        raise SettingError(f"{name}_min: found {low:g}, expected less than {name}_max ({high:g})")
+
+
+def _limit_axis(name: str, axis: Axis, low: Limit, high: Limit) -> None:
+    if low == high == "auto":
+        return
+    start = axis.low if low == "auto" else low
+    end = axis.end if high == "auto" else high
+    if start >= end:
+        raise SettingError(
+            f"the limit of the {name} axis hides all values, which lie between {axis.low:.3g} and "
+            f"{axis.end:.3g}; change {name}_min or {name}_max"
+        )
+    axis.low, axis.high, axis.log = start, end, axis.log and start > 0
+    if axis.names:
+        axis.names = {value: text for value, text in axis.names.items() if axis.shows(value)}
 
 
 def scenario_plots(scenario: Mapping[str, Any]) -> dict[str, PlotSpec]:

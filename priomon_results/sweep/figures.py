@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from priomon_results.plots.chart import PALETTE, Chart
+from priomon_results.plots.chart import PALETTE, Chart, share_axes
 from priomon_results.plots.curves import (
     CurveGroups,
     curve_panel,
@@ -82,6 +82,7 @@ def _plot_curves(store: Store, table: SweepTable, spec: PlotSpec) -> Chart:
     for title, groups in lines.items():
         panels.append(curve_panel(measure, view, {**labels, **groups}))
         panels[-1].title = title
+    share_axes(panels)
     return sweep_chart(table, panels, describe_bands(table.seeds))
 
 

@@ -116,12 +116,12 @@ def line_panel(table: SweepTable, rows: Sequence[SweepRow], x: str, by: str | No
             continue
         at, low, median, high = np.reshape(points, (-1, 4)).T
         if numeric:
-            panel.line(at, median, colour, width=1.2)
+            panel.series(at, median, colour, width=1.2)
         else:
             at += CATEGORY_OFFSET * (index - (len(groups) - 1) / 2)
         panel.line(np.column_stack([at, at]), np.column_stack([low, high]), colour, width=2)
         legend = table.legend(by, group) if by and group is not None else ""
-        panel.dots(at, median, colour, legend, width=7)
+        panel.markers(at, median, colour, legend, width=7)
     return panel
 
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
-from pydantic import AfterValidator
+from pydantic import AfterValidator, model_validator
 
 from priomon_core.errors import SettingError
 from priomon_results.plots.render import parse_width
+from priomon_results.plots.spec import PlotSpec
 from priomon_sim.scenario.errors import describe_value
-from priomon_sim.scenario.fields import Settings, yaml_default
+from priomon_sim.scenario.fields import OrAuto, Settings, yaml_default
 
 
 def _check_name(name: str) -> str:
@@ -57,6 +58,14 @@ class Plot(Settings):
     """The scale of the x axis. auto: log if the values differ widely. Default: auto."""
     y_scale: Literal["auto", "linear", "log"] = "auto"
     """The scale of the y axis. Default: auto."""
+    x_min: OrAuto[float] = yaml_default("auto")
+    """The lower end of the x axis, as a number in the unit of the axis. Default: auto."""
+    x_max: OrAuto[float] = yaml_default("auto")
+    """The upper end of the x axis, as a number in the unit of the axis. Default: auto."""
+    y_min: OrAuto[float] = yaml_default("auto")
+    """The lower end of the y axis, as a number in the unit of the axis. Default: auto."""
+    y_max: OrAuto[float] = yaml_default("auto")
+    """The upper end of the y axis, as a number in the unit of the axis. Default: auto."""
     labels: dict[str, str] = yaml_default({})
     """Replacements for words in the legend and on the axes, such as {view_size: view size}.
 
@@ -64,3 +73,8 @@ class Plot(Settings):
     """
     width: Annotated[str, AfterValidator(_check_width)] = ""
     """The printed width, such as 85 mm. With it, the plot is also saved as PDF. Default: empty."""
+
+    @model_validator(mode="after")
+    def _check_limits(self) -> Self:
+        PlotSpec(**self.model_dump(mode="json"))
+        return self

@@ -225,7 +225,7 @@ def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis
     (panel,) = plot_overview(found).panels
     assert [shape.y.tolist() for shape in panel.shapes] == [
         [[5, 10], [6, 11]],
-        [[7.5, 7.5], [8.5, 8.5]],
+        [[7.5], [8.5]],
     ]
 
 

@@ -1,0 +1,39 @@
+r"""Typesets formulas such as `$\alpha$` in a user's labels, with matplotlib's mathtext."""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import NamedTuple
+
+FONT = "DejaVu Sans"
+# No space may follow the opening sign or precede the closing one, so "$5 to $10" is plain text.
+FORMULA = re.compile(r"\$(?!\s)[^$]+(?<!\s)\$(?!\d)")
+SVG_COMMANDS = {1: "M", 2: "L", 3: "Q", 4: "C"}  # by matplotlib's path code
+
+
+class Outline(NamedTuple):
+    """Typeset text, as the data of an SVG path that starts on the baseline, and its width in px."""
+
+    path: str
+    width: float
+
+
+@lru_cache(maxsize=64)
+def typeset_formula(text: str, size: float) -> Outline | None:
+    """Return the outline of a text, or None unless it contains a valid formula."""
+    if not FORMULA.search(text):
+        return None
+    from matplotlib.font_manager import FontProperties
+    from matplotlib.textpath import TextPath
+
+    try:
+        glyphs = TextPath((0, 0), text, size, FontProperties(family=FONT))
+    except ValueError:
+        return None
+    path = "".join(
+        SVG_COMMANDS[int(code)] + " ".join(f"{x:.2f},{-y:.2f}" for x, y in points.reshape(-1, 2))
+        for points, code in glyphs.iter_segments()
+        if int(code) in SVG_COMMANDS
+    )
+    return Outline(path, glyphs.get_extents().xmax)
