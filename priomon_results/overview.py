@@ -28,6 +28,7 @@ from priomon_results.measure.catalog import (
     Summary,
     custom_entries,
     describe_warmup,
+    headline_parts,
     spreads_metrics,
 )
 from priomon_results.measure.delivery import comparable_priorities
@@ -74,6 +75,7 @@ def sentences(run: Run) -> list[str]:
         speed = format_bit_rate(line["bits_per_second"])
         result.append(f"The narrowest line, {line['where']}, has {speed}.")
     result += _loss_sentences(summary)
+    result += map(_churn_sentence, summary.get("churn") or ())
     if not spreads_metrics(summary):
         return result + _own_protocol_sentences(summary) + _overload_sentences(summary)
     if summary["convergence_seconds"] is None:
@@ -142,6 +144,14 @@ def _loss_sentences(summary: Summary) -> list[str]:
     return [f"Messages lost: {', '.join(causes)}."] if causes else []
 
 
+def _churn_sentence(churn: Mapping[str, Any]) -> str:
+    return (
+        f"Churn caused {format_count(churn['departures'], 'departure')}, or "
+        f"{format_number(churn['per_minute'])} per minute; its long-run rate is "
+        f"{format_number(churn['steady_per_minute'])}."
+    )
+
+
 def _overload_sentences(summary: Summary) -> list[str]:
     reason = overload_reason([summary])
     return [f"This run is inconclusive: {reason}."] if reason else []
@@ -172,8 +182,14 @@ def _message_rows(summary: Summary) -> list[OverviewRow]:
 def _custom_rows(summary: Summary) -> list[OverviewRow]:
     rows = []
     for entry in custom_entries([summary]):
-        main, *others = entry.format_parts(summary)
-        rows.append(OverviewRow(entry.name, main, ", ".join(others) or "the total of the run"))
+        details = summary["custom_measures"][entry.name]
+        if details["kind"] == "counter":
+            rows.append(OverviewRow(entry.name, entry.format(summary), "the total of the run"))
+        elif headline := headline_parts(details):
+            parts = [part for part in details if part in entry.parts]
+            texts = dict(zip(parts, entry.format_parts(summary), strict=True))
+            main = ", ".join(texts.pop(part) for part in headline)
+            rows.append(OverviewRow(entry.name, main, ", ".join(texts.values())))
     return rows
 
 

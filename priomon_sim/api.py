@@ -31,6 +31,7 @@ from priomon_core.errors import SettingError
 from priomon_results.files import Frame, to_data_frame
 from priomon_results.formatting import format_count
 from priomon_results.measure.catalog import spreads_metrics
+from priomon_results.measure.custom import RunEvent as RunEvent
 from priomon_results.overview import overview_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_runs, run_plots

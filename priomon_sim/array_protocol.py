@@ -25,7 +25,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.custom import CustomMeasures
+from priomon_results.measure.custom import CustomMeasures, Headline
 from priomon_sim.network.sparse import Adjacency
 from priomon_sim.scenario.units import DURATION
 
@@ -178,9 +178,11 @@ class ArrayProtocol:
         """Add to a counter. Its total becomes a measure of the run."""
         self.__measures.add("counter", name, amount, unit)
 
-    def record_value(self, name: str, value: ArrayLike, unit: str = "") -> None:
-        """Record a value or an array. The final value, mean and extremes become measures."""
-        self.__measures.add_values(name, value, unit)
+    def record_value(
+        self, name: str, value: ArrayLike, unit: str = "", *, headline: Headline = "both"
+    ) -> None:
+        """Record a value or an array of values, as `Protocol.record_value` does."""
+        self.__measures.add_values(name, value, unit, headline)
 
     def record_distribution(
         self, name: str, values: ArrayLike, unit: str = "", *, snapshot: bool = False

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 from priomon_core.errors import SettingError
 
-HOOK_NAMES = ("setup", "leaving", "measure", "measure_cluster")
+HOOK_NAMES = ("setup", "leaving", "measure", "measure_cluster", "measure_event")
 MARK = "is_priomon_hook"
 
 Method = TypeVar("Method", bound=Callable[..., Any])

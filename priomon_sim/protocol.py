@@ -44,7 +44,7 @@ from priomon_core.state.table import (
     zero_row,
 )
 from priomon_core.strategy import Peer
-from priomon_results.measure.custom import CustomMeasures
+from priomon_results.measure.custom import CustomMeasures, Headline, RunEvent
 from priomon_sim import compat
 from priomon_sim.hooks import find_hook
 from priomon_sim.message_checks import check_size
@@ -134,6 +134,7 @@ class Protocol(Scuttlebutt):
     - `leaving()`: the node is about to leave, and can still send. A crash gives no notice.
     - `measure()`: a probe is due. The method may return a report.
     - `measure_cluster(reports)`: gets the running nodes' reports by node; see `ClusterObserver`.
+    - `measure_event(node, event)`: gets each `RunEvent`, and each event from `report_event`.
     """
 
     has_replica = True
@@ -303,9 +304,18 @@ class Protocol(Scuttlebutt):
         """Add to a counter that all nodes share. Its total becomes a measure of the run."""
         self.__simulator().measures.add("counter", name, amount, unit)
 
-    def record_value(self, name: str, value: float, unit: str = "") -> None:
-        """Record a value. Its final value, mean and extremes become measures of the run."""
-        self.__simulator().measures.add("value", name, value, unit)
+    def report_event(self, event: Any) -> None:
+        """Pass a value to the hook `measure_event`, even if this node stops before a probe."""
+        self.__simulator().measures.add_event(self.__me, event)
+
+    def record_value(
+        self, name: str, value: float, unit: str = "", *, headline: Headline = "both"
+    ) -> None:
+        """Record a value. Its final value, mean and extremes become measures of the run.
+
+        `headline` selects what tables show: the "last" value, the "mean", "both" or "none".
+        """
+        self.__simulator().measures.add("value", name, value, unit, headline)
 
     def record_distribution(
         self, name: str, values: ArrayLike, unit: str = "", *, snapshot: bool = False
@@ -488,7 +498,7 @@ def call_hook(protocol: Protocol, name: str, now: int, *arguments: Any) -> Any:
 
 
 class ClusterObserver:
-    """Calls `measure_cluster` on an extra instance of a protocol, which is not a node.
+    """Calls `measure_cluster` and `measure_event` on an instance of a protocol that is no node.
 
     That instance has the parameters, but neither `__init__` nor `setup` has run on it. It sees only
     the nodes' reports, so it also works when the nodes are in other processes.
@@ -504,14 +514,28 @@ class ClusterObserver:
     ) -> None:
         self._protocol = protocol_class.__new__(protocol_class)
         self._protocol.settings = settings
+        self._measures = measures
+        self._has_ended = False
         host = Host(
             self._refuse, measures, self._refuse, cluster_size=cluster_size, stop_run=stop_run
         )
         Protocol._core_observe(self._protocol, host)
 
     def measure(self, reports: Mapping[int, Any], now: int) -> None:
-        """Pass on what the hook `measure` has returned on each running node."""
+        """Pass on the new events, and what the hook `measure` has returned on each running node."""
+        self._pass_events(now)
         call_hook(self._protocol, "measure_cluster", now, reports)
+
+    def end(self, now: int) -> None:
+        """Announce the end of the run, unless that has been done."""
+        if not self._has_ended:
+            self._has_ended = True
+            self._pass_events(now)
+            call_hook(self._protocol, "measure_event", now, None, RunEvent.ENDED)
+
+    def _pass_events(self, now: int) -> None:
+        for at, node, event in self._measures.take_events(now):
+            self._measures.backdate(at, call_hook, self._protocol, "measure_event", at, node, event)
 
     def _refuse(self, *arguments: Any, **named: Any) -> None:
         raise SettingError("measure_cluster() runs on no node, so it cannot send or set timers")

@@ -23,7 +23,7 @@ sweep:
 plots:
   gossipsub:
     x: topology.degree
-    y: relative redundancy mean
+    y: duplicates per delivery mean
     by: gossip.strategy
     title: GossipSub and flooding
     x_label: known peers

@@ -92,12 +92,18 @@ class SocketCluster:
         reports: dict[int, bytes] = {}
         for probe in self._probes:
             reports |= probe["reports"]
-            for method, *arguments in probe["measures"]:
-                getattr(driver.measures, method)(*arguments)
+            for at, method, *arguments in probe["measures"]:
+                if method == "add_event":
+                    arguments[1] = self._codec.decode(arguments[1])
+                driver.measures.backdate(at, getattr(driver.measures, method), *arguments)
             if probe["stop"]:
                 driver.clock.stop()
         decoded = {node: self._codec.decode(reports[node]) for node in sorted(reports)}
         self._observer.measure(decoded, int(driver.clock.now))
+
+    def end(self) -> None:
+        """Tell the observer that the run is over."""
+        self._observer.end(int(self._model.driver.clock.now))
 
     def count_bytes(self) -> tuple[int, int]:
         """Return the bytes that all nodes have sent, and those of the busiest node."""

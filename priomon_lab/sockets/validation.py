@@ -67,6 +67,10 @@ def validate_protocol(
     first = scenarios[0]
     twins = scenarios
     if len(scenarios) == 1:
+        if first.faults and first.fault_seed is None:
+            # Simulations with other faults would widen the range until almost any result fits.
+            first = first.model_copy(update={"fault_seed": first.seed})
+            scenarios = [first]
         twins = [first.model_copy(update={"seed": first.seed + n}) for n in range(RANGE_SEEDS)]
     live: dict[int, Summary] = {}  # by run ID
     simulated: dict[int, Summary] = {}

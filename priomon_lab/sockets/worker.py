@@ -31,7 +31,13 @@ from priomon_core.errors import PriomonError
 from priomon_lab.sockets.codec import Codec
 from priomon_lab.sockets.node import Services, SocketNode, StandIn
 from priomon_lab.sockets.transport import Transport
-from priomon_results.measure.custom import CustomMeasures, Kind, finite_array, finite_number
+from priomon_results.measure.custom import (
+    CustomMeasures,
+    Headline,
+    Kind,
+    finite_array,
+    finite_number,
+)
 from priomon_sim.engine.lean_driver import LeanDriver
 from priomon_sim.hooks import hook
 from priomon_sim.protocol import call_hook
@@ -72,20 +78,30 @@ def run_worker(pipe: Connection, source: Source, folder: Path, nodes: range) -> 
 class MeasureLog(CustomMeasures):
     """Logs what the nodes record, as calls that the parent repeats on the measures of the run."""
 
-    def __init__(self) -> None:
+    def __init__(self, codec: Codec) -> None:
         super().__init__()
-        self.calls: list[tuple[Any, ...]] = []
+        self.calls: list[tuple[Any, ...]] = []  # the time (ns), the method and its arguments
+        self._codec = codec
 
-    def add(self, kind: Kind, name: str, value: float, unit: str) -> None:
+    def _log(self, method: str, *arguments: Any) -> None:
+        self.calls.append((int(self._now()), method, *arguments))
+
+    def add_event(self, node: int, event: Any) -> None:
+        """Log a node's event, encoded like a message."""
+        self._log("add_event", node, self._codec.encode(event, "report_event"))
+
+    def add(
+        self, kind: Kind, name: str, value: float, unit: str, headline: Headline = "both"
+    ) -> None:
         """Log a counter's increment, or a value."""
-        self.calls.append(("add", kind, name, finite_number(name, value), unit))
+        self._log("add", kind, name, finite_number(name, value), unit, headline)
 
     def add_distribution(
         self, name: str, values: ArrayLike | Iterable[float], unit: str, snapshot: bool = False
     ) -> None:
         """Log the values of a distribution."""
         numbers = finite_array(name, values).tolist()
-        self.calls.append(("add_distribution", name, numbers, unit, snapshot))
+        self._log("add_distribution", name, numbers, unit, snapshot)
 
 
 class Worker:
@@ -97,7 +113,7 @@ class Worker:
         self._nodes: dict[int, SocketNode] = {}
         self._inbox: list[tuple[int, int, bytes]] = []
         self._wake = asyncio.Event()
-        self._log = MeasureLog()
+        self._log = MeasureLog(Codec(scenario.gossip.load_class()))
         self._wants_to_stop = False
         self._timers = {"count": 0, "late": 0, "longest_delay": 0}
         self._transport = Transport(nodes, self._enqueue)
@@ -116,6 +132,7 @@ class Worker:
         model = build_lean_simulation(scenario, LocalStandIn).driver
         assert isinstance(model, LeanDriver)
         self._model = model
+        self._log.start(lambda: model.clock.now)
         model.clock.process(probe_regularly(scenario, model.clock, self._probe))
 
     async def run(self) -> None:
@@ -191,3 +208,4 @@ class Worker:
         }
         write_pipe(self._pipe, ("probe", probe))
         self._log.calls.clear()
+        model.measures.take_events(now)  # the parent's model has the same stops and restarts

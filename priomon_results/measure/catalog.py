@@ -258,7 +258,9 @@ MEDIAN_PARTS = {"p50": ""}
 SHARE_PARTS = {"t50": " to 50 %", "t99": " to 99 %", "t100": " to 100 %"}
 IN_TIME_PARTS = {"in_time": " in time"}
 FALSE_POSITIVE_PARTS = {"all": "", "healthy": ", all healthy"}
-CUSTOM_PARTS = ("last", "p50", "p90", "p99", "mean", "sd", "min", "max")  # the main one first
+CUSTOM_PARTS = ("last", "p50", "p90", "p99", "mean", "sd", "min", "max")
+# The parts of a recorded value that tables show, for each `headline` of `record_value`.
+HEADLINE_PARTS = {"both": ("last", "mean"), "last": ("last",), "mean": ("mean",), "none": ()}
 SETTLED_ERROR = "settled error"
 NAME_ALIASES = {
     "bytes": "bytes per node",
@@ -581,6 +583,13 @@ BOTTLENECK_ENTRIES = (
 )
 """Entries for runs with limited bandwidth."""
 
+CHURN_ENTRY = CatalogEntry(
+    lambda summary: sum(fault["per_minute"] for fault in summary["churn"]),
+    "churn departures",
+    "/min",
+    "Nodes that churn stopped per minute while it lasted, summed over the churn faults.",
+)
+
 PRIORITIES = tuple(priority.name.lower() for priority in Priority)
 
 OPTIONAL_ENTRIES = {
@@ -605,10 +614,14 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
 
     The alarm entries are omitted if no run had an alarm.
     """
+    custom = custom_entries(summaries)
+    # The name is not reserved, because protocols of earlier releases may use it.
+    is_taken = any(entry.name == CHURN_ENTRY.name for entry in custom)
+    churn = [CHURN_ENTRY] if all(each.get("churn") for each in summaries) and not is_taken else []
     if not all(map(spreads_metrics, summaries)):
         is_limited = all(summary.get("bottleneck") for summary in summaries)
         bottleneck = BOTTLENECK_ENTRIES if is_limited else ()
-        return [*TRAFFIC_ENTRIES, *bottleneck, *custom_entries(summaries)]
+        return [*TRAFFIC_ENTRIES, *bottleneck, *churn, *custom]
     entries: list[CatalogEntry] = []
     if all(summary.get("start") != "known" for summary in summaries):
         entries += COLD_START_ENTRIES
@@ -624,27 +637,37 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     for priority in PRIORITIES:
         if all(priority in deliveries for deliveries in by_priority):
             entries += priority_entries(priority)
-    return entries + custom_entries(summaries)
+    return entries + churn + custom
 
 
 def custom_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     """Return an entry for each custom measure (see custom.py) that any of the runs recorded."""
-    described = {
+    return [_custom_entry(name, details) for name, details in _custom_details(summaries).items()]
+
+
+def main_custom_measures(summaries: Sequence[Summary]) -> list[str]:
+    """Return the names of the totals, headline values, and medians and spreads of distributions."""
+    names = []
+    for name, details in _custom_details(summaries).items():
+        if details["kind"] == "counter":
+            names.append(name)
+        names += [f"{name} {part}" for part in (*headline_parts(details), "sd") if part in details]
+    return names
+
+
+def headline_parts(details: Mapping[str, Any]) -> Sequence[str]:
+    """Return the statistics that represent a custom value or distribution in a summary."""
+    if details["kind"] == "distribution":
+        return ["p50"]
+    return [part for part in HEADLINE_PARTS[details.get("headline", "both")] if part in details]
+
+
+def _custom_details(summaries: Sequence[Summary]) -> dict[str, Any]:
+    return {
         name: details
         for summary in summaries
         for name, details in summary.get("custom_measures", {}).items()
     }
-    return [_custom_entry(name, details) for name, details in described.items()]
-
-
-def main_custom_measures(summaries: Sequence[Summary]) -> list[str]:
-    """Return the names of the totals, final values, and medians and spreads of distributions."""
-    names = []
-    for entry in custom_entries(summaries):
-        names.append(entry.measures()[0].name)
-        if "sd" in entry.parts:
-            names.append(entry.name + entry.parts["sd"])
-    return names
 
 
 def _custom_entry(name: str, details: Mapping[str, Any]) -> CatalogEntry:
@@ -658,11 +681,11 @@ def _custom_entry(name: str, details: Mapping[str, Any]) -> CatalogEntry:
             lambda summary: recorded(summary).get("total", 0),
             name,
             unit,
-            "A custom counter: its total over the whole run.",
+            "A custom counter: its total over the run.",
         )
     # Releases before 0.5.0 did not store the last value.
     parts = {part: f" {part}" for part in CUSTOM_PARTS if part in details}
-    meaning = "A custom measure: its final value, then statistics of the whole run."
+    meaning = "A custom measure: its final value, then statistics of all its values."
     if kind == "distribution":
         meaning = "A custom distribution: its percentiles, mean and standard deviation."
     return CatalogEntry(recorded, name, unit, meaning, parts=parts)

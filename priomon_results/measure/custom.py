@@ -8,22 +8,35 @@ values are recorded.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from numbers import Real
+from operator import itemgetter
 from typing import Any, Literal
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import built_in_identifiers, measure_identifier
+from priomon_results.measure.catalog import HEADLINE_PARTS, built_in_identifiers, measure_identifier
 from priomon_results.stats.frequencies import Frequencies
 
 MAX_MEASURES = 100
 
 Kind = Literal["counter", "value", "distribution"]
+Headline = Literal["both", "last", "mean", "none"]
+TimedEvent = tuple[int, int | None, Any]  # the time (ns), the node and the event
 SampleRow = tuple[float, str, int, float, float, float]  # a row of the table custom_sample
+
+
+class RunEvent(Enum):
+    """An event that the simulator itself passes to the hook `measure_event`."""
+
+    WARMED_UP = auto()
+    NODE_STOPPED = auto()
+    NODE_RESTARTED = auto()
+    ENDED = auto()
 
 
 @dataclass(slots=True)
@@ -55,6 +68,7 @@ class _Measure:
     kind: Kind
     unit: str
     is_snapshot: bool
+    headline: Headline = "both"
     whole_run: Aggregate = field(default_factory=Aggregate)
     since_probe: Aggregate = field(default_factory=Aggregate)
     previous: Aggregate = field(default_factory=Aggregate)  # the last interval that had values
@@ -70,7 +84,7 @@ class _Measure:
         self.whole_run.merge(added)
         self.since_probe.merge(added)
 
-    def statistics(self) -> dict[str, float]:
+    def statistics(self) -> dict[str, Any]:
         values = self.whole_run
         if self.kind == "counter":
             return {"total": values.total}
@@ -84,6 +98,7 @@ class _Measure:
             "max": values.maximum,
             "count": values.count,
             "total": values.total,
+            **({} if self.headline == "both" else {"headline": self.headline}),
         }
 
 
@@ -109,17 +124,51 @@ class CustomMeasures:
 
     def __init__(self) -> None:
         self._measures: dict[str, _Measure] = {}
+        self._in_warmup: dict[str, _Measure] = {}  # kept apart, and never reported
+        self._warmup = 0
+        self._events: list[TimedEvent] = []
+        self._now: Callable[[], float] = lambda: 0
 
-    def add(self, kind: Kind, name: str, value: float, unit: str) -> None:
+    def start(self, now: Callable[[], float], warmup: int = 0) -> None:
+        """Follow the clock `now`, which is at 0, and leave out the first `warmup` ns."""
+        self._now = now
+        self._warmup = warmup
+        self._events.insert(0, (warmup, None, RunEvent.WARMED_UP))
+        if warmup:  # the nodes may have recorded values while they were set up
+            self._in_warmup, self._measures = self._measures, {}
+
+    def backdate(self, time: int, record: Callable[..., object], *arguments: Any) -> None:
+        """Call `record(*arguments)`, and treat what it records as being from `time` (ns)."""
+        now, self._now = self._now, lambda: time
+        try:
+            record(*arguments)
+        finally:
+            self._now = now
+
+    def add_event(self, node: int, event: Any) -> None:
+        """Keep a node's event until the next probe."""
+        self._events.append((int(self._now()), node, event))
+
+    def take_events(self, now: int) -> list[TimedEvent]:
+        """Remove and return the events up to `now` (ns), in time order."""
+        due = sorted((each for each in self._events if each[0] <= now), key=itemgetter(0))
+        self._events = [each for each in self._events if each[0] > now]
+        return due
+
+    def add(
+        self, kind: Kind, name: str, value: float, unit: str, headline: Headline = "both"
+    ) -> None:
         """Add to a counter, or record a value. Raises `SettingError` for a bad name or value."""
         number = finite_number(name, value)
-        self._find(kind, name, unit).add(number)
+        self._find(kind, name, unit, headline=headline).add(number)
 
-    def add_values(self, name: str, values: ArrayLike, unit: str) -> None:
+    def add_values(
+        self, name: str, values: ArrayLike, unit: str, headline: Headline = "both"
+    ) -> None:
         """Record an array of values. Raises `SettingError` for a bad name or value."""
         array = finite_array(name, values)
         if array.size:
-            self._find("value", name, unit).add_array(array)
+            self._find("value", name, unit, headline=headline).add_array(array)
 
     def add_distribution(
         self, name: str, values: ArrayLike | Iterable[float], unit: str, snapshot: bool = False
@@ -144,12 +193,23 @@ class CustomMeasures:
             measure.frequencies = Frequencies()
         return measure
 
-    def _find(self, kind: Kind, name: str, unit: str, snapshot: bool = False) -> _Measure:
+    def _find(
+        self, kind: Kind, name: str, unit: str, snapshot: bool = False, headline: Headline = "both"
+    ) -> _Measure:
         """Return the measure with this name, and create it if it is new."""
-        if name not in self._measures:
-            self._check_new_name(name)
-            self._measures[name] = _Measure(kind, unit, snapshot)
-        measure = self._measures[name]
+        is_warmup = self._warmup and self._now() < self._warmup
+        measures = self._in_warmup if is_warmup else self._measures
+        if name not in measures:
+            self._check_new_name(name, len(measures))
+            measures[name] = _Measure(kind, unit, snapshot)
+        measure = measures[name]
+        if headline not in ("both", measure.headline):
+            if not isinstance(headline, str) or headline not in HEADLINE_PARTS:
+                raise SettingError(
+                    f"measure {name!r}: found the headline {headline!r}, "
+                    f"expected one of {', '.join(HEADLINE_PARTS)}"
+                )
+            measure.headline = headline
         if (measure.kind, measure.unit, measure.is_snapshot) != (kind, unit, snapshot):
             raise SettingError(
                 f"measure {name!r}: use either count_event or record_value or record_distribution "
@@ -157,14 +217,14 @@ class CustomMeasures:
             )
         return measure
 
-    def _check_new_name(self, name: str) -> None:
+    def _check_new_name(self, name: str, existing: int) -> None:
         if not isinstance(name, str) or not name.strip():
             raise SettingError(f"found the measure name {name!r}, expected text such as 'hops'")
         if measure_identifier(name) in built_in_identifiers():
             raise SettingError(
                 f"measure {name!r}: a built-in measure has this name; choose another"
             )
-        if len(self._measures) == MAX_MEASURES:
+        if existing == MAX_MEASURES:
             raise SettingError(
                 f"measure {name!r}: a run can have at most {MAX_MEASURES} custom measures; "
                 "use one name for all nodes"
@@ -191,11 +251,17 @@ class CustomMeasures:
         ]
 
     def summary(self) -> dict[str, dict[str, Any]]:
-        """Return the entry `custom_measures` of a run's summary.
-
-        It covers the whole run, including the warm-up.
-        """
+        """Return the entry `custom_measures` of a run's summary."""
         return {
             name: {"kind": measure.kind, "unit": measure.unit, **measure.statistics()}
             for name, measure in sorted(self._measures.items())
         }
+
+    def describe_warmup(self) -> list[str]:
+        """Return a note on what the warm-up leaves out, if there is one."""
+        if not self._warmup:
+            return []
+        note = f"custom measures leave out the first {self._warmup / 1e9:g} s"
+        if omitted := sorted(self._in_warmup.keys() - self._measures.keys()):
+            note += f", and so all values of {', '.join(map(repr, omitted))}"
+        return [note]

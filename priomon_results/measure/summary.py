@@ -152,6 +152,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "budget_used": budget_used,
         "saving_vs_baseline": None,
         "custom_measures": {},
+        "churn": [],
         "spreads_metrics": True,
     }
 

@@ -26,7 +26,7 @@ from priomon_results.formatting import Findings, Section
 from priomon_results.measure.catalog import Summary, warmup_mismatch_warning
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, holm_correction, t_test_p_value
 from priomon_results.store import Store
-from priomon_results.sweep.store import Sweep, find_sweep
+from priomon_results.sweep.store import Sweep, find_sweep, parse_axes
 
 # Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
 POOLED_WEIGHT = 3
@@ -197,7 +197,9 @@ def _load_values(store: Store, sweep: int) -> dict[tuple[str, str, int], float |
         " ORDER BY number, seed, measure",
         sweep,
     )
-    return {(measure, axes, seed): value for measure, axes, seed, value in rows}
+    return {
+        (measure, json.dumps(parse_axes(axes)), seed): value for measure, axes, seed, value in rows
+    }
 
 
 def _load_summaries(store: Store, sweep: int) -> list[Summary]:

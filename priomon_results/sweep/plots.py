@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Sequence
 import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
-from priomon_results.measure.catalog import measure_label, resolve_measure_name
-from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel
+from priomon_results.measure.catalog import measure_identifier, measure_label, resolve_measure_name
+from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, share_axes
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import interval_name
 from priomon_results.sweep.store import SweepError
@@ -177,15 +177,34 @@ def plot_measure(
     Raises `SweepError` for a setting that does not vary, and `SettingError` for an unknown measure.
     """
     check_varied(table, x, by)
-    y = resolve_measure_name(y, table.measures)
+    measures = _find_plotted_measures(table, y)
     if theory is None and by and len(table.levels(by)) > len(PALETTE):
-        return plot_heat_map(table, x, by, [y])
-    chart = plot_lines(table, [(x, y)], by)
+        return plot_heat_map(table, x, by, measures)
+    chart = plot_lines(table, [(x, measure) for measure in measures], by)
     if theory is not None:
         if not all(map(is_number, table.levels(x))):
             raise SweepError(f"{x}: a theoretical curve needs a setting whose values are numbers")
-        _draw_theory(chart.panels[0], [float(level) for level in table.levels(x)], theory)
+        for panel in chart.panels:
+            _draw_theory(panel, [float(level) for level in table.levels(x)], theory)
+    if len(measures) > 1:
+        chart.panels[0].title, chart.panels[1].title = "last value", "mean of the run"
+        share_axes(chart.panels)
     return chart
+
+
+def _find_plotted_measures(table: SweepTable, text: str) -> list[str]:
+    """Return the measure that `text` names. The bare name of a value also gives its mean.
+
+    The mean is left out if it adds nothing, or if the value's headline is its last value.
+    """
+    name = resolve_measure_name(text, table.measures)
+    stem = name.removesuffix(" last")
+    mean = f"{stem} mean"
+    is_bare = stem != name and measure_identifier(text) == measure_identifier(stem)
+    if not is_bare or (name in table.custom and mean not in table.custom):
+        return [name]
+    lasts, means = ([row.median for row in table.rows_of(each)] for each in (name, mean))
+    return [name, mean] if means and means != lasts else [name]
 
 
 def check_varied(table: SweepTable, *paths: str | None) -> None:

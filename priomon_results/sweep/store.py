@@ -17,6 +17,7 @@ import numpy as np
 
 from priomon_core.errors import PriomonError
 from priomon_results.measure.catalog import (
+    CHURN_ENTRY,
     COLD_START_ENTRIES,
     COMMON_ENTRIES,
     OPTIONAL_ENTRIES,
@@ -96,7 +97,12 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
     If a sweep with the same scenario, varied settings and code version exists, its results are
     kept.
     """
-    entries = [*COLD_START_ENTRIES, *COMMON_ENTRIES, *chain(*OPTIONAL_ENTRIES.values())]
+    entries = [
+        *COLD_START_ENTRIES,
+        *COMMON_ENTRIES,
+        CHURN_ENTRY,
+        *chain(*OPTIONAL_ENTRIES.values()),
+    ]
     for priority in PRIORITIES:
         entries += priority_entries(priority)
     measures = measures_in(entries)
@@ -203,6 +209,20 @@ def _store_curves(store: Store, point: int, curves: Iterable[MeasureCurve]) -> N
     store.connection.executemany("INSERT OR REPLACE INTO point_curve VALUES (?, ?, ?, ?, ?)", rows)
 
 
+def parse_axes(text: str) -> dict[str, Any]:
+    """Return the stored settings of a point, without the rounding errors of earlier releases.
+
+    They stored 2 min as 120.00000000000001, for example.
+    """
+
+    def parse_number(digits: str) -> float:
+        number = float(digits)
+        return round(number, 9) if number == round(number * 1e9, 0) * 1e-9 else number
+
+    axes: dict[str, Any] = json.loads(text, parse_float=parse_number)
+    return axes
+
+
 def read_curves(store: Store, point: int) -> list[MeasureCurve]:
     """Return the time series and distributions of the run whose `Point.id` is `point`."""
     rows = store.query("SELECT kind, measure, unit, pairs FROM point_curve WHERE point = ?", point)
@@ -266,6 +286,6 @@ def planned_points(store: Store, sweep: int, statuses: Sequence[PointStatus]) ->
         *statuses,
     )
     return [
-        Point(number, seed, json.loads(parameters), json.loads(axes), *other_fields)
+        Point(number, seed, json.loads(parameters), parse_axes(axes), *other_fields)
         for number, seed, parameters, axes, *other_fields in rows
     ]

@@ -23,7 +23,7 @@ from priomon_results.formatting import (
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
-from priomon_results.measure.catalog import PRIORITIES, measure_label
+from priomon_results.measure.catalog import CHURN_ENTRY, PRIORITIES, measure_label
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
     Estimate,
@@ -33,7 +33,7 @@ from priomon_results.stats.quantiles import (
     quartiles,
 )
 from priomon_results.store import Store
-from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep
+from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep, parse_axes
 
 Value = float | str | bool
 Key = tuple[Value, ...]
@@ -197,7 +197,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
     ):
         # Rows share their axes and strings, because a large sweep has very many rows.
         if text not in axes:
-            axes[text] = json.loads(text)
+            axes[text] = parse_axes(text)
         runs, is_congested = attempts[point]
         row = SweepRow(
             point,
@@ -228,7 +228,7 @@ def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:
         sweep.id,
     ):
         if (point, seed) not in runs:
-            axes = json.loads(text)
+            axes = parse_axes(text)
             settings = {path: axes.get(path) for path in sweep.units}
             runs[point, seed] = {
                 "point": point,
@@ -343,7 +343,8 @@ def title_with_seeds(title: str, table: SweepTable) -> str:
 def point_section(table: SweepTable, limit: int | None = None) -> Section:
     """Return a table of the main measures at each point, with at most `limit` rows."""
     measures = main_measures(table) or [name for name in MAIN_MEASURES if table.rows_of(name)]
-    measures += [name for name in table.custom if name not in measures]
+    always = [CHURN_ENTRY.name, *table.custom] if table.rows_of(CHURN_ENTRY.name) else table.custom
+    measures = [name for name in measures if name not in always] + [*always]
     points = table.points()
     headings = [with_unit(*setting) for setting in table.sweep.units.items()]
     headings += map(table.heading, measures)

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from priomon_results.measure.custom import CustomMeasures
+from priomon_results.measure.custom import CustomMeasures, RunEvent
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.transport import Endpoint, Transport
 from priomon_sim.faults.actions import (
@@ -197,12 +197,14 @@ class EventDriver:
             node.leave()
         self._put_to_sleep(index, None)
         self.running[index] = False
+        self.measures.add_event(index, RunEvent.NODE_STOPPED)
         self.transport.note_stop(index, announced)
 
     def start(self, index: int, generation: int) -> None:
         """Start a new generation of a stopped node."""
         self.clocks.resync(index, self.now)
         self.running[index] = True
+        self.measures.add_event(index, RunEvent.NODE_RESTARTED)
         self._asleep.discard(index)
         self._replace_node(index, generation)
         self.members[index].run_hook("setup")

@@ -85,12 +85,19 @@ class ArrayChurn:
         window = BATCHES_PER_SCAN * self.interval
         self._restarts = Calendar(len(running), window)
         self._departures = Calendar(len(running) if fault.lifetime else 0, window)
-        self._begin_lifetimes(self._nodes, fault.at)
+        if fault.lifetime:
+            lifetimes = fault.draw_first_lifetimes(random, len(nodes))
+            self._departures.add(self._nodes, fault.at + lifetimes)
+
+    def begin_downtimes(self, nodes: Nodes, now: int) -> None:
+        """Take nodes down, and schedule their restarts."""
+        self._running[nodes] = False
+        self._restarts.add(nodes, now + self._random.exponential(self._fault.down, len(nodes)))
 
     def advance(self, now: int) -> ChurnBatch:
         """Return the departures and restarts whose times are nearest to `now`."""
         stopped = self._stop_nodes(now) if now < self._end else NO_NODES
-        self._restarts.add(stopped, now + self._random.exponential(self._fault.down, len(stopped)))
+        self.begin_downtimes(stopped, now)
         due = self._restarts.take_due(now + self.interval // 2)
         started = due[~self._running[due]]
         self._running[started] = True

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from functools import partial
 from heapq import heappop, heappush
-from itertools import chain, count, islice
+from itertools import chain, compress, count, islice
 from random import Random
 from typing import Literal, NamedTuple
 
@@ -35,7 +35,8 @@ from priomon_sim.faults.actions import (
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.network.conditions import LinkChange
 from priomon_sim.network.links import LinkModel
-from priomon_sim.planning.array_churn import ArrayChurn, ChurnBatch
+from priomon_sim.planning.array_churn import NO_NODES, ArrayChurn, ChurnBatch
+from priomon_sim.planning.departures import ChurnStart, Departures
 from priomon_sim.scenario.faults import (
     Churn,
     Crash,
@@ -119,11 +120,13 @@ class Timeline:
         )
         expansion = self._expand()
         self.generations = expansion.generations
+        self.departures = Departures(expansion.churn_starts)
         # Streamed churn matters here for as long as other faults depend on which nodes are running.
         for now, index, action in expansion.run():
             self.first_actions.setdefault(index, action)
             if index not in self._streamed and not isinstance(action, ChurnBatch):
                 self.actions.append((now, action))
+                self.departures.add_planned(index, action, now)
             elif not expansion.stored_steps and self._streamed <= self.first_actions.keys():
                 break
         if expansion.findings:
@@ -138,10 +141,12 @@ class Timeline:
 
     def stream_churn(self) -> Iterator[tuple[int, Action | ChurnBatch]]:
         """Yield the churn that `actions` leaves out. At equal times, it comes after `actions`."""
+        self.departures.begin_stream()
         if self._streamed:
             for now, index, action in self._expand().run():
                 if index in self._streamed:
                     yield now, action
+                    self.departures.add_streamed(index, action)
 
 
 class _Expansion:
@@ -160,6 +165,7 @@ class _Expansion:
     ) -> None:
         self.generations = [1] * len(names)
         self.findings: dict[int, str] = {}
+        self.churn_starts: dict[int, ChurnStart] = {}
         self.stored_steps = 0  # the pending steps of the faults that are not streamed
         self._names = names
         self._running = bytearray([True]) * len(names)
@@ -328,16 +334,30 @@ class _Expansion:
         nodes = self._choose(fault.nodes, random) if is_sample else targets.match(self._names)
         if not nodes:
             return
+        down = self._choose_initially_down(fault, nodes, random) if fault.steady else []
+        self.churn_starts[self._fault_index] = ChurnStart(fault, len(nodes), len(down))
         if self._step:
             running = np.frombuffer(self._running, bool)
             generator = np.random.default_rng(random.getrandbits(64))
-            self._advance_batches(
-                ArrayChurn(fault, nodes, running, end, self._step, generator), now
-            )
-        elif fault.lifetime:
-            self._churn_by_lifetime(fault, nodes, random, end)
+            churn = ArrayChurn(fault, nodes, running, end, self._step, generator)
+            if down:
+                batch = ChurnBatch(np.array(down, np.intp), NO_NODES)
+                churn.begin_downtimes(batch.stopped, now)
+                self._emit(batch, now)
+            self._advance_batches(churn, now)
+            return
+        restarts = {node: self._depart(fault, node, random, now) for node in down}
+        if fault.lifetime:
+            self._churn_by_lifetime(fault, nodes, restarts, random, end)
         else:
             self._churn_by_rate(fault, nodes, random, end)
+
+    def _choose_initially_down(
+        self, fault: Churn, nodes: Sequence[int], random: Random
+    ) -> list[int]:
+        generator = np.random.default_rng(random.getrandbits(64))
+        chosen = compress(nodes, fault.draw_initially_down(generator, len(nodes)))
+        return [node for node in chosen if self._running[node]]
 
     def _advance_batches(self, churn: ArrayChurn, now: int) -> None:
         batch = churn.advance(now)
@@ -376,8 +396,14 @@ class _Expansion:
         schedule_departures()
 
     def _churn_by_lifetime(
-        self, fault: Churn, nodes: Sequence[int], random: Random, end: int
+        self,
+        fault: Churn,
+        nodes: Sequence[int],
+        restarts: Mapping[int, int],
+        random: Random,
+        end: int,
     ) -> None:
+        """Schedule the lifetimes. `restarts` has the times at which absent nodes come back."""
         lifetime = fault.lifetime
         assert lifetime is not None
         if not self._is_streamed:
@@ -385,7 +411,9 @@ class _Expansion:
         generator = np.random.default_rng(random.getrandbits(64))
 
         def begin_lifetime(node: int, now: int) -> None:
-            departure = now + round(lifetime.draw(generator, 1).item())
+            schedule_departure(node, now + round(lifetime.draw(generator, 1).item()))
+
+        def schedule_departure(node: int, departure: int) -> None:
             if departure < end:
                 self._schedule(departure, partial(end_lifetime, node))
 
@@ -395,8 +423,12 @@ class _Expansion:
                 node, self._depart(fault, node, random, now) if self._running[node] else now
             )
 
-        for node in nodes:
-            begin_lifetime(node, fault.at)
+        first_lifetimes = fault.draw_first_lifetimes(generator, len(nodes)).tolist()
+        for node, first in zip(nodes, first_lifetimes, strict=True):
+            if node in restarts:
+                begin_lifetime(node, restarts[node])
+            else:
+                schedule_departure(node, fault.at + round(first))
 
 
 def _poisson_times(now: int, end: int, mean_interval: float, random: Random) -> Iterator[int]:

@@ -93,4 +93,5 @@ class Cyclon(sim.Protocol):
         in_degrees = [links[node] for node in views]
         self.record_distribution("in-degree", in_degrees, snapshot=True)
         if links:
-            self.record_value("dead links", 100 * (1 - sum(in_degrees) / links.total()), "%")
+            dead = 1 - sum(in_degrees) / links.total()
+            self.record_value("dead links", 100 * dead, "%", headline="last")

@@ -8,15 +8,16 @@ The workload and the measures use the true time, so clock skew affects only the 
 from __future__ import annotations
 
 import math
-from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
 import priomon_sim as sim
+from priomon_sim.protocols.ledger import BroadcastLedger
 
 HEADER_BYTES = 16  # the kind of message, and its fixed fields
 ID_BYTES = 8  # each item in a list of nodes or messages
+COPY = "copy of a broadcast"  # tells this class's events from those of a subclass
 
 Report = tuple[float, Sequence[int]]  # when a node started, and the messages since the last probe
 
@@ -71,6 +72,8 @@ class Flood(sim.Protocol):
 
     def on_payload(self, peer: int, number: int, hops: int) -> None:
         """Deliver and forward a message, unless it is a duplicate."""
+        # Called on the class, because subclasses may use this name for something else.
+        sim.Protocol.report_event(self, (COPY, number, number in self.seen))
         age = self.age_of(number)
         if age < self.within:
             self.arrivals.append(number)
@@ -101,29 +104,38 @@ class Flood(sim.Protocol):
 
     @sim.hook
     def measure(self) -> Report:
-        """Report each copy of a message that has arrived in time."""
+        """Report each copy of a message that has arrived in time, for a subclass's measures."""
         arrivals, self.arrivals = self.arrivals, []
         return self.started, arrivals
 
     @cached_property
-    def copies(self) -> defaultdict[int, Counter[int]]:
-        """The copies that `measure_cluster` has counted, by message and node."""
-        return defaultdict(Counter)
+    def _ledger(self) -> BroadcastLedger:
+        return BroadcastLedger(self.cluster_size, self.start, self.interval, self.within)
+
+    @sim.hook
+    def measure_event(self, node: int, event: Any) -> None:
+        """Follow the copies and the nodes. At the end, record what late copies could change."""
+        ledger = self._ledger
+        ledger.advance(self.now)
+        match event:
+            case (str(kind), number, is_duplicate) if kind == COPY:
+                ledger.count_copy(node, number, is_duplicate)
+            case sim.RunEvent.NODE_STOPPED:
+                ledger.stop_node(node)
+            case sim.RunEvent.NODE_RESTARTED:
+                ledger.restart_node(node)
+            case sim.RunEvent.WARMED_UP:
+                ledger.start_judging()
+            case sim.RunEvent.ENDED:
+                for duplicates in ledger.duplicates_per_delivery():
+                    self.record_value("duplicates per delivery", duplicates, headline="mean")
+                self.count_event("unjudged messages", ledger.count_unjudged())
 
     @sim.hook
     def measure_cluster(self, reports: Mapping[int, Report]) -> None:
         """Record the reliability and the redundancy of each message whose time is up."""
-        for node, (_, arrivals) in reports.items():
-            for number in arrivals:
-                self.copies[number][node] += 1
-        for number in [each for each in self.copies if self.age_of(each) >= self.within]:
-            copies = self.copies.pop(number)
-            published = self.start + number * self.interval
-            audience = {node for node, (started, _) in reports.items() if started <= published}
-            if audience:
-                reached = len(audience & copies.keys())
-                self.record_value("reliability", 100 * reached / len(audience), "%")
-            if len(copies) > 1:
-                self.record_value(
-                    "relative redundancy", (copies.total() - len(copies)) / (len(copies) - 1)
-                )
+        self._ledger.advance(self.now)
+        for reliability, redundancy in self._ledger.take_verdicts():
+            self.record_value("reliability", reliability, "%", headline="mean")
+            if redundancy is not None:
+                self.record_value("relative redundancy", redundancy, headline="none")

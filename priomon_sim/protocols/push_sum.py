@@ -69,7 +69,7 @@ class PushSumNode(sim.Protocol):
         """Record the mean error of the running nodes' estimates."""
         if estimates:
             errors = np.array(list(estimates.values())) - true_mean(self.cluster_size)
-            self.record_value("estimate error", np.abs(errors).mean())
+            self.record_value("estimate error", np.abs(errors).mean(), headline="last")
 
 
 class PushSum(sim.ArrayProtocol):
@@ -90,6 +90,11 @@ class PushSum(sim.ArrayProtocol):
             block = nodes[rows]
             total[rows] = self.total[block] = self.total[block] / shares
             weight[rows] = self.weight[block] = self.weight[block] / shares
+        if weight.min(initial=1) * shares <= MIN_WEIGHT:  # rare, so undoing is faster than a check
+            sends = weight * shares > MIN_WEIGHT
+            self.total[nodes[~sends]] *= shares
+            self.weight[nodes[~sends]] *= shares
+            nodes, peers, total, weight = nodes[sends], peers[sends], total[sends], weight[sends]
         self.send(nodes, peers, total, weight, size=MESSAGE_BYTES)
 
     def received(
@@ -113,4 +118,4 @@ class PushSum(sim.ArrayProtocol):
         if not self.running.all():
             errors = errors[self.running]
         if errors.size:
-            self.record_value("estimate error", errors.mean())
+            self.record_value("estimate error", errors.mean(), headline="last")

@@ -20,6 +20,8 @@ Nodes = NDArray[np.intp]
 class Rumour(sim.ArrayProtocol):
     """The state and the measures of a rumour that starts at node 0."""
 
+    __straggler = 0  # a node that was up and uninformed at the last check
+
     def setup(self) -> None:
         """Inform node 0."""
         self.informed = np.zeros(self.size, bool)
@@ -29,25 +31,38 @@ class Rumour(sim.ArrayProtocol):
     def received(self, nodes: Nodes, peers: Nodes) -> None:
         """Inform the nodes that the rumour has reached."""
         self.informed[nodes] = True
-        if not self.has_reached_all and self.informed.all():
+        self.__check_progress()
+
+    def __check_progress(self) -> None:
+        """Record the time once all running nodes know the rumour, which a crash can also cause."""
+        straggler = self.__straggler
+        if self.has_reached_all or (self.running[straggler] and not self.informed[straggler]):
+            return
+        is_waiting = self.running & ~self.informed
+        self.__straggler = int(is_waiting.argmax())
+        if not is_waiting.any() and self.running.any():
             self.has_reached_all = True
-            self.record_value("time to inform all", self.now / 1e9, "s")
+            self.record_value("time to inform all", self.now / 1e9, "s", headline="last")
 
     def restarted(self, nodes: Nodes) -> None:
         """Forget the rumour."""
         self.informed[nodes] = False
 
     def measure(self) -> None:
-        """Record the share of the nodes that know the rumour."""
-        self.record_value("informed", 100 * self.informed.mean(), "%")
+        """Record the share of the running nodes that know the rumour."""
+        if running := np.count_nonzero(self.running):
+            informed = np.count_nonzero(self.informed & self.running)
+            self.record_value("informed", 100 * informed / running, "%", headline="last")
 
     def tell(self, nodes: Nodes, peers: Nodes) -> None:
         """Send the rumour from each node that knows it to its peers."""
+        self.__check_progress()
         knows = self.informed[nodes]
         self.send(nodes[knows], peers[knows], size=16)
 
     def ask(self, nodes: Nodes, peers: Nodes) -> None:
         """Send a request from each node that lacks the rumour. The peers answer with `tell`."""
+        self.__check_progress()
         lacks = ~self.informed[nodes]
         self.send(nodes[lacks], peers[lacks], size=8, handler=self.tell)
 

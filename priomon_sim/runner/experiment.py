@@ -176,12 +176,23 @@ def execute(
         if keep_state is not None:
             keep_state(simulation.driver.protocol_state())
         summary = conclude()
+        for note in _describe_coverage(simulation):
+            writer.add_note(note)
         if scenario.gossip.strategy in scenario.classes and summary["lost"]["queue"]:
             writer.add_note(
                 f"full queues dropped {summary['lost']['queue']:,} of the protocol's messages; "
                 "raise network.queue, send less at once, or use send(..., reliable=True)"
             )
         return writer.run, finish_run(summary, writer, started, baseline, "complete")
+
+
+def _describe_coverage(simulation: Simulation | LeanSimulation) -> list[str]:
+    """Return notes on a warm-up that a finished run leaves out, and on churn that needs one."""
+    driver, departures = simulation.driver, simulation.plan.timeline.departures
+    return [
+        *driver.measures.describe_warmup(),
+        *departures.describe_unsettled(int(driver.clock.now)),
+    ]
 
 
 def _describe_hooks(scenario: Scenario) -> list[str]:

@@ -28,6 +28,7 @@ class MeasuredCluster(Protocol):
     def lost(self) -> Mapping[str, int]: ...
     def count_bytes(self) -> tuple[int, int]: ...
     def measure(self) -> None: ...
+    def end(self) -> None: ...
 
 
 def probe_regularly(
@@ -62,6 +63,7 @@ class LeanProber:
             if isinstance(driver, ArrayDriver)
             else MeasureHooks(driver, gossip.load_class(), gossip.settings())
         )
+        driver.measures.start(lambda: driver.clock.now, simulation.scenario.measure.custom_after)
         driver.clock.process(probe_regularly(simulation.scenario, driver.clock, self._probe))
 
     def note_fault(self, action: Action) -> None:
@@ -72,6 +74,8 @@ class LeanProber:
         driver = self._simulation.driver
         self._probed_at = now
         self._hooks.measure()
+        if driver.clock.is_stopped or now == self._simulation.scenario.duration:
+            self._end_hooks()
         nodes = self._traffic
         sent = nodes.bytes_sent if isinstance(nodes, ArrayDriver) else nodes.count_bytes()[0]
         traffic = sent, nodes.datagrams_sent, nodes.datagrams_sent
@@ -81,12 +85,17 @@ class LeanProber:
         self._writer.add("custom_sample", driver.measures.take_rows(now))
         self._progress(now)
 
+    def _end_hooks(self) -> None:
+        if not isinstance(self._hooks, ArrayDriver):
+            self._hooks.end()
+
     def finish(self) -> Summary:
         """Store the faults, and return the summary of the run up to its current time."""
         scenario, driver = self._simulation.scenario, self._simulation.driver
         now = int(driver.clock.now)
         if driver.clock.is_stopped and self._probed_at != now:
             self._probe(now)
+        self._end_hooks()
         self._writer.add("fault", self._fault_rows(now))
         self._writer.add("custom_distribution", driver.measures.distribution_rows())
         planned = sum(fault.at <= now for fault in scenario.faults)
@@ -109,6 +118,7 @@ class LeanProber:
             **summary,
             "step_seconds": driver.step / 1e9 if isinstance(driver, ArrayDriver) else None,
             "faults": planned + count_faults(self._injected),
+            "churn": self._simulation.plan.timeline.departures.summarise(now),
             "custom_measures": driver.measures.summary(),
         }
 

@@ -76,6 +76,7 @@ class Prober:
         self._probed_at: int | None = None
         strategy: type = type(driver.nodes[0].strategy)
         self._hooks = MeasureHooks(driver, strategy, plan.gossip)
+        driver.measures.start(lambda: driver.now, scenario.measure.custom_after)
 
         # Between probes, log every delivery of the origins whose updates the observer tracks.
         origins = self.observer.dissemination.origins
@@ -109,12 +110,15 @@ class Prober:
         driver = self._simulation.driver
         if driver.clock.is_stopped and self._probed_at != driver.now:
             self._probe()
+        self._hooks.end()
 
     def _probe(self) -> None:
         simulation = self._simulation
         driver = simulation.driver
         self._probed_at = driver.now
         self._hooks.measure()
+        if driver.clock.is_stopped or driver.now == simulation.scenario.duration:
+            self._hooks.end()
         snapshot = self._track_updates()
         _flush_queries_and_events(simulation, self.observer)
         snapshot = replace(snapshot, believed_alive=live_counts(driver))
@@ -282,6 +286,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
     )
     return summarise(observer, facts) | {
         "spreads_metrics": _spreads_metrics(simulation),
+        "churn": simulation.plan.timeline.departures.summarise(driver.now),
         "custom_measures": driver.measures.summary(),
     }
 

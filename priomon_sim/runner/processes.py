@@ -26,6 +26,7 @@ from simpy.events import NORMAL
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.metrics import ABSENT
+from priomon_results.measure.custom import Headline
 from priomon_sim.engine.clock import Clock
 from priomon_sim.faults.actions import (
     Action,
@@ -188,9 +189,11 @@ class BaseCluster(ABC):
         """Add to a custom counter, as `Protocol.count_event` does."""
         self._measures.add("counter", name, amount, unit)
 
-    def record_value(self, name: str, value: float, unit: str = "") -> None:
+    def record_value(
+        self, name: str, value: float, unit: str = "", *, headline: Headline = "both"
+    ) -> None:
         """Record a custom value, as `Protocol.record_value` does."""
-        self._measures.add("value", name, value, unit)
+        self._measures.add("value", name, value, unit, headline)
 
     def record_distribution(
         self, name: str, values: ArrayLike, unit: str = "", *, snapshot: bool = False

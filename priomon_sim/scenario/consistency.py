@@ -79,7 +79,8 @@ def _check_level(scenario: Scenario) -> Iterator[Conflict]:
     level, gossip = scenario.level, scenario.gossip
     if level != "replica":
         for path in find_unsupported(scenario):
-            yield path, f"{LEVEL_NAMES[level]} does not support this setting; remove it"
+            advice = "use measure.custom_after" if path == ("measure", "after") else "remove it"
+            yield path, f"{LEVEL_NAMES[level]} does not support this setting; {advice}"
     if level != "array":
         if gossip.step is not None:
             yield _explain_unused_step(gossip.strategy)
@@ -208,15 +209,16 @@ def _check_duration(scenario: Scenario) -> Iterator[Conflict]:
                 ("duration",),
                 f"found {duration}, expected at least {DURATION.format(interval)} ({name})",
             )
-    warmup = scenario.measure.after
-    if warmup is not None and warmup >= scenario.duration:
-        yield (
-            ("measure", "after"),
-            f"found {DURATION.format(warmup)}, expected less than the duration",
-        )
+    for name in ("after", "custom_after"):
+        warmup = getattr(scenario.measure, name)
+        if warmup is not None and warmup >= scenario.duration:
+            yield (
+                ("measure", name),
+                f"found {DURATION.format(warmup)}, expected less than the duration",
+            )
 
 
-@check("faults", "nodes", "duration", "seed", "topology")
+@check("faults", "nodes", "duration", "seed", "fault_seed", "topology")
 def _check_faults(scenario: Scenario) -> Iterator[Conflict]:
     if not scenario.faults:
         return

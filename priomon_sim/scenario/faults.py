@@ -170,6 +170,13 @@ class Lifetime(Settings):
     def draw(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
         """Return `count` random lifetimes (ns)."""
 
+    @abstractmethod
+    def draw_ongoing(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
+        """Return the whole lifetimes (ns) of nodes that are up at a random moment.
+
+        The moment falls into a lifetime with a chance in proportion to its length.
+        """
+
 
 class Exponential(Lifetime):
     """Lifetimes of nodes that are equally likely to go at any age. A duration is short for this."""
@@ -178,6 +185,9 @@ class Exponential(Lifetime):
 
     def draw(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
         return random.exponential(self.mean, count)
+
+    def draw_ongoing(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
+        return random.gamma(2, self.mean, count)
 
 
 class Weibull(Lifetime):
@@ -190,6 +200,10 @@ class Weibull(Lifetime):
     def draw(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
         return random.weibull(self.shape, count) * self.mean / math.gamma(1 + 1 / self.shape)
 
+    def draw_ongoing(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
+        power = 1 / self.shape
+        return random.gamma(1 + power, size=count) ** power * self.mean / math.gamma(1 + power)
+
 
 class Pareto(Lifetime):
     """Lifetimes with a Pareto distribution, of at least mean * (shape - 1) / shape."""
@@ -200,6 +214,10 @@ class Pareto(Lifetime):
 
     def draw(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
         return (1 + random.pareto(self.shape, count)) * self.mean * (self.shape - 1) / self.shape
+
+    def draw_ongoing(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
+        excess = random.pareto(self.shape - 1, count).clip(max=1e100)  # overflows near a shape of 1
+        return (1 + excess) * self.mean * (self.shape - 1) / self.shape
 
 
 AnyLifetime = Annotated[
@@ -233,6 +251,30 @@ class Churn(TimedFault):
 
     Default: 30 s.
     """
+    steady: bool = False
+    """Whether to start as if the churn had always gone on: some nodes go down at once, and the
+    others are partway through their lifetimes. Otherwise, all lifetimes begin together.
+
+    Default: false.
+    """
+
+    def steady_rate(self, nodes: int) -> float:
+        """Return the departures per ns among `nodes` nodes in the long run."""
+        if self.lifetime:
+            return nodes / (self.lifetime.mean + self.down)
+        assert self.per_minute is not None
+        return min(self.per_minute / 60e9, nodes / self.down)
+
+    def draw_first_lifetimes(self, random: np.random.Generator, count: int) -> NDArray[np.float64]:
+        """Return the time (ns) from the start of the fault until each of `count` nodes goes."""
+        assert self.lifetime is not None
+        if self.steady:
+            return self.lifetime.draw_ongoing(random, count) * random.random(count)
+        return self.lifetime.draw(random, count)
+
+    def draw_initially_down(self, random: np.random.Generator, count: int) -> NDArray[np.bool_]:
+        """Return whether each of `count` nodes is down in the steady state."""
+        return random.random(count) < self.steady_rate(count) * self.down / count
 
     @model_validator(mode="after")
     def _check_rate(self) -> Self:

@@ -289,8 +289,13 @@ class Measure(Settings):
     after: OrAuto[Duration] = yaml_default("auto")
     """The length of the warm-up, rounded up to the next probe.
 
-    Rates and percentiles exclude it. auto: until the cluster has converged and its traffic is
-    stable, but at most half of the time before the first fault; 0 s: no warm-up. Default: auto.
+    Built-in rates and percentiles exclude it. auto: until the cluster has converged and its traffic
+    is stable, but at most half of the time before the first fault; 0 s: no warm-up. Default: auto.
+    """
+    custom_after: Duration = yaml_default("0 s")
+    """The warm-up of custom measures. They leave out what is recorded before this time.
+
+    Default: 0 s.
     """
     every: PositiveDuration = yaml_default("900 ms")
     """The interval between probes, which inspect all nodes.

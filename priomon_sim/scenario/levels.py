@@ -31,7 +31,7 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
     }
     yield from ((name,) for name in is_set if is_set[name])
     yield from _changed("detection", scenario.detection, Detection())
-    yield from _changed("measure", scenario.measure, Measure(), "every")
+    yield from _changed("measure", scenario.measure, Measure(), "every", "custom_after")
     yield from _changed(
         "gossip",
         scenario.gossip,

@@ -11,7 +11,7 @@ from inspect import getfile
 from json import dumps
 from pathlib import Path
 from random import Random
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field, PrivateAttr, ValidationInfo, field_validator
 
@@ -21,7 +21,15 @@ from priomon_sim.faults.targets import NumberedNames, parse_targets
 from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.budget import DataOrBudget
 from priomon_sim.scenario.faults import Faults, Queries
-from priomon_sim.scenario.fields import OrNone, OrPeriod, Settings, Targets, hash_file, yaml_default
+from priomon_sim.scenario.fields import (
+    OrAuto,
+    OrNone,
+    OrPeriod,
+    Settings,
+    Targets,
+    hash_file,
+    yaml_default,
+)
 from priomon_sim.scenario.gossip import (
     ALL_STRATEGIES,
     BUILT_IN_METRICS,
@@ -68,6 +76,11 @@ class Scenario(Settings):
     """The random seed. The same scenario and seed give the same run on every machine.
 
     Default: 1.
+    """
+    fault_seed: OrAuto[Annotated[int, Field(ge=0, lt=2**63)]] = yaml_default("auto")
+    """The random seed of the faults' nodes and times. Set it to give all seeds the same faults.
+
+    auto: the same as seed. Default: auto.
     """
     nodes: int = Field(ge=2, le=MAX_LEAN_NODES)
     """The number of nodes, from 2 to 65,536, or to 16,777,216 for a protocol without replicas.

@@ -194,7 +194,7 @@ def to_plain_value(value: Any) -> tuple[PlainValue, str]:
         return value, ""
     factor, unit = TABLE_UNITS[quantity]
     try:
-        return quantity.parse(value) * factor, unit
+        return float(Decimal(str(quantity.parse(value))) * Decimal(str(factor))), unit
     except SettingError:  # out of range, which the setting's own validation will report
         return value, ""
 

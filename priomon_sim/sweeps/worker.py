@@ -65,7 +65,7 @@ def run_point(base: BaseScenario, point: Point) -> Outcome:
         frame = traceback.extract_tb(error.__traceback__)[-1]
         location = f"{Path(frame.filename).name}:{frame.lineno} ({frame.name})"
         return failure(f"crashed in {location} with {type(error).__name__}: {error}")
-    encoded = json.dumps(summary).encode()
+    encoded = json.dumps({**summary, "notes": tables.notes}).encode()
     curves = all_curves(summary, tables.read)
     return Outcome(point.id, "complete", time.perf_counter() - started, encoded, curves=curves)
 
@@ -87,7 +87,7 @@ def _brief_header(scenario: Scenario, mode: Literal["sim"], notes: Sequence[str]
 
 
 class _CurveTables(AbstractContextManager["_CurveTables"]):
-    """A stand-in for both `Store` and `RunWriter` that keeps only the rows for a run's curves.
+    """A stand-in for both `Store` and `RunWriter` that keeps only a run's notes and curves.
 
     Writing all rows to a database would take a tenth of a run's time.
     """
@@ -96,13 +96,18 @@ class _CurveTables(AbstractContextManager["_CurveTables"]):
     run = 0
 
     def __init__(self) -> None:
+        self.notes: list[str] = []
         self._rows: dict[str, list[tuple[Any, ...]]] = {table: [] for table in CURVE_TABLES}
 
     def read(self, table: str) -> Rows:
         return to_arrays(column_types(table), self._rows[table])
 
     def begin(self, header: RunHeader) -> Self:
+        self.notes += header.notes
         return self
+
+    def add_note(self, note: str) -> None:
+        self.notes.append(note)
 
     def add(self, table: str, rows: Iterable[tuple[Any, ...]]) -> None:
         if table in self._rows:

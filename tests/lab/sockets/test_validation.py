@@ -1,6 +1,7 @@
 """Runs protocols on real sockets. No assertion depends on how fast the host is."""
 
 import json
+from contextlib import nullcontext
 from multiprocessing import active_children
 
 import pytest
@@ -13,6 +14,7 @@ from priomon_lab.sockets import validation
 from priomon_lab.sockets.cluster import count_processes
 from priomon_lab.sockets.node import StandIn
 from priomon_results.store import Store
+from priomon_sim.protocols import Flood
 from priomon_sim.runner.lean_build import build_lean_simulation
 from tests.support import socket_protocols as protocols
 
@@ -129,3 +131,18 @@ def test_nodes_that_ever_share_a_queue_run_in_one_process():
 def test_scenario_that_cannot_run_on_sockets_is_refused(tmp_path, setting, advice):
     result = cluster(tmp_path, "--set", setting)
     assert result.exit_code == 2 and advice in result.stderr
+
+
+@pytest.mark.verify
+def test_live_run_and_its_simulations_share_faults_warmup_and_events(tmp_path, monkeypatch):
+    monkeypatch.setattr(validation, "RANGE_SEEDS", 3)
+    churn = {"kind": "churn", "at": 0, "lifetime": 0.2, "down": 0.1, "nodes": "not node0"}
+    gossip = {"parameters": {"start": 0.05, "interval": 0.1, "within": 0.2}}
+    scenario = load(Flood, gossip, faults=[churn], measure={"custom_after": 0.3})
+    _, comparison = validation.validate_protocol(
+        [scenario], tmp_path, lambda *_: nullcontext(lambda now: None), []
+    )
+    simulated, (live,) = comparison.groups
+    assert [run.summary["churn"] for run in simulated] == [live.summary["churn"]] * 3
+    measures = live.summary["custom_measures"]
+    assert (measures["reliability"]["count"], measures["unjudged messages"]["total"]) == (5, 2)

@@ -1,6 +1,8 @@
 """Churn follows its distributions, whether it is stored, streamed or generated in batches."""
 
 import math
+from bisect import bisect
+from functools import partial
 
 import numpy as np
 import pytest
@@ -15,10 +17,14 @@ LEVELS = pytest.mark.parametrize("protocol", ["tree", PushSumNode, PushSum])
 CHURN = {"kind": "churn", "at": 0, "down": 1}
 
 
-def changes(protocol, *faults, nodes=1000, duration=10):
+def changes(protocol, *faults, nodes=1000, duration=10, **settings):
     """Return each node's times (s) of stops and starts, and check that they alternate."""
     scenario = sim.load(
-        nodes=nodes, duration=duration, gossip={"strategy": protocol}, faults=list(faults)
+        nodes=nodes,
+        duration=duration,
+        gossip={"strategy": protocol},
+        faults=list(faults),
+        **settings,
     )
     timeline = plan_faults(scenario, scenario.node_names())
     times = [[] for _ in range(nodes)]
@@ -104,3 +110,54 @@ def test_rates_are_per_running_node_also_when_a_process_interferes(protocol):
     assert [*run.db["sample"].rows][-1]["live"] == pytest.approx(100, abs=22)
     assert run.messages_per_node_per_second == pytest.approx(5, rel=0.06)
     assert run.loss == pytest.approx(0.35, abs=0.1)
+
+
+@pytest.mark.parametrize("protocol", [PushSumNode, PushSum])
+@pytest.mark.parametrize(
+    "rate",
+    [
+        {"per_minute": 48_000},
+        {"lifetime": 4},
+        {"lifetime": {"kind": "weibull", "mean": 4, "shape": 0.5}},
+        {"lifetime": {"kind": "pareto", "mean": 4, "shape": 2}},
+    ],
+)
+def test_steady_churn_has_its_long_run_rate_and_downtime_from_the_start(protocol, rate):
+    times = changes(protocol, CHURN | rate | {"steady": True}, nodes=4000, duration=3)
+    stops, _ = np.histogram([at for own in times for at in own[::2] if at], [0, 1, 2, 3])
+    down = [sum(bisect(own, at) % 2 for own in times) for at in (0, 1, 2)]
+    assert [*stops, *down] == pytest.approx([800] * 6, rel=0.12)
+
+
+def test_steady_churn_allows_the_heaviest_tails():
+    lifetime = {"kind": "pareto", "mean": 1, "shape": 1.001}
+    times = changes("tree", CHURN | {"lifetime": lifetime, "steady": True}, nodes=200, duration=1)
+    assert times.count([]) == pytest.approx(100, abs=25)
+
+
+@LEVELS
+@pytest.mark.parametrize("steady", [False, True])
+def test_summary_has_the_departures_until_the_run_stops(protocol, steady):
+    def stop(env, cluster):
+        yield env.timeout(4)
+        cluster.stop_run()
+
+    fault = CHURN | {"at": 1, "lifetime": 2, "steady": steady}
+    gossip = {"strategy": protocol}
+    run = sim.run(
+        nodes=12, duration=10, gossip=gossip, faults=[fault], processes=[stop], quiet=True
+    )
+    stops = sum(1 < at <= 4 for own in changes(protocol, fault, nodes=12) for at in own[::2])
+    assert f"{stops} departures, or {20 * stops} per minute; its long-run rate is 240." in str(run)
+
+
+@pytest.mark.parametrize("steady", [False, True])
+def test_rate_that_has_not_settled_gets_a_note(steady):
+    fault = CHURN | {"lifetime": {"kind": "pareto", "mean": 10, "shape": 2}, "steady": steady}
+    run = sim.run(nodes=500, duration=2, gossip={"strategy": PushSum}, faults=[fault], quiet=True)
+    assert ("caused fewer departures" in str(run)) != steady
+
+
+def test_fault_seed_gives_all_seeds_the_same_faults():
+    churn = partial(changes, PushSumNode, CHURN | {"lifetime": 2}, nodes=10)
+    assert churn(seed=0) == churn(seed=2, fault_seed=0) != churn(seed=2)

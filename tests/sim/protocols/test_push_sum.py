@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 
+import priomon_sim as sim
 from priomon_sim.protocols import PushSum, PushSumNode
 from tests.support.library_runs import run, series
 
@@ -34,3 +35,12 @@ def test_estimates_agree_again_after_restarts(protocol):
     errors = series(result, "estimate error")
     assert errors[7] > 2 * errors[6]  # the nodes have lost their estimates
     assert np.ptp(np.divide(*totals_and_weights(result.state))) < 0.01
+
+
+def test_node_that_is_cut_off_for_long_keeps_its_estimate(protocol):
+    # Each round divides its weight by 6, which would reach 0 after 416 rounds.
+    cut = {"kind": "partition", "at": 0, "nodes": "node5"}
+    gossip = {"strategy": protocol, "fanout": 5}
+    settings = {"faults": [cut], "measure": {"every": 100}, "together": True}
+    result = sim.run(nodes=6, duration=450, gossip=gossip, keep_state=True, quiet=True, **settings)
+    assert np.divide(*totals_and_weights(result.state))[5] == pytest.approx(5)

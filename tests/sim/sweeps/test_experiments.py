@@ -102,10 +102,14 @@ def test_migration_corrects_the_medians_of_a_stored_sweep(sweep, folder, tmp_pat
         sim.reopen(tmp_path / "old.db").plot("time", "sum")
 
 
-def test_final_value_comes_first(sweep, folder):
+def test_table_and_plot_show_the_mean_beside_the_last_value(sweep, folder):
     for nodes, row in rows_of(folder / "notebook-sweep.db", "sum last").items():
         assert row.median == np.median(throws(nodes)[:, -1].sum(axis=1))
-    assert "sum last" in sweep._repr_html_() and "sum mean" not in sweep._repr_html_()
+    assert "sum last" in sweep._repr_html_() and "sum mean" in sweep._repr_html_()
+    last, mean = sweep.plot("nodes", "sum")._chart.panels
+    assert (last.y.label, mean.y.label, last.y.high) == ("sum last", "sum mean", mean.y.high)
+    assert mean.shapes[-1].y[-1] == pytest.approx(np.median(throws(40).sum(axis=2).mean(axis=1)))
+    assert len(sweep.plot("nodes", "sum last")._chart.panels) == 1
 
 
 def test_views_have_every_runs_series_and_distribution(sweep):

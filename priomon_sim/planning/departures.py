@@ -1,0 +1,82 @@
+"""Counts the departures that churn causes, and compares them with its long-run rate."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from priomon_sim.faults.actions import Action, StopNode
+from priomon_sim.planning.array_churn import ChurnBatch
+from priomon_sim.scenario.faults import Churn
+
+# A number of departures gets a note if it differs from the expected one by both of these.
+NOTED_SHARE = 0.25
+NOTED_STANDARD_DEVIATIONS = 3
+
+
+class ChurnStart(NamedTuple):
+    """A churn fault, the number of its nodes, and how many of them were down from its start."""
+
+    fault: Churn
+    nodes: int
+    down: int
+
+
+class Departures:
+    """The nodes that each fault of a timeline stops. Faults are identified by their index."""
+
+    def __init__(self, starts: Mapping[int, ChurnStart]) -> None:
+        self._starts = starts
+        self._planned: dict[int, list[int]] = defaultdict(list)  # the times of the stops (ns)
+        self._streamed: Counter[int] = Counter()
+
+    def add_planned(self, fault: int, action: Action, at: int) -> None:
+        """Count an action that is stored before the run, which may end before the time `at`."""
+        if isinstance(action, StopNode):
+            self._planned[fault].append(at)
+
+    def begin_stream(self) -> None:
+        """Forget any earlier pass through the streamed churn."""
+        self._streamed.clear()
+
+    def add_streamed(self, fault: int, action: Action | ChurnBatch) -> None:
+        """Count a streamed action that has been applied."""
+        if isinstance(action, ChurnBatch):
+            self._streamed[fault] += len(action.stopped)
+        elif isinstance(action, StopNode):
+            self._streamed[fault] += 1
+
+    def summarise(self, now: int) -> list[dict[str, float]]:
+        """Return the entry `churn` of the summary of a run that has reached `now` (ns)."""
+        return [
+            {
+                "fault": index,
+                "departures": found,
+                "per_minute": found / minutes,
+                "steady_per_minute": expected / minutes,
+            }
+            for index, found, expected, minutes in self._count(now)
+        ]
+
+    def describe_unsettled(self, now: int) -> Iterator[str]:
+        """Yield a note for each fault whose lifetimes have not given their long-run rate."""
+        for index, found, expected, _ in self._count(now):
+            fault = self._starts[index].fault
+            allowed = max(NOTED_SHARE * expected, NOTED_STANDARD_DEVIATIONS * math.sqrt(expected))
+            if fault.lifetime and not fault.steady and abs(found - expected) > allowed:
+                yield (
+                    f"faults[{index}] caused {'more' if found > expected else 'fewer'} departures "
+                    "than its mean lifetime gives in the long run; all lifetimes begin together "
+                    "unless you set steady: true"
+                )
+
+    def _count(self, now: int) -> Iterator[tuple[int, int, float, float]]:
+        """Yield each churn's index, its real and expected departures, and its minutes so far."""
+        for index, (fault, nodes, down) in self._starts.items():
+            elapsed = min(now - fault.at, fault.lasts or now)
+            if elapsed > 0:
+                stops = self._streamed[index] + bisect_right(self._planned[index], now)
+                yield index, stops - down, fault.steady_rate(nodes) * elapsed, elapsed / 60e9
