@@ -99,7 +99,7 @@ class GossipNode(Receiver):
         self._silence_phase = self._random.random()
         self.set_metrics(metrics)
 
-        self.strategy = strategy(replica, gossip)
+        self.strategy = strategy(replica, gossip)._core_adapt()
         self.hooks = guard_hooks(self.strategy)
         self.strategy.choose = self._choose_partners
         self.outbox = self.strategy.outbox

@@ -84,6 +84,14 @@ class Strategy(Receiver):
         self.guests = 0
         self._core_throttle_factor = 1
 
+    def _core_adapt(self) -> Strategy:
+        """Return the object that the node works with. Raises `SettingError` if it is incomplete."""
+        if getattr(self, "_core_congestion", None) is None:
+            raise SettingError(
+                f"{type(self).__name__}.__init__() must call super().__init__(replica, settings)"
+            )
+        return self
+
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Start a round with these peers.
 

@@ -26,6 +26,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from priomon_core.errors import SettingError
 from priomon_results.measure.custom import CustomMeasures, Headline
+from priomon_sim.hooks import find_method
 from priomon_sim.network.sparse import Adjacency
 from priomon_sim.scenario.units import DURATION
 
@@ -131,7 +132,7 @@ class ArrayProtocol:
                 "send: an ArrayProtocol does not support reliable=True; "
                 "use a Protocol with has_replica = False"
             )
-        self.__send(handler or self.received, nodes, peers, columns, size)
+        self.__send(handler or find_method(self, "received"), nodes, peers, columns, size)
 
     def set_timer(
         self, delay: ArrayLike, handler: Handler, nodes: ArrayLike, *columns: ArrayLike

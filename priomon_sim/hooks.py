@@ -40,6 +40,16 @@ def find_hook(protocol: type, name: str) -> Callable[..., Any] | None:
     return getattr(protocol, name) if is_marked else None
 
 
+def find_method(protocol: object, name: str) -> Any:
+    """Return a method, even if the protocol hides it with data, as in `self.received = set()`."""
+    member = getattr(protocol, name)
+    if callable(member):
+        return member
+    members = (vars(cls).get(name) for cls in type(protocol).__mro__)
+    method: Any = next(filter(callable, members))
+    return method.__get__(protocol)
+
+
 def describe_unmarked_hooks(protocol: type) -> list[str]:
     """Return a note for each unmarked method that has a hook's name and that no method uses."""
     methods = dict(getmembers_static(protocol, isfunction))

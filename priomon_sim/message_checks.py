@@ -13,7 +13,7 @@ MAX_MESSAGE_BYTES = 10**18  # byte counts have 64 bits
 
 def check_peer(peer: Any, nodes: int) -> int:
     """Return a peer as an int. Raises `SettingError` unless it is the number of a node."""
-    number = _to_int(peer)
+    number = peer if type(peer) is int else _to_int(peer)
     if number is None or not 0 <= number < nodes:
         raise SettingError(f"send: found the peer {reprlib.repr(peer)}, expected 0 to {nodes - 1}")
     return number

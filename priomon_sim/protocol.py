@@ -18,6 +18,7 @@ examples/plumtree.py use it.
 
 from __future__ import annotations
 
+import reprlib
 import typing
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
@@ -32,9 +33,9 @@ from priomon_core.compat.overrides import call_override
 from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.repair import Scuttlebutt
 from priomon_core.state.identity import KEY_BYTES
 from priomon_core.state.messages import DELTA_HEADER_BYTES, Delta, Digest, Message
+from priomon_core.state.replica import Replica
 from priomon_core.state.table import (
     Row,
     answer_digest,
@@ -46,7 +47,8 @@ from priomon_core.state.table import (
 from priomon_core.strategy import Peer
 from priomon_results.measure.custom import CustomMeasures, Headline, RunEvent
 from priomon_sim import compat
-from priomon_sim.hooks import find_hook
+from priomon_sim.adapter import Adapted, Adapter, adapter_of
+from priomon_sim.hooks import find_hook, find_method
 from priomon_sim.message_checks import check_size
 
 
@@ -119,7 +121,7 @@ class ProtocolTimer:
         self.cancelled = True
 
 
-class Protocol(Scuttlebutt):
+class Protocol(Adapted):
     """The base class of a custom gossip protocol. Each simulated node has its own instance.
 
     Override `begin`, and any of `asked`, `received`, `pushed` and `published`. Nodes are numbered
@@ -150,23 +152,13 @@ class Protocol(Scuttlebutt):
     __host: Host
     __used_replica = False
 
-    def __init__(self, replica: Any, settings: GossipSettings) -> None:
-        if type(self).has_replica != 0:
-            super().__init__(replica, settings)
-        else:
-            self.settings = settings
-
     def has_used_replica(self) -> bool:
         """Return whether this node has called a method that needs its replica."""
         return self.__used_replica
 
-    def __use_replica(self, method: str) -> None:
-        if type(self).has_replica == 0:
-            raise SettingError(
-                f"{type(self).__name__}: {method}() needs a replica, but the class sets "
-                "has_replica = False; use send() instead, or remove that line"
-            )
+    def __use_replica(self, method: str) -> Adapter:
         self.__used_replica = True
+        return adapter_of(self, method)
 
     def join(
         self,
@@ -270,8 +262,7 @@ class Protocol(Scuttlebutt):
 
         Versions start again at 1 when that node restarts.
         """
-        self.__use_replica("version_of")
-        return self.replica.versions[self.__slots[node]]
+        return self.__use_replica("version_of").replica.versions[self.__slots[node]]
 
     def set_timer(
         self,
@@ -338,42 +329,30 @@ class Protocol(Scuttlebutt):
 
     def ask(self, peer: int) -> None:
         """Send a peer a digest of the versions that this node has, for the peer's `asked` hook."""
-        self.__use_replica("ask")
-        self.send_digest((peer,))
+        self.__use_replica("ask").send_digest((peer,))
 
     def tell(self, peer: int, known: Digest) -> None:
         """Send a peer the updates that it lacks, according to its digest `known`."""
-        self.__use_replica("tell")
+        adapter = self.__use_replica("tell")
+        _, newest = _merge_versions(adapter.replica, known)
         assert known.versions is not None
-        _, newest = self.__merge_versions(known)
         row = zero_row(known.count)
         count, introductions, _, size = answer_digest(newest, known.versions, row)
         if count:
-            self.__reply(peer, known, row, size, introductions, news=count - introductions)
+            self.__reply(adapter, peer, known, row, size, introductions, news=count - introductions)
 
     def fetch(self, peer: int, known: Digest) -> None:
         """Request the updates that this node lacks, according to the peer's digest `known`."""
-        self.__use_replica("fetch")
-        own, newest = self.__merge_versions(known)
+        adapter = self.__use_replica("fetch")
+        own, newest = _merge_versions(adapter.replica, known)
         row = zero_row(known.count)
         _, _, count, size = answer_digest(own, newest, row)
         if count:
-            self.__reply(peer, known, row, size, requests=count)
-
-    def __merge_versions(self, digest: Digest) -> tuple[Row, Row]:
-        """Return this node's versions of the nodes that a peer's digest lists, and merged versions.
-
-        Each merged version is the higher of this node's version and the digest's version.
-        """
-        assert digest.versions is not None
-        own = self.replica.interval(digest.start, digest.count)
-        newest = zero_row(digest.count)
-        copy_versions(own, newest)
-        merge_delta(newest, digest.versions)
-        return own, newest
+            self.__reply(adapter, peer, known, row, size, requests=count)
 
     def __reply(
         self,
+        adapter: Adapter,
         peer: int,
         digest: Digest,
         row: Row,
@@ -385,7 +364,7 @@ class Protocol(Scuttlebutt):
         """Answer a peer's digest (version list) with a delta (updates and update requests)."""
         assert digest.versions is not None
         delta = Delta(
-            sender=self.replica.key,
+            sender=adapter.replica.key,
             recipient=digest.sender,
             start=digest.start,
             count=digest.count,
@@ -406,8 +385,8 @@ class Protocol(Scuttlebutt):
 
         `note` is passed to the peer's `pushed`, and adds `size` bytes.
         """
-        self.__use_replica("push")
-        versions = self.replica.versions
+        adapter = self.__use_replica("push")
+        versions = adapter.replica.versions
         slots = []
         row = zero_row(len(versions))
         size = check_size(size) + DELTA_HEADER_BYTES
@@ -418,8 +397,8 @@ class Protocol(Scuttlebutt):
                 slots.append(slot)
                 row[slot] = version
                 size += KEY_BYTES + varint_size(version)
-                size += self.replica.values.size_of_changes(slot, 0, version)
-        self.outbox.append((peer, ValuesMessage(self.replica.key, size, note, slots, row)))
+                size += adapter.replica.values.size_of_changes(slot, 0, version)
+        adapter.outbox.append((peer, ValuesMessage(adapter.replica.key, size, note, slots, row)))
 
     def send(self, peer: Any, message: Any, size: Any, reliable: bool = False) -> None:  # type: ignore[override]
         """Send a peer any object, as a datagram of `size` bytes plus the IP and UDP headers.
@@ -433,16 +412,17 @@ class Protocol(Scuttlebutt):
             # The base class calls its own method of this name as send(delta, peer, now).
             super().send(peer, message, size)
         else:
+            adapter = adapter_of(self, "send")
             kind = ReliableMessage if reliable else ProtocolMessage
-            self.outbox.append((peer, kind(self.replica.key, check_size(size), message)))
+            adapter.outbox.append((peer, kind(adapter.replica.key, check_size(size), message)))
 
     # The `Strategy` interface
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Start a gossip round by calling `begin`."""
         self.now = now
-        self.watch_roster()
-        self.begin(peers)
+        adapter_of(self, "round").watch_roster()
+        find_method(self, "begin")(peers)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Pass an incoming message to the hook for its type."""
@@ -450,36 +430,64 @@ class Protocol(Scuttlebutt):
         if isinstance(message, ValuesMessage):
             self.__receive_push(message, source, now)
         elif isinstance(message, ProtocolMessage):
-            self.received(source, message.content)
-        elif isinstance(message, Digest) and self.__can_read(message):
-            self.asked(source, message)
+            find_method(self, "received")(source, message.content)
+        elif isinstance(message, Digest) and _can_read(
+            adapter_of(self, "receive").replica, message
+        ):
+            find_method(self, "asked")(source, message)
         else:
             # The base class handles deltas. If this node cannot interpret a digest, the base class
             # replies with a digest that names its origins explicitly.
             super().receive(message, source, now)
 
     def __receive_push(self, message: ValuesMessage, source: Peer, now: int) -> None:
-        versions = self.replica.versions
+        adapter = adapter_of(self, "receive")
+        versions = adapter.replica.versions
         row = message.row
         nodes = [self.__nodes[slot] for slot in message.slots]
         updated = [self.__nodes[slot] for slot in message.slots if row[slot] > versions[slot]]
-        delta = Delta(message.sender, self.replica.key, 0, len(row), row, row, 0, len(nodes), 0, 0)
-        self.replica.learn(delta, now)
-        self.pushed(source, nodes, updated, message.content)
+        delta = Delta(
+            message.sender, adapter.replica.key, 0, len(row), row, row, 0, len(nodes), 0, 0
+        )
+        adapter.replica.learn(delta, now)
+        find_method(self, "pushed")(source, nodes, updated, message.content)
 
-    def __can_read(self, digest: Digest) -> bool:
-        """Return whether each version in a peer's digest can be matched to the node it describes.
 
-        That requires the digest to name the nodes, or the sender to know the same nodes as this
-        one.
-        """
-        if digest.versions is None:
-            return False
-        if digest.roster is None:
-            return True
-        if digest.count == len(self.replica.versions):
-            return digest.roster == self.replica.roster
-        return digest.roster == self.replica.roster_of(digest.start, digest.count)
+def _merge_versions(replica: Replica, digest: Digest) -> tuple[Row, Row]:
+    """Return this node's versions of the nodes that a peer's digest lists, and merged versions.
+
+    Each merged version is the higher of this node's version and the digest's version.
+    """
+    if not (
+        isinstance(digest, Digest)
+        and digest.versions is not None
+        and len(digest.versions) == digest.count
+        and 0 <= digest.start <= len(replica.versions) - digest.count
+    ):
+        raise SettingError(
+            f"tell and fetch: found {reprlib.repr(digest)}, "
+            "expected the unchanged argument `known` of asked()"
+        )
+    own = replica.interval(digest.start, digest.count)
+    newest = zero_row(digest.count)
+    copy_versions(own, newest)
+    merge_delta(newest, digest.versions)
+    return own, newest
+
+
+def _can_read(replica: Replica, digest: Digest) -> bool:
+    """Return whether each version in a peer's digest can be matched to the node it describes.
+
+    That requires the digest to name the nodes, or the sender to know the same nodes as this
+    one.
+    """
+    if digest.versions is None:
+        return False
+    if digest.roster is None:
+        return True
+    if digest.count == len(replica.versions):
+        return digest.roster == replica.roster
+    return digest.roster == replica.roster_of(digest.start, digest.count)
 
 
 def attach(protocol: Protocol, host: Host, *arguments: Any) -> None:

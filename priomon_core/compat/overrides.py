@@ -27,7 +27,7 @@ def call_override(instance: object, name: str, *arguments: Any) -> Any:
     elif isinstance(member, BuiltinMethodType):  # compiled, so it has no signature
         is_override = member.__self__ is instance
     else:
-        is_override = _accepts(member, len(arguments))
+        is_override = accepts(member, len(arguments))
     if member is not None and is_override:
         return member(*arguments)
     return find_built_in(type(instance), name)(instance, *arguments)
@@ -40,7 +40,7 @@ def find_built_in(subclass: type, name: str) -> Callable[..., Any]:
     return method
 
 
-def _accepts(member: Any, count: int) -> bool:
+def accepts(member: Any, count: int) -> bool:
     """Return whether `member` can be called with `count` positional arguments."""
     try:
         signature(member).bind(*range(count))
@@ -49,4 +49,4 @@ def _accepts(member: Any, count: int) -> bool:
     return True
 
 
-_function_accepts = lru_cache(maxsize=256)(_accepts)
+_function_accepts = lru_cache(maxsize=256)(accepts)

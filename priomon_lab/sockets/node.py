@@ -17,7 +17,7 @@ from typing import Any
 from priomon_lab.sockets.codec import Codec
 from priomon_lab.sockets.transport import Transport
 from priomon_results.measure.custom import CustomMeasures
-from priomon_sim.hooks import hook
+from priomon_sim.hooks import find_method, hook
 from priomon_sim.protocol import Host, Protocol, attach, call_hook
 from priomon_sim.scenario.document import Scenario
 
@@ -89,14 +89,16 @@ class SocketNode:
 
         def deliver(now: int) -> None:
             self.protocol.now = now
-            self.protocol.received(source, self._services.codec.decode(data))
+            find_method(self.protocol, "received")(source, self._services.codec.decode(data))
 
         self._stand_in.host.call_later(0, deliver)
 
     def _begin_round(self, now: int) -> None:
         gossip, neighbours = self._services.scenario.gossip, self._stand_in.neighbours
         self.protocol.now = now
-        self.protocol.begin(self._random.sample(neighbours, min(gossip.fanout, len(neighbours))))
+        find_method(self.protocol, "begin")(
+            self._random.sample(neighbours, min(gossip.fanout, len(neighbours)))
+        )
         while self._next_round <= now:  # skip the rounds that a pause has covered
             self._next_round += gossip.period
         self._stand_in.host.call_later(self._next_round - now, self._begin_round)

@@ -22,6 +22,7 @@ from priomon_sim.array_protocol import ArrayProtocol, Handler, Nodes, check_node
 from priomon_sim.engine.batches import LOST, Batch, PendingBatches, select_rows
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.faults.actions import Action, CutLinks, HealLinks, StartNode, StopNode
+from priomon_sim.hooks import find_method
 from priomon_sim.message_checks import check_size
 from priomon_sim.network.conditions import MTU
 from priomon_sim.network.sparse import Adjacency
@@ -90,7 +91,7 @@ class ArrayDriver:
 
     def start(self) -> None:
         """Set up the protocol and schedule the first step. Schedule the faults before this."""
-        self.protocol.setup()
+        find_method(self.protocol, "setup")()
         self._wake(0)
 
     def _wake(self, number: int) -> None:
@@ -135,7 +136,7 @@ class ArrayDriver:
             nodes, peers = select_rows([nodes, peers], self.running.take(nodes))
         if len(nodes):
             self.events += len(nodes)
-            self.protocol.begin(nodes, peers)
+            find_method(self.protocol, "begin")(nodes, peers)
 
     def _deliver(self, handler: Handler, batch: Batch) -> None:
         if self._down:
@@ -278,14 +279,14 @@ class ArrayDriver:
         if self._restarted:
             nodes = np.unique(self._restarted)
             self._generations[nodes] += 1
-            self.protocol.restarted(nodes)
+            find_method(self.protocol, "restarted")(nodes)
             self._restarted.clear()
 
     def measure(self) -> None:
         """Let the protocol record its measures."""
         self.protocol.now = int(self.clock.now)
         self._report_restarts()
-        self.protocol.measure()
+        find_method(self.protocol, "measure")()
 
     def protocol_state(self) -> ArrayProtocol:
         """Return the object that holds the state of all nodes."""

@@ -24,6 +24,7 @@ cdef class Envelope:
 cdef class ReplicaNode(Node):
     cdef Driver driver
     cdef GossipNode core
+    cdef readonly object adapter
     cdef long long next_wake(self) except -1
     @cython.locals(core=GossipNode, traffic=Traffic, local=cython.longlong)
     cdef wake(self, long long now)

@@ -25,6 +25,7 @@ from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE, format
 from priomon_core.state.messages import Detour, Message
 from priomon_core.state.replica import Replica
 from priomon_core.state.table import LongRow, Row, long_row_of
+from priomon_sim.adapter import Adapter
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.generations import Addresses, Generations
 from priomon_sim.engine.lifecycle import EventDriver, Node
@@ -33,13 +34,13 @@ from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog, Traffic
 from priomon_sim.engine.transport import Packet
 from priomon_sim.network.links import Links
-from priomon_sim.protocol import Protocol, ReliableMessage, attach
+from priomon_sim.protocol import ReliableMessage, attach
 
 # The simulation time (ns), the observer's slot, and the event.
 MembershipEvent = tuple[int, int, Event]
 NO_DETECTION = DetectionSettings(detector="none")
 MIN_PREFETCHED_NODES = 500  # a smaller cluster mostly stays in the CPU's cache
-MAX_WAKES_AT_ONCE = 100_000  # of one node, while no time passes
+MAX_WAKES_AT_ONCE = 10_000  # of one node, while no time passes
 
 
 def stream_seed(seed: int, name: str, purpose: str = "gossip") -> str:
@@ -88,7 +89,9 @@ class ReplicaNode(Node):
     """A node that runs the protocol's `core`, as a real agent does."""
 
     def __init__(self, driver: Driver, index: int, core: GossipNode) -> None:
-        super().__init__(driver, index, core.strategy)
+        self.adapter = core.strategy if isinstance(core.strategy, Adapter) else None
+        protocol = core.strategy if self.adapter is None else self.adapter.protocol
+        super().__init__(driver, index, protocol)
         self.driver = driver
         self.core = core
 
@@ -129,6 +132,8 @@ class ReplicaNode(Node):
 
     def flush(self) -> None:
         """Send all messages in the outbox, unless the node is paused or down."""
+        if self.adapter is not None:  # timers and hooks do not pass through it
+            self.adapter.collect_outputs()
         outbox, transport = self.core.outbox, self.driver.transport
         if not outbox or not self.is_awake:
             return
@@ -361,7 +366,8 @@ class Driver(EventDriver):
     def _add_member(self, index: int) -> None:
         """Connect the new core in `nodes[index]`, and its `Protocol`, to the cluster."""
         member = self.members[index] = ReplicaNode(self, index, self.nodes[index])
-        if isinstance(member.protocol, Protocol):
+        if member.adapter is not None:
+            member.adapter.cluster_size = len(self.members)
             attach(
                 member.protocol,
                 member.create_host(),

@@ -16,6 +16,7 @@ from priomon_core.state.table import LongRow
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.lifecycle import EventDriver, Node
 from priomon_sim.engine.transport import Packet
+from priomon_sim.hooks import find_method
 from priomon_sim.network.links import Links
 from priomon_sim.network.rng import child_state, uniform
 from priomon_sim.network.topology import OtherNodes
@@ -61,7 +62,7 @@ class LeanNode(Node):
             return
         local = self.local_time(now)
         self.protocol.now = local
-        self.protocol.begin(self.choose_peers())
+        self._find_method("begin")(self.choose_peers())
         while self.round_due <= local:  # skip the rounds that a pause has covered
             self.round_due += self.interval
             self.interval = self.driver.period
@@ -85,7 +86,7 @@ class LeanNode(Node):
     def receive(self, source: int, content: Any, now: int) -> None:
         """Pass a message to the protocol."""
         self.protocol.now = self.local_time(now)
-        self.protocol.received(source, content)
+        self._find_method("received")(source, content)
 
     def send(self, peer: int, message: Any, size: int, reliable: bool = False) -> None:
         """Send a message with a payload of `size` bytes."""
@@ -93,6 +94,10 @@ class LeanNode(Node):
             self.driver.transport.send_reliable(self, peer, message, size)
         else:
             self.driver.transport.send_datagram(self, peer, message, size)
+
+    def _find_method(self, name: str) -> Any:
+        member = getattr(self.protocol, name)  # the usual case needs no uncompiled code
+        return member if callable(member) else find_method(self.protocol, name)
 
     def measured(self) -> Mapping[str, float]:
         """Return the node's latest sample, by metric."""

@@ -74,7 +74,7 @@ class Prober:
         self._writer = writer
         self._progress = progress
         self._probed_at: int | None = None
-        strategy: type = type(driver.nodes[0].strategy)
+        strategy: type = type(driver.members[0].protocol)
         self._hooks = MeasureHooks(driver, strategy, plan.gossip)
         driver.measures.start(lambda: driver.now, scenario.measure.custom_after)
 
@@ -297,8 +297,8 @@ def _spreads_metrics(simulation: Simulation) -> bool:
     if driver.updates_delivered() or simulation.scenario.detection.detector != "none":
         return True
     return simulation.queries is not None or any(
-        not isinstance(node.strategy, Protocol) or Protocol.has_used_replica(node.strategy)
-        for node in driver.nodes
+        not isinstance(node.protocol, Protocol) or Protocol.has_used_replica(node.protocol)
+        for node in driver.members
     )
 
 
