@@ -61,8 +61,9 @@ class LeanNode(Node):
             self.postpone(self)
             return
         local = self.local_time(now)
-        self.protocol.now = local
-        self._find_method("begin")(self.choose_peers())
+        if local >= self.round_due:  # otherwise, the node's clock has slowed down meanwhile
+            self.protocol.now = local
+            self._find_method("begin")(self.choose_peers())
         while self.round_due <= local:  # skip the rounds that a pause has covered
             self.round_due += self.interval
             self.interval = self.driver.period

@@ -64,7 +64,7 @@ FAULTS = {
     "starve": [{"kind": "starve", "lasts": "3 s", "blocked": "700 ms", "running": "100 ms"}],
     "partition": [{"kind": "partition", "lasts": "2 s"}],
     "degrade": [{"kind": "degrade", "lasts": "2 s", "conditions": {"bandwidth": "1 Mbit/s"}}],
-    "churn": [{"kind": "churn", "nodes": "all", "per_minute": 60, "down": "500 ms"}],
+    "churn": [{"kind": "churn", "per_minute": 60, "down": "500 ms"}],
     "skew": [{"kind": "skew", "rate": 0.7}],
     "several": [
         {"kind": "pause", "lasts": "2 s"},
