@@ -55,6 +55,8 @@ class Counter(Quiet):
     @sim.hook
     def setup(self):
         self.count_event("starts")
+        self.count_event("remembered starts", len(self.stable_storage))
+        self.stable_storage["started"] = True
         self.tick()
 
     def tick(self):

@@ -80,6 +80,7 @@ def test_faults_affect_real_nodes_as_they_affect_simulated_ones(store):
         live["custom_measures"][name]["total"] for name in ("starts", "goodbyes", "rounds of 3")
     ]
     assert totals == [7, 1, 10]
+    assert live["custom_measures"]["remembered starts"]["total"] == 1
 
 
 @pytest.mark.verify
