@@ -1,6 +1,5 @@
 """A protocol has the same life with and without replicas, under every kind of fault."""
 
-
 import pytest
 from pydantic import TypeAdapter
 
@@ -64,7 +63,15 @@ FAULTS = {
     "starve": [{"kind": "starve", "lasts": "3 s", "blocked": "700 ms", "running": "100 ms"}],
     "partition": [{"kind": "partition", "lasts": "2 s"}],
     "degrade": [{"kind": "degrade", "lasts": "2 s", "conditions": {"bandwidth": "1 Mbit/s"}}],
-    "churn": [{"kind": "churn", "per_minute": 60, "down": "500 ms"}],
+    # With `per_minute`, each level draws its own departures.
+    "churn": [
+        {
+            "kind": "churn",
+            "nodes": "all",
+            "lifetime": {"kind": "exponential", "mean": "2 s"},
+            "down": "500 ms",
+        }
+    ],
     "skew": [{"kind": "skew", "rate": 0.7}],
     "several": [
         {"kind": "pause", "lasts": "2 s"},
