@@ -843,25 +843,43 @@ def measure_label(name: str) -> str:
 
 def measure_identifier(name: str) -> str:
     """Convert a measure's name to the form used in goals: "error p99" becomes "error_p99"."""
-    return re.sub(r"[^0-9a-z]+", "_", name.lower()).strip("_")
+    return re.sub(r"[\W_]+", "_", name.lower()).strip("_")
 
 
 def resolve_measure_name(text: str, names: Iterable[str]) -> str:
     """Return the name among `names` that the user's `text` refers to.
 
-    The text can be a name, an identifier or a label. The name of a custom measure stands for its
-    final value. Raises `SettingError`, which lists the valid names.
+    The text can be a name, an identifier or a label, in that order of preference. The name of a
+    custom measure stands for its final value. Raises `SettingError`, which lists the candidates.
     """
-    known = {measure_identifier(name): name for name in names}
+    known = list(dict.fromkeys(names))
+    for exact in (text, f"{text} last"):
+        if exact in known:
+            return exact
+    matches = _match_identifier(text, known)
+    if len(matches) == 1:
+        return matches[0]
+    if matches:
+        candidates = ", ".join(map(repr, matches))
+        raise SettingError(f"ambiguous measure {text.strip()!r}; expected one of {candidates}")
+    by_identifier = {measure_identifier(name): name for name in known}
+    similar = get_close_matches(measure_identifier(text), by_identifier, n=1)
+    hint = f"did you mean {by_identifier[similar[0]]}? " if similar else ""
+    raise SettingError(
+        f"unknown measure {text.strip()!r}; {hint}expected one of {', '.join(known)}"
+    )
+
+
+def _match_identifier(text: str, names: Sequence[str]) -> list[str]:
+    """Return the names that `text` can stand for if case and punctuation are ignored."""
     wanted = measure_identifier(text)
     wanted = measure_identifier(NAME_ALIASES.get(wanted, wanted))
-    accepted = {measure_identifier(measure_label(name)): name for name in known.values()} | known
-    if name := accepted.get(wanted) or accepted.get(f"{wanted}_last"):
-        return name
-    similar = get_close_matches(wanted, known, n=1)
-    hint = f"did you mean {known[similar[0]]}? " if similar else ""
-    raise SettingError(
-        f"unknown measure {text.strip()!r}; {hint}expected one of {', '.join(known.values())}"
+    relations = set(text) & set("<=>≤≥")  # "delay < 1 s" never means "delay > 1 s"
+    names = [name for name in names if relations <= set(name + measure_label(name))]
+    return (
+        [name for name in names if measure_identifier(name) == wanted]
+        or [name for name in names if measure_identifier(measure_label(name)) == wanted]
+        or [name for name in names if measure_identifier(name) == f"{wanted}_last"]
     )
 
 
