@@ -239,19 +239,11 @@ def _column(chart: Json, metric: Json, statistic: str) -> list[float | None]:
 
 
 def _rows(chart: Json, metrics: Sequence[Json]) -> Iterator[tuple[Any, ...]]:
-    """Yield the CSV rows (time, node, mean of each metric).
-
-    The rows start once every recorded metric has a value, so that the simulator can replay them.
-    """
+    """Yield the CSV rows (time, node, mean of each metric). An unknown mean is None."""
     columns = [_column(chart, metric, "mean") for metric in metrics]
-    start = max(_first_known_index(column) for column in columns)
-    for time, *values in list(zip(chart["times"], *columns, strict=True))[start:]:
+    for time, *values in zip(chart["times"], *columns, strict=True):
         if _known(values):
             yield time, escape_spreadsheet(chart["node"]), *values
-
-
-def _first_known_index(values: Sequence[float | None]) -> int:
-    return next((index for index, value in enumerate(values) if value is not None), 0)
 
 
 def _known(values: Sequence[float | None]) -> list[float]:

@@ -25,7 +25,7 @@ from priomon_monitor.history.blocks import (
     TrackWriter,
     encode_metrics,
 )
-from priomon_monitor.history.commands import parse_time
+from priomon_monitor.history.commands import _rows, parse_time
 from priomon_monitor.history.service import History
 from priomon_node.cli import main
 from priomon_node.client import http_client
@@ -160,6 +160,13 @@ def test_csv_export_is_a_valid_simulator_trace(
     )
     assert (trace.nodes, trace.interval, trace.filled) == (["web-3"], 2.0, 0)
     assert trace.series[0][[0, -1]].tolist() == [[10, 3], [90, 3]]
+
+
+def test_csv_export_keeps_the_rows_from_before_a_new_metric():
+    means = {"cpu": {"mean": [None, 10, 20]}, "queue": {"mean": [None, None, 7]}}
+    chart = {"node": "db", "times": [0, 2, 4], "metrics": means}
+    rows = _rows(chart, [{"name": name} for name in means])
+    assert list(rows) == [(2, "db", 10, None), (4, "db", 20, 7)]
 
 
 def test_history_without_a_machine_lists_events_by_day(run_history: Callable[..., Result]) -> None:
