@@ -101,13 +101,19 @@ def run_checks(agent: Client) -> Iterator[Finding]:
     yield from _check_slow_lines(status)
     yield from _check_releases(overview["nodes"])
 
+    detects_failures = all(node["state"] for node in overview["nodes"])
+    if not detects_failures:
+        text = "Failure detection is off, so this agent does not notice when a machine dies"
+        yield Finding(None, text, "remove the setting `detector: none`, and restart the agent")
+
     others = [node for node in overview["nodes"] if not node["self"]]
     if not others:
         yield Finding(None, "No other machine is known", "run `priomon invite` to add one")
         return
     alive = [node for node in others if node["state"] in ("alive", None)]
     is_cut_off = any(notice.get("rule") == CUT_OFF for notice in overview["notices"])
-    yield from _check_members(others, alive, is_cut_off, status["uptime_seconds"])
+    if detects_failures:
+        yield from _check_members(others, alive, is_cut_off, status["uptime_seconds"])
     if alive:
         yield from _check_paths(status, alive)
         yield from _check_reachability(status, alive, agent)

@@ -18,7 +18,7 @@ from priomon_results.formatting import Findings, Section, format_count, format_n
 from priomon_results.measure.catalog import Measure, format_quantity, measure_identifier
 from priomon_results.stats.quantiles import Estimate, finite_or_none
 from priomon_results.sweep.table import with_unit
-from priomon_sim.runner.experiment import code_version, write_scenario, write_settings
+from priomon_sim.runner.experiment import code_version, write_settings
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.gossip import Detection, Gossip
 from priomon_sim.tune.search import Trial, TuningProblem
@@ -103,6 +103,7 @@ class TuningResult:
         sentences = []
         if self.best.feasible:
             sentences.append(f"chosen: {_format_candidate(self.best)}")
+            sentences += _describe_omissions(self.problem.plan.scenario)
         sentences.append(
             f"{format_count(len(self.trials), 'trial')}, {format_count(runs, 'new run')}"
         )
@@ -173,8 +174,10 @@ class TuningResult:
         scenario_file = folder / f"{chosen.name}-tuned.yaml"
         agent_file = folder / f"{chosen.name}-agent.yaml"
         comments = self._header_comments()
-        renamed = chosen.model_copy(update={"name": f"{chosen.name}-tuned"})
-        write_scenario(renamed, scenario_file, comments)
+        tuned = chosen.dump(folder) | {"name": f"{chosen.name}-tuned"}
+        if not _chooses_detector(chosen):  # or tuning the result again would take it for a choice
+            del tuned["detection"]["detector"]
+        write_settings(tuned, scenario_file, comments)
         write_agent_file(chosen, agent_file, comments)
         return [*plots, scenario_file, agent_file]
 
@@ -271,7 +274,8 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
             settings[name] = getattr(gossip, name)
 
     detection = scenario.detection
-    settings["detector"] = detection.detector
+    if _chooses_detector(scenario):
+        settings["detector"] = detection.detector
     if detection.detector != "none":
         settings["suspicion"] = detection.suspicion
         for name in DETECTION_TIMES:
@@ -292,6 +296,11 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
     return settings
 
 
+def _chooses_detector(scenario: Scenario) -> bool:
+    """Return whether the scenario names a detector. By default, only real agents have one."""
+    return "detector" in scenario.detection.model_fields_set
+
+
 def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
     """Return the settings in which a metric differs from its built-in definition."""
     changes = {}
@@ -303,7 +312,7 @@ def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
 
 
 def _describe_omissions(scenario: Scenario) -> list[str]:
-    """Return comments about the parts of a scenario that an agent's file cannot express."""
+    """Return comments about the parts of a scenario that real agents will not reproduce."""
     supported = {"sealed", "period", "fanout", "strategy", "detector", "suspicion"}
     supported.update(PUSH_SETTINGS, DETECTION_TIMES)
     sections = (
@@ -326,9 +335,14 @@ def _describe_omissions(scenario: Scenario) -> list[str]:
                 f"Add the custom metric {metric.name} ({metric.unit}, "
                 f"bound {metric.bound:g}) together with its source."
             )
-    if scenario.detection.detector == "none":
+    if not _chooses_detector(scenario):
         comments.append(
-            "The scenario has no failure detection, so these agents will not notice dead "
-            "machines. `detector: swim` turns it on and adds traffic."
+            "The agents will also detect failures, which adds traffic. To include that in the "
+            "search, add --set detection.detector=swim."
+        )
+    elif scenario.detection.detector == "none":
+        comments.append(
+            "The scenario turns failure detection off, so the agents will not notice dead "
+            "machines. To keep it on, delete `detector: none` from their settings."
         )
     return comments

@@ -384,3 +384,10 @@ def test_problems_of_an_agent_without_the_monitor_are_reported(run_doctor, troub
     }
     (problem,) = [text for is_fine, text in run_doctor(responses) if is_fine is False]
     assert "the cause" in problem
+
+
+def test_without_failure_detection_doctor_warns_and_calls_no_machine_alive(run_doctor):
+    nodes = [node | {"state": None} for node in NODES]
+    findings = run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
+    assert [fine for fine, text in findings if "Failure detection is off" in text] == [None]
+    assert not any("alive" in text for _, text in findings)

@@ -84,7 +84,6 @@ def test_generated_agent_config_omits_default_settings(scenario: Make) -> None:
         "period": 1.0,
         "fanout": 1,
         "sample_every": 1.0,
-        "detector": "none",
     }
     pushed = agent_settings(scenario("gossip={strategy: rumor, flushes: 4, hot: 3}"))
     assert {name: pushed[name] for name in ("strategy", "flushes", "hot")} == {
@@ -115,5 +114,19 @@ def test_generated_agent_config_has_comments_about_omitted_settings(
         in text
     )
     assert "# Add the custom metric heat (degC, bound 2) together with its source." in text
-    assert "# The scenario has no failure detection" in text
+    assert "# The agents will also detect failures" in text
+
+
+def test_defaults_of_the_simulator_change_no_setting_of_an_agent(scenario, tmp_path):
+    write_agent_file(scenario(), tmp_path / "tuned.yaml")
+    (tmp_path / "empty.yaml").write_text("{}")
+    tuned, usual = (load_agent({}, {}, tmp_path / name)[0] for name in ("tuned.yaml", "empty.yaml"))
+    for name in ("gossip", "detection", "sample_interval", "declared"):
+        assert getattr(tuned, name) == getattr(usual, name)
+
+
+def test_agents_lose_failure_detection_only_by_choice(scenario, tmp_path):
+    path = tmp_path / "agent.yaml"
+    write_agent_file(scenario("detection.detector=none"), path)
     assert load_agent({}, {}, path)[0].detector == "none"
+    assert "will not notice dead machines" in path.read_text()
