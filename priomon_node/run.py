@@ -31,6 +31,7 @@ from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.cluster.diagnosis import raise_when_broken, report_problems, stuck_reason
 from priomon_node.cluster.joining import Joining
 from priomon_node.cluster.membership import Majority, MemberUpdater
+from priomon_node.cluster.missing_monitor import describe_missing_monitor
 from priomon_node.cluster.persistence import (
     agent_files,
     restore_members,
@@ -252,6 +253,10 @@ class Program:
             self.samples.warnings,
         ]
         """Functions that describe the node's own problems, in a sentence each."""
+        usable_dir = None if self.state.failure else settings.state_dir
+        if problem := describe_missing_monitor(usable_dir):
+            log.warning("the monitor is missing", reason=problem)
+            self.problem_sources.append(lambda: [problem])
 
     def page_url(self) -> str:
         """Return the URL of this agent's web page, or "" if other machines cannot open it."""

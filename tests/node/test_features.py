@@ -3,7 +3,9 @@
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from priomon_node.cli import main
 from tests.support.agent_process import Running
 from tests.support.waiting import until
 
@@ -27,3 +29,21 @@ def test_bare_node_gossips_with_a_full_agent_and_detects_its_crash(tmp_path, req
     full.process.kill()
     until(lambda: 'priomon_node_up{node="full"} 0' in bare.get_text("/metrics"))
     assert bare.get("/v1/status")["failing"] == []
+    assert "the monitor is missing" not in bare.log
+
+
+@pytest.mark.verify
+def test_agent_that_has_lost_the_monitor_says_so_and_fails_doctor(tmp_path, request):
+    options = "--state-dir", str(tmp_path / "state")
+    full = Running(tmp_path, "web", *options, environment={"PYTHONPATH": ""})
+    request.addfinalizer(full.end)
+    full.complete("web")
+    full.process.terminate()
+    full.process.wait()
+    bare = Running(tmp_path, "web", *options, environment=WITHOUT_MONITOR)
+    request.addfinalizer(bare.end)
+
+    doctor = CliRunner().invoke(main, ["doctor", "--url", f"http://127.0.0.1:{bare.http}"])
+    assert doctor.exit_code == 1
+    assert "priomon_monitor is missing" in doctor.output
+    assert "priomon_monitor is missing" in bare.log
