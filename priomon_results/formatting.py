@@ -122,5 +122,10 @@ class Findings(NamedTuple):
     sections: Sequence[Section]
     document: dict[str, Any]
 
+    def with_notes(self, notes: Sequence[str]) -> Findings:
+        """Return these findings, with the notes of the runs that they are about."""
+        sentences = [*self.sentences, *(f"Note: {note.removesuffix('.')}." for note in notes)]
+        return Findings(sentences, self.sections, self.document | {"notes": [*notes]})
+
 
 NO_FINDINGS = Findings([], [], {})

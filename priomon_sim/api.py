@@ -44,6 +44,7 @@ from priomon_results.report import sentences
 from priomon_results.schema import TABLES, VIEWS, RunRows
 from priomon_results.store import MemoryStore, Store, StoreError
 from priomon_results.sweep.figures import plot_sweep
+from priomon_results.sweep.notes import read_notes
 from priomon_results.sweep.plots import plot_overview
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import point_section, read_runs, read_table, table_columns
@@ -52,7 +53,7 @@ from priomon_sim.hooks import hook as hook
 from priomon_sim.protocol import Protocol as Protocol
 from priomon_sim.runner.experiment import execute
 from priomon_sim.runner.processes import Process, Processes
-from priomon_sim.runner.progress import run_progress
+from priomon_sim.runner.progress import print_notes, run_progress
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario, validate_source, warn_about_units
 from priomon_sim.scenario.errors import ScenarioWarning
@@ -213,18 +214,22 @@ class Sweep:
         self._store = MemoryStore(store)
         self.db = self._store.db
         self._results = read_table(store)
+        self._notes = read_notes(store, self._results.sweep.id)
         self.table: Frame = to_data_frame(table_columns(self._results))
         self.runs: Frame = to_data_frame(read_runs(store))
 
     def __repr__(self) -> str:
         points = format_count(len(self._results.points()), "point")
         seeds = format_count(self._results.seeds, "seed")
-        return f"{points} with {seeds} each; `table` has all measures"
+        return self._add_notes(f"{points} with {seeds} each; `table` has all measures")
 
     def _repr_html_(self) -> str:
         section = point_section(self._results, MAX_NOTEBOOK_POINTS)
-        caption = f"{section.title}. {section.note}"
+        caption = self._add_notes(f"{section.title}. {section.note}")
         return _render_html_table(caption, section.headings, section.rows)
+
+    def _add_notes(self, text: str) -> str:
+        return "\n".join([text, *(f"Note: {note}." for note in self._notes)])
 
     def plot(
         self,
@@ -314,6 +319,7 @@ def run(
             keep_state=states.append if keep_state else None,
         )
         result = _load_run(store, run_id)
+    print_notes(result._rows.run.notes, quiet)
     if keep_state:
         (result.state,) = states
     return result
@@ -369,6 +375,7 @@ def _run_sweep(plan: Plan, jobs: int, folder: str | Path | None, quiet: bool) ->
             if counts.failed == counts.total:
                 raise FailedRunsError(message)
             print(message, file=sys.stderr)
+        print_notes(read_notes(store, sweep_id), quiet)
         return Sweep(store)
 
 

@@ -153,8 +153,9 @@ def _run(
     """Run the scenarios live and simulated, print how they compare, and return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents, start_kernel_agents
     from priomon_lab.orchestrator.live import check_live_scenario
-    from priomon_lab.orchestrator.validation import KERNEL_NOTE, validate
+    from priomon_lab.orchestrator.validation import validate
     from priomon_lab.sockets import validation as sockets
+    from priomon_results.store import Store
     from priomon_sim.cli.options import make_folder
     from priomon_sim.cli.tables import print_findings
     from priomon_sim.runner.progress import run_progress
@@ -179,18 +180,23 @@ def _run(
     else:
         pairs, comparison = sockets.validate_protocol(scenarios, folder, show_progress, command)
     report = folder / "report.html"
+    with Store(folder / f"{scenarios[0].name}.db", readonly=True) as store:
+        [(last_live_run,)] = store.query("SELECT max(id) FROM run WHERE mode = 'live'")
+        notes = store.run(last_live_run).notes
     if as_json:
         runs = [{"live": live, "simulated": simulated} for live, simulated in pairs]
         click.echo(
             json.dumps(
-                {"runs": runs, "comparison": comparison.findings().document, "report": str(report)},
+                {
+                    "runs": runs,
+                    "comparison": comparison.findings().with_notes(notes).document,
+                    "report": str(report),
+                },
                 allow_nan=False,
             )
         )
     elif not quiet:
-        print_findings(comparison.findings(details))
-        if kernel:
-            click.echo(KERNEL_NOTE)
+        print_findings(comparison.findings(details).with_notes(notes))
         for live, _ in pairs:
             if has_agents:
                 click.echo(f"checkers, seed {live['seed']}: {live['examination']['verdict']}")

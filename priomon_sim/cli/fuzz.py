@@ -47,7 +47,7 @@ def check(
 
     loaded = load(scenario, parse_overrides(overrides))
     compile_if_quicker(loaded)
-    result = check_scenario(loaded)
+    result = check_scenario(loaded, quiet=as_json)
     if as_json:
         click.echo(json.dumps(result.to_dict()))
     else:

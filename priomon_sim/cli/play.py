@@ -122,6 +122,6 @@ def _replay_scenario(
     page = output or Path("results") / scenario.name / "play.html"
     make_folder(page.parent)
     with run_progress(scenario, quiet) as progress:
-        recording = record_replay(scenario, progress)
+        recording = record_replay(scenario, progress, quiet)
     write_player(recording, scenario.name, page)
     return page

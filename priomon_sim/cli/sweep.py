@@ -160,6 +160,7 @@ def _run_and_report(
     make_folder(folder)
     from priomon_results.formatting import Findings, format_count
     from priomon_results.store import Store
+    from priomon_results.sweep.notes import read_notes
     from priomon_results.sweep.store import planned_points
     from priomon_results.sweep.table import congestion_notes, point_section, read_table
     from priomon_sim.sweeps.inputs import save_inputs
@@ -182,6 +183,7 @@ def _run_and_report(
         findings, charts = _analyse(subcommand, plan, store, table)
         notes = [*plan.notes(), *(congestion_notes(table) if is_users_sweep else ())]
         findings = findings._replace(sentences=[*findings.sentences, *notes])
+        findings = findings.with_notes(read_notes(store, sweep_id))
         failures = planned_points(store, sweep_id, ["failed"])
         if curves := plot_custom_curves(store, table):
             charts["curves"] = curves

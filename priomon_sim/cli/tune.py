@@ -126,6 +126,8 @@ def tune(
     deadline = time.monotonic() + time_limit
     start_workers(on)
     from priomon_results.store import Store
+    from priomon_results.sweep.notes import read_notes
+    from priomon_results.sweep.store import find_sweep
     from priomon_sim.cli.tables import print_findings
     from priomon_sim.runner.progress import sweep_progress
     from priomon_sim.sweeps.resume import print_restart_note
@@ -160,10 +162,11 @@ def tune(
                 progress,
                 has_time=lambda: time.monotonic() < deadline,
             )
+        notes = read_notes(store, find_sweep(store).id)
     result = TuningResult(problem, ranked, current_command())
     files = result.write(folder)
     if as_json or not quiet:
-        findings = result.findings(runs, files)
+        findings = result.findings(runs, files).with_notes(notes)
         document = findings.document | {"database": str(store.path)}
         print_findings(findings._replace(document=document), as_json)
     if not result.best.feasible:

@@ -56,6 +56,7 @@ def why(
     from priomon_core.failure.explain import explain_state, format_explanation
     from priomon_sim.runner.build import build_simulation
     from priomon_sim.runner.experiment import run_to
+    from priomon_sim.runner.progress import print_notes
     from priomon_sim.scenario.document import load
     from priomon_sim.scenario.units import DURATION
 
@@ -63,6 +64,7 @@ def why(
     time = _parse_time(when, loaded)
     compile_if_quicker(loaded)
     simulation = build_simulation(loaded)
+    print_notes(simulation.plan.notes, as_json)
     driver = simulation.driver
     names = driver.generations.names
     for name in (node, observer):

@@ -41,6 +41,7 @@ from priomon_sim.invariants.rules import (
 from priomon_sim.network.conditions import LinkChange
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.runner.build import ClusterPlan, Simulation, build_simulation
+from priomon_sim.runner.progress import print_notes
 from priomon_sim.scenario.document import Scenario
 
 CHECKERS = (
@@ -214,13 +215,14 @@ def _worst_path_loss(plan: ClusterPlan, source: int) -> float:
     return 1 - min(survival.values())
 
 
-def check_scenario(scenario: Scenario) -> CheckResult:
+def check_scenario(scenario: Scenario, quiet: bool = True) -> CheckResult:
     """Run a scenario and check all invariants.
 
     The run stops at the first violation, or shortly after it has converged after its last fault.
     Raises `PriomonError` if the scenario cannot be built.
     """
     simulation = build_simulation(scenario)
+    print_notes(simulation.plan.notes, quiet)
     driver = simulation.driver
     monitor = InvariantMonitor(cluster_info(simulation.plan, driver.generations, driver.detection))
     try:

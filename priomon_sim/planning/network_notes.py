@@ -8,6 +8,9 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Set
 from itertools import chain
+from math import inf
+
+import yaml
 
 from priomon_core.strategy import needs_streams
 from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
@@ -217,7 +220,7 @@ def _note_changed_rules(scenario: Scenario, network: NetworkPlan) -> Iterator[st
         elif network.is_underlay and rule.links and not network.graph.conditions:
             yield f"{setting} {CHANGES_EDGES}"
         if not (network.regions or scenario.network.groups):  # no earlier release had these
-            yield from _note_kept_keys(setting, link, rule.change.values, models)
+            yield from _note_kept_keys(setting, link, scenario.network, rule.change.values, models)
 
 
 def _note_changed_faults(
@@ -236,13 +239,22 @@ def _note_changed_faults(
             if other.change and (not earlier.lasts or earlier.at + earlier.lasts > fault.at):
                 models.append(other.change.values)
         if active.change:
-            yield from _note_kept_keys(setting, fault.conditions, active.change.values, models)
+            yield from _note_kept_keys(
+                setting, fault.conditions, Network(), active.change.values, models
+            )
 
 
 def _note_kept_keys(
-    setting: str, conditions: Conditions, former: LinkModel, models: list[LinkModel]
+    setting: str,
+    conditions: Conditions,
+    defaults: Network,
+    former: LinkModel,
+    models: list[LinkModel],
 ) -> Iterator[str]:
-    """Note the omitted keys in which links differ from the `former` meaning of a setting."""
+    """Note the omitted keys in which links differ from the `former` meaning of a setting.
+
+    Those keys used to take their values from `defaults`.
+    """
     kept = [
         key
         for key in Conditions.model_fields
@@ -250,7 +262,12 @@ def _note_kept_keys(
         and any(getattr(model, key) != getattr(former, key) for model in models)
     ]
     if kept:
+        values = defaults.model_dump(mode="json", by_alias=True, include=set(kept))
+        for key, value in values.items():
+            if isinstance(value, dict) and value.get("kind") in ("constant", "bernoulli"):
+                _, values[key] = value.values()  # the short form, such as `latency: 1 ms`
+        keys = yaml.safe_dump(values, default_flow_style=True, sort_keys=False, width=inf).strip()
         yield (
             f"{setting} keeps the {join_words(kept, 'and')} of its links; "
-            "before 0.5.0, omitted keys were reset"
+            f"to reset omitted keys as before 0.5.0, add {keys} to its conditions"
         )

@@ -41,6 +41,7 @@ from priomon_sim.runner.inputs import InputCopies
 from priomon_sim.runner.lean_build import LeanSimulation, build_lean_simulation
 from priomon_sim.runner.lean_probes import LeanProber
 from priomon_sim.runner.processes import Cluster, LeanCluster, Processes
+from priomon_sim.runner.progress import print_notes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
 
@@ -236,10 +237,11 @@ def _start_measuring(
 
 
 @gc_disabled()
-def record_replay(scenario: Scenario, progress: Progress) -> bytes:
+def record_replay(scenario: Scenario, progress: Progress, quiet: bool = True) -> bytes:
     """Run a scenario without storing it, and return its replay. Raises `PriomonError`."""
     recorder = ReplayRecorder()
     simulation = build_simulation(scenario)
+    print_notes(simulation.plan.notes, quiet)
     recorder.attach(simulation)
     while simulation.driver.now < scenario.duration and not simulation.driver.clock.is_stopped:
         run_to(simulation, min(simulation.driver.now + scenario.measure.every, scenario.duration))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -72,6 +72,13 @@ def run_progress(
             )
 
         yield show
+
+
+def print_notes(notes: Iterable[str], quiet: bool = False) -> None:
+    """Print the notes of a run on stderr, for callers that print no summary."""
+    if not quiet:
+        for note in notes:
+            print(f"note: {note}", file=sys.stderr)
 
 
 @contextmanager

@@ -1,0 +1,25 @@
+"""Collects the notes of a sweep's runs, such as those on settings that have no effect."""
+
+from __future__ import annotations
+
+from priomon_results.store import Store
+
+MAX_NOTES = 20  # a note that contains a count can differ in every run
+_COMPLETE = "sweep = ? AND status = 'complete' AND number IS NOT NULL AND NOT is_baseline"
+
+
+def read_notes(store: Store, sweep: int) -> list[str]:
+    """Return the distinct notes of a sweep's runs, the most common first."""
+    [(runs,)] = store.query(f"SELECT count(*) FROM point WHERE {_COMPLETE}", sweep)
+    counts = store.query(
+        "SELECT note.value, count(*) FROM point, json_each(summary, '$.notes') AS note"
+        f" WHERE {_COMPLETE} GROUP BY 1 ORDER BY 2 DESC, 1",
+        sweep,
+    )
+    notes = [
+        note if count == runs else f"in {count:,} of {runs:,} runs, {note}"
+        for note, count in counts[:MAX_NOTES]
+    ]
+    if omitted := len(counts) - len(notes):
+        notes.append(f"the column `summary` of the table `point` has {omitted:,} more")
+    return notes
