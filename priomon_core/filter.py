@@ -16,7 +16,7 @@ up to date is always within the bound of the newest sample.
 The default filter, `weighted`, is `bounded` except for low-priority metrics. Right after a
 published change, such a metric must move five bounds, and that threshold falls to one bound in a
 minute. A metric that fluctuates is thus published less often, while one that has been steady is
-published as soon as it leaves its bound.
+published as soon as it leaves its bound. On a log scale, the threshold is at most a factor of four.
 
 The filter `none` publishes every sample, and serves as a baseline, as does the simulator's
 `schedule`.
@@ -31,7 +31,7 @@ from types import SimpleNamespace
 
 from priomon_core.config import FILTERS, NEVER, SECOND
 from priomon_core.errors import SampleError
-from priomon_core.metrics import ABSENT, LARGE_CHANGE_BOUNDS, STEPS_PER_BOUND, Metric
+from priomon_core.metrics import ABSENT, LARGE_CHANGE_BOUNDS, MAX_DELAY_NS, STEPS_PER_BOUND, Metric
 
 try:
     import cython
@@ -42,7 +42,7 @@ if not cython.compiled:
     from priomon_core.arrays import logarithm, round_nearest
 
 MISSING_GRACE_NS = 5 * SECOND  # a metric is published as absent after this long without a value
-MAX_DELAY_NS = 60 * SECOND  # how long `Weighted` may delay a change beyond the error bound
+_SMALLEST_CHANGE = 1 - 0.5 / STEPS_PER_BOUND  # one bound, with a margin for rounding
 _NO_LEVEL = NEVER  # greater than all quantized values and absence markers
 
 Change = tuple[int, int]  # metric index, quantized value
@@ -85,12 +85,35 @@ class Weighted(Filter):
     def worth(self, position: float, held: float, now: int) -> bool:
         """Return whether the change is large enough for the age of the published value."""
         if held != self._held:  # the previous sample was published
-            if self._held != inf:  # a first value is no sign that the metric fluctuates
+            # Neither a refresh nor a first value is a sign that the metric fluctuates.
+            if _SMALLEST_CHANGE < abs(held - self._held) < inf:
                 self._published_at = self._sampled_at
             self._held = held
         self._sampled_at = now
-        remaining = max(0, self._published_at + MAX_DELAY_NS - now) if self.may_delay else 0
-        return abs(position - held) >= 1.0 + (LARGE_CHANGE_BOUNDS - 1) * remaining / MAX_DELAY_NS
+        if abs(position - held) < 1.0:
+            return False
+        remaining = self._published_at + MAX_DELAY_NS - now if self.may_delay else 0
+        return abs(position - held) >= weighted_threshold(remaining)
+
+
+class LogWeighted(Weighted):
+    """The filter `weighted` on a log scale, where even a few bounds can be a large change."""
+
+    def __init__(self, metric: Metric) -> None:
+        super().__init__(metric)
+        self._max_error = metric.max_error
+
+    def worth(self, position: float, held: float, now: int) -> bool:
+        """Return whether the change is large for the published value's age, or by its factor."""
+        # Values up to the floor count as 0, so a change from or to them exceeds any factor.
+        limit = self._max_error if position and held else 1.0
+        return super().worth(position, held, now) or abs(position - held) >= limit
+
+
+def weighted_threshold(remaining: float) -> float:
+    """Return by how many bounds a metric must move if it may wait for `remaining` more ns."""
+    remaining = min(max(0, remaining), MAX_DELAY_NS)
+    return 1.0 + (LARGE_CHANGE_BOUNDS - 1) * remaining / MAX_DELAY_NS
 
 
 class PluginFilter(Filter):
@@ -129,7 +152,7 @@ class MetricRule:
     def new_filter(self) -> Filter:
         """Return the metric's filter for one node."""
         if self.filter is Weighted:
-            return Weighted(self.metric)
+            return (LogWeighted if self.metric.scale == "log" else Weighted)(self.metric)
         return self.shared or PluginFilter(self.filter(self.metric))
 
     def locate(self, value: float) -> float:

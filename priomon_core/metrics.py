@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Literal, NoReturn
 
-from priomon_core.config import FILTERS
+from priomon_core.config import FILTERS, SECOND
 from priomon_core.errors import SettingError
 
 STEPS_PER_BOUND = 10
@@ -34,7 +34,9 @@ MIN_BOUND = 1e-300  # on a linear scale; with a smaller bound, ordinary position
 MAX_SILENCE_SECONDS = 1e9  # 31 years, which stands for "never"
 CHECK_UNIT = "failing"  # the unit of a check: 1 while it fails, otherwise 0
 DEFAULT_FILTER = "weighted"
+MAX_DELAY_NS = 60 * SECOND  # how long the default filter may delay a change beyond the error bound
 LARGE_CHANGE_BOUNDS = 5  # the default filter never delays a change of this many error bounds
+LARGE_CHANGE_FACTOR = 4  # nor, on a log scale, a change by this factor that exceeds the bound
 
 Scale = Literal["linear", "log"]
 
@@ -157,9 +159,13 @@ class Metric:
 
         It is infinite if the filter guarantees no limit.
         """
-        if self.filter == "weighted":
-            return LARGE_CHANGE_BOUNDS if self.priority == Priority.LOW else 1
-        return 1 if self.filter in ("none", "bounded") else math.inf
+        if self.filter != "weighted":
+            return 1 if self.filter in ("none", "bounded") else math.inf
+        if self.priority != Priority.LOW:
+            return 1
+        if self.scale == "log":
+            return max(1, min(math.log(LARGE_CHANGE_FACTOR) / self._divisor, LARGE_CHANGE_BOUNDS))
+        return LARGE_CHANGE_BOUNDS
 
     @property
     def largest_level(self) -> int:

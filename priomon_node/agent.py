@@ -130,6 +130,7 @@ class Agent(asyncio.DatagramProtocol):
         """The speed of `clock` relative to the event loop. Call `schedule` after changing it."""
         self.started_ns = clock() if started is None else started
         self.period = settings.period
+        self.sample_every = sample_every
         self.last_round: int | None = None
         """The time of the last gossip round, or None while the agent is stopped."""
         self.last_heard = self.started_ns

@@ -37,6 +37,7 @@ from priomon_node.cluster.persistence import (
     restore_members,
     restore_stores,
 )
+from priomon_node.cluster.readings import may_delay
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.cluster.slow_lines import SlowLineNotices
 from priomon_node.features import Feature, installed_features, load
@@ -201,6 +202,7 @@ class Program:
         )
         agent.on_error = self.supervisor.record_failure
         agent.start_deferred = True
+        agent.publisher.allow_delay(may_delay)
         return agent
 
     async def _restore_agent(self) -> None:
@@ -371,6 +373,7 @@ class Program:
         self.agent.set_description(
             settings.declared, settings.about, drop_values=bool(newly_disabled)
         )
+        self.agent.publisher.allow_delay(may_delay)
 
     def _apply_keys_and_cluster(self, settings: AgentSettings) -> None:
         self._keys.reload(settings)

@@ -9,6 +9,7 @@ node yet. Other nodes forward it unchanged. Each line has tab-separated fields:
     m  queue  jobs  5  1  a90  a metric: name, unit, bound, priority, and options
     u  load  temperature=98    standard metrics by name, with the alarm if it is not the default
     d  10000000                the data budget in bytes per month (see data_budget.py)
+    k  4  6                    the indices of low-priority metrics that are never delayed
 
 Metrics are listed in the order in which updates carry their values. A node that lists none has the
 built-in metrics. Unknown lines and trailing fields are ignored, so that later releases can add
@@ -96,6 +97,11 @@ def validate_tag(name: str, value: str) -> str:
     return value
 
 
+def _is_storage(metric: Metric) -> bool:
+    """Return whether a metric is the usage of a file system, which agents never delay."""
+    return metric.name == STORAGE.name or metric.name.startswith(STORAGE_PREFIX)
+
+
 def abbreviate_metric(metric: Metric) -> str:
     """Return a standard metric as NAME or NAME=ALARM, and any other metric as an empty string."""
     candidates = [metric.name]
@@ -139,7 +145,18 @@ def format_description(
         lines.append(("d", str(budget)))
     text = "\n".join("\t".join(line) for line in lines)
     parse_description(text)  # checks the limits
-    return text
+    return _add_undelayed(text, metrics)
+
+
+def _add_undelayed(text: str, metrics: Sequence[Metric]) -> str:
+    """Add the line `k` if it fits. Without it, other nodes only show wider ranges."""
+    indices = [
+        str(index)
+        for index, metric in enumerate(metrics)
+        if metric.priority == Priority.LOW and metric.keeps_bound and not _is_storage(metric)
+    ]
+    longer = "\t".join([f"{text}\nk", *indices])
+    return longer if indices and len(longer.encode()) <= MAX_DESCRIPTION_BYTES else text
 
 
 def _release_line(release: Release) -> _Line:
@@ -223,6 +240,11 @@ def parse_description(text: str) -> Description:
                 metrics += BUILT_IN
             elif kind == "d":
                 budget = min(max(int(fields[0]), 1), MAX_BUDGET_BYTES)
+            elif kind == "k":
+                metrics = [
+                    replace(metric, filter="bounded") if str(index) in fields else metric
+                    for index, metric in enumerate(metrics)
+                ]
             elif kind == "m":
                 metrics.append(_parse_metric(*fields))
             elif kind == "u":

@@ -22,7 +22,7 @@ from priomon_core.config import SECOND
 from priomon_core.data_budget import send_interval
 from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
-from priomon_core.metrics import Metric, Priority
+from priomon_core.metrics import STEPS_PER_BOUND, Metric, Priority
 from priomon_core.state import table, update_log
 from priomon_core.state.description import UNKNOWN_RELEASE, format_description
 from priomon_core.state.identity import KEY_BITS, Address, Identity
@@ -394,6 +394,7 @@ class LatestValues(Values):
         self.identity_changes = 0
         self.recorder: Callable[[int, Sequence[Change], int], None] | None = None
         self._sampled = LongRow(0)  # by slot and metric
+        self._moved = LongRow(0)  # likewise; see `moved_at`
         self._levels: list[list[int]] = []
         self._identities: list[Identity | None] = []
         self._by_name: dict[str, Identity] = {}  # the newest generation, by name and full name
@@ -495,14 +496,14 @@ class LatestValues(Values):
         self.layout += 1
         for row in (self.keys, self.introduction, self.budget, self.published, self.crossed):
             row.resize(slot, by)
-        for row in (self.priority, self.changed, self.width, self._sampled):
+        for row in (self.priority, self.changed, self.width, self._sampled, self._moved):
             row.resize(slot * self.metrics, by * self.metrics)
 
     def _add_metric_columns(self, count: int) -> None:
         """Make space for `count` more metrics of every origin."""
         for slot in reversed(range(len(self.keys))):
             self._levels[slot] += [0] * count
-            for row in (self.priority, self.changed, self.width, self._sampled):
+            for row in (self.priority, self.changed, self.width, self._sampled, self._moved):
                 row.resize((slot + 1) * self.metrics, count)
         self.metrics += count
 
@@ -518,6 +519,10 @@ class LatestValues(Values):
         """See `Values.sampled`. `version` must be the newest one."""
         return [self._sampled[slot * self.metrics + metric] for metric in range(self.metrics)]
 
+    def moved_at(self, slot: int, metric: int) -> int:
+        """Return the last time at which a low-priority value may have changed by its bound."""
+        return self._moved[slot * self.metrics + metric]
+
     def publish(self, slot: int, version: int, changes: Sequence[Change], now: int) -> None:
         """See `Values.publish`. Raises `VersionOverflowError` above `MAX_VERSION`."""
         if version > MAX_VERSION:
@@ -525,6 +530,8 @@ class LatestValues(Values):
                 f"origin {self.identity(slot).name!r} has used all {MAX_VERSION} versions "
                 "of its generation; restart it"
             )
+        for metric, level in changes:
+            self._note_move(slot, metric, level, version, now)
         self._apply(slot, version, changes, now)
 
     def store(self, slot: int, update: Update, now: int, base: int | None = None) -> None:
@@ -535,9 +542,21 @@ class LatestValues(Values):
         for metric, level in update.levels:
             if metric >= described:  # a metric of a later release
                 continue
+            self._note_move(slot, metric, level, update.version, sampled_at)
             if base is None or not self._is_repeated(slot, metric, level, base, sampled_at):
                 changes.append((metric, level))
         self._apply(slot, update.version, tuple(changes), sampled_at)
+
+    def _note_move(self, slot: int, metric: int, level: int, version: int, sampled_at: int) -> None:
+        """Record the time of a new low-priority value, unless it only refreshes the stored one."""
+        first = slot * self.metrics
+        if self.priority[first + metric] != Priority.LOW:
+            return
+        # In a version that this node has skipped, the value may have moved away and back.
+        newest = max([self.changed[cell] for cell in range(first, first + self.metrics)])
+        is_next = self.changed[first + metric] and version == newest + 1
+        if not is_next or abs(level - self._levels[slot][metric]) >= STEPS_PER_BOUND:
+            self._moved[first + metric] = sampled_at
 
     def _is_repeated(self, slot: int, metric: int, level: int, base: int, sampled_at: int) -> bool:
         """Return whether an update only repeats a value that this node has stored since `base`."""

@@ -92,7 +92,7 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
         details.append(f"{machine.accuser_count} machines could not reach it.")
     load = [
         f"{metric.name} {format_quantity(finite_value(metric, level), metric.unit)}"
-        for metric, level, _ in machine.readings.values()
+        for metric, level, *_ in machine.readings.values()
         if level < ABSENT and metric.unit == "%" and not abbreviate_metric(metric)
     ]
     if load:

@@ -19,8 +19,9 @@ from priomon_node.cluster.machines import (
     Machines,
     cluster_metrics,
     collect_machines,
+    last_sample_time,
 )
-from priomon_node.cluster.readings import error_interval, finite_value
+from priomon_node.cluster.readings import error_interval, error_limit, finite_value
 from priomon_node.cluster.views import describe_machine
 from priomon_node.runtime.types import Json
 
@@ -37,7 +38,7 @@ def build_overview(agent: Agent, notices: Sequence[Json], exempt: Container[str]
 
     - `headline`: one sentence on the cluster's health.
     - `notices`: the current problems, each with the `severity` "bad" or "warn".
-    - `metrics`: {name, unit, bound, scale, listed}. Tables have a column for the `listed` ones.
+    - `metrics`: {name, unit, bound, scale, floor, listed}. The `listed` ones get a column.
     - `nodes`: as in `describe_machine` but without generation and version, problems first. `values`
       has [value, low, high] or None for each metric. `severity` is one of `SEVERITIES`.
 
@@ -200,23 +201,25 @@ def _rows(
             if row[key] is not None:
                 row[key] = round(row[key], 1)
         row["severity"] = severity
+        last_sample = last_sample_time(agent, machine, now)
         values: list[Sequence[float | None] | None] = []
         for metric in metrics:
             reading = machine.readings.get(metric.name)
             if reading is None or reading.metric.unit != metric.unit:
                 values.append(None)
             else:
-                values.append(_value_and_interval(reading.metric, reading.level))
+                limit = error_limit(reading, last_sample)
+                values.append(_value_and_interval(reading.metric, reading.level, limit))
         rows.append(row | {"values": values})
     return sorted(rows, key=lambda row: (SEVERITIES.index(row["severity"]), row["name"]))
 
 
 @lru_cache(maxsize=4096)  # many machines have the same values
-def _value_and_interval(metric: Metric, level: int) -> Sequence[float | None] | None:
+def _value_and_interval(metric: Metric, level: int, limit: float) -> Sequence[float | None] | None:
     """Convert a quantized value to a rounded [value, low, high], or to None if it is missing."""
     if level >= ABSENT:
         return None
-    low, high = error_interval(metric, level) or (None, None)
+    low, high = error_interval(metric, level, limit) or (None, None)
     return [
         None if number is None else float(f"{number:.{SIGNIFICANT_DIGITS}g}")
         for number in (finite_value(metric, level), low, high)
@@ -231,6 +234,7 @@ def _describe_metrics(agent: Agent, metrics: Sequence[Metric]) -> list[Json]:
             "unit": metric.unit,
             "bound": metric.bound,
             "scale": metric.scale,
+            "floor": metric.floor if metric.scale == "log" else None,
             "listed": metric.name in listed,
         }
         for metric in metrics

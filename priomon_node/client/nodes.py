@@ -38,6 +38,7 @@ COMPARISONS: dict[str, Callable[[float, float], bool]] = {
     ">=": operator.ge,
 }
 UNIT_PREFIXES = {"": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12}
+TIE_BOUNDS = 1.01  # one bound, with a margin because agents round the values
 
 
 class NoMatchError(PriomonError, LookupError):
@@ -84,13 +85,21 @@ def choose_node(overview: Json, conditions: Sequence[str], by: str, pattern: str
     # Prefer names without special characters, which a shell or another program could misinterpret.
     candidates = [node for node in candidates if is_plain_name(node["name"])] or candidates
     lowest = min(node["values"][index][0] for node in candidates)
-    return choice([node for node in candidates if _lower_bound(node["values"][index]) <= lowest])
+    metric = metrics[index]
+    return choice([node for node in candidates if _is_tie(node["values"][index], lowest, metric)])
 
 
-def _lower_bound(reading: Sequence[float]) -> float:
-    """Return the lowest possible true value, or the value itself if it has no error bound."""
+def _is_tie(reading: Sequence[float], lowest: float, metric: Json) -> bool:
+    """Return whether a reading is within one error bound of the `lowest` value."""
     value, low, _ = reading
-    return value if low is None else low
+    if value == lowest:
+        return True
+    if low is None or low > lowest:  # this machine has no bound, or a smaller one than `metric`
+        return False
+    if metric["scale"] == "log":
+        floor = metric.get("floor") or 0.0  # agents before 0.6.0 do not report it
+        return bool(value <= max(lowest, floor) * metric["bound"] ** TIE_BOUNDS)
+    return bool(value <= lowest + metric["bound"] * TIE_BOUNDS)
 
 
 def host_of(node: Json) -> str:

@@ -59,13 +59,14 @@ def _summarize(status: Json, nodes: Sequence[Json]) -> Json:
 
 def _list_metrics(nodes: Sequence[Json]) -> list[Json]:
     """Return all metrics of the nodes. Only the built-in ones, which come first, get a column."""
-    is_listed = {(metric.name, metric.unit): True for metric in BUILT_IN}
+    metrics: dict[tuple[str, str], Json] = {
+        (metric.name, metric.unit): {"listed": True} for metric in BUILT_IN
+    }
     for node in nodes:
         for name, reading in node["metrics"].items():
-            is_listed.setdefault((name, reading["unit"]), False)
-    return [
-        {"name": name, "unit": unit, "listed": listed} for (name, unit), listed in is_listed.items()
-    ]
+            metric = metrics.setdefault((name, reading["unit"]), {"listed": False})
+            metric |= {key: reading.get(key) for key in ("bound", "scale", "floor")}
+    return [{"name": name, "unit": unit} | metric for (name, unit), metric in metrics.items()]
 
 
 def _value_of(node: Json, metric: Json) -> list[float | None] | None:

@@ -100,10 +100,20 @@ def list_machines(agent: Agent) -> list[Machine]:
     return sorted(members, key=lambda machine: (machine.name, machine.generation))
 
 
+def last_sample_time(agent: Agent, machine: Machine, now: int) -> int:
+    """Return the earliest time at which a machine can have taken its latest sample.
+
+    A machine that is alive is assumed to sample as often as this agent.
+    """
+    if machine.state != State.ALIVE:
+        return machine.sampled_at_ns
+    return max(machine.sampled_at_ns, now - agent.sample_every)
+
+
 def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[MachineKey, Machine]]:
     """Yield this machine and those whose updates the agent has received, with their keys."""
     now = agent.now_ns()
-    values = agent.replica.values
+    values = agent.replica.latest
     peer_states = {} if agent.watch is None else agent.watch.membership.peer_states
     for slot, version in enumerate(agent.replica.versions):
         if not version and slot != agent.replica.own:
@@ -135,7 +145,9 @@ def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[Machine
         readings = {}
         for index, level in values.changes(slot, 0, version):
             metric = description.metrics[index]
-            readings[metric.name] = Reading(metric, level, sample_times[index])
+            readings[metric.name] = Reading(
+                metric, level, sample_times[index], identity.about, values.moved_at(slot, index)
+            )
         machine = Machine(
             identity.name,
             identity.generation,

@@ -2,23 +2,27 @@
 
 Every value comes with an interval that contains the true value. The publishing filter guarantees
 that a node that has received every update is within one error bound of the source machine's latest
-sample, or five for a low-priority metric. A node cannot know whether it has missed an update; the
-value's age indicates how likely that is.
+sample. For a minute after a low-priority metric has changed, the limit is wider; see filter.py. A
+node cannot know whether it has missed an update; the value's age indicates how likely that is.
 """
 
 from __future__ import annotations
 
 from functools import lru_cache
-from math import isinf
+from math import ceil, isinf
 from sys import float_info
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
-from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric
+from priomon_core.filter import weighted_threshold
+from priomon_core.metrics import ABSENT, MAX_DELAY_NS, STEPS_PER_BOUND, Metric, Priority
+from priomon_core.state.description import parse_description
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import BUILT_IN_RULES, is_watched
 
 FULL_PERCENT = 100.0
+RELEASES_WITHOUT_DELAYS = ("0.1.", "0.2.", "0.3.", "0.4.")
+RELEASE_WITH_PLAIN_DELAYS = "0.5."  # it delays after a refresh too, and ignores the scale
 
 
 class Reading(NamedTuple):
@@ -27,26 +31,33 @@ class Reading(NamedTuple):
     metric: Metric
     level: int
     sampled_at_ns: int
+    about: str = ""
+    """The description of the machine that measured the value."""
+    moved_at_ns: int = 0
+    """The last time at which a low-priority value may have changed by its bound or more."""
 
 
-def describe_reading(reading: Reading, now: int) -> Json:
+def describe_reading(reading: Reading, now: int, last_sample_ns: int = 0) -> Json:
     """Return a metric's value with its error interval and age.
 
-    If the metric can no longer be measured, `value`, `low` and `high` are None.
+    If the metric can no longer be measured, `value`, `low` and `high` are None. `last_sample_ns`
+    is as for `error_limit`.
     """
-    metric, level, sampled_at_ns = reading
+    metric, level = reading.metric, reading.level
     value = low = high = None
     if level < ABSENT:
         value = finite_value(metric, level)
-        low, high = error_interval(metric, level) or (None, None)
+        limit = error_limit(reading, last_sample_ns)
+        low, high = error_interval(metric, level, limit) or (None, None)
     return {
         "value": value,
         "unit": metric.unit,
         "bound": metric.bound,
         "scale": metric.scale,
+        "floor": metric.floor if metric.scale == "log" else None,
         "low": low,
         "high": high,
-        "age_seconds": (now - sampled_at_ns) / SECOND,
+        "age_seconds": (now - reading.sampled_at_ns) / SECOND,
         "missing_seconds": missing_seconds(reading, now),
     }
 
@@ -60,22 +71,39 @@ def missing_seconds(reading: Reading, now: int) -> float | None:
 
 
 @lru_cache(maxsize=1024)
-def max_error(metric: Metric) -> float:
-    """Return `Metric.max_error` for an agent, which never delays a metric that a rule watches."""
-    if metric.filter == "weighted" and is_watched(metric, BUILT_IN_RULES):
+def may_delay(metric: Metric) -> bool:
+    """Return whether an agent may delay a metric's changes, as far as the built-in rules go."""
+    return metric.priority == Priority.LOW and not is_watched(metric, BUILT_IN_RULES)
+
+
+def error_limit(reading: Reading, last_sample_ns: int) -> float:
+    """Return by how many bounds the latest sample can differ from a reading.
+
+    The measuring machine must have taken that sample at `last_sample_ns` or later.
+    """
+    metric = reading.metric
+    if not may_delay(metric):
         return 1
-    return metric.max_error
+    release = parse_description(reading.about).release.version
+    if not release or release.startswith(RELEASES_WITHOUT_DELAYS):
+        return 1
+    if release.startswith(RELEASE_WITH_PLAIN_DELAYS):
+        return weighted_threshold(reading.sampled_at_ns + MAX_DELAY_NS - last_sample_ns)
+    if metric.scale == "log" and reading.level == 0:
+        return 1
+    threshold = weighted_threshold(reading.moved_at_ns + MAX_DELAY_NS - last_sample_ns)
+    return min(threshold, metric.max_error)
 
 
-def error_interval(metric: Metric, level: int) -> tuple[float, float] | None:
+def error_interval(metric: Metric, level: int, limit: float = 1) -> tuple[float, float] | None:
     """Return the interval that contains the true value, provided that no update was missed.
 
-    The result is None if the metric's filter guarantees no bound. For a percentage the interval
-    ends at 100, unless the value itself is higher.
+    `limit` is the largest error, in bounds. The result is None if the metric's filter guarantees no
+    bound. For a percentage the interval ends at 100, unless the value itself is higher.
     """
     if isinf(metric.max_error):
         return None
-    steps = round(max_error(metric) * STEPS_PER_BOUND)
+    steps = ceil(limit * STEPS_PER_BOUND)
     low = finite_value(metric, level - steps)
     high = finite_value(metric, level + steps)
     if metric.scale == "log" and level == steps:

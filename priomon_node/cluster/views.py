@@ -13,7 +13,7 @@ from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.cluster.diagnosis import find_problems
 from priomon_node.cluster.machine_status import describe_status
-from priomon_node.cluster.machines import Machine, collect_machines, list_machines
+from priomon_node.cluster.machines import Machine, collect_machines, last_sample_time, list_machines
 from priomon_node.cluster.readings import Reading, describe_reading
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.runtime.types import Json
@@ -44,8 +44,10 @@ def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
         if name is not None and machine.name != name:
             continue
         node = describe_machine(agent, machine, now)
+        last_sample = last_sample_time(agent, machine, now)
         node["metrics"] = {
-            metric: describe_reading(reading, now) for metric, reading in machine.readings.items()
+            metric: describe_reading(reading, now, last_sample)
+            for metric, reading in machine.readings.items()
         }
         node["filesystems"] = [_describe_filesystem(each) for each in machine.filesystems]
         node["status_dropped"] = agent.node.stores.status.dropped(machine.name)
@@ -186,8 +188,9 @@ def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
     result = outcome.result
     slot = replica.known(outcome.target)
     metrics = () if slot is None else replica.values.identity(slot).metrics
+    about = "" if slot is None else replica.values.identity(slot).about
     readings = [
-        Reading(metrics[index], level, result.times[index])
+        Reading(metrics[index], level, result.times[index], about, result.times[index])
         for index, level in result.levels
         if index < len(metrics)
     ]
@@ -216,6 +219,9 @@ def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
         "version": result.version,
         "age_seconds": age(result.sampled_at),
         "from": node_name(result.key),
-        "metrics": {each.metric.name: describe_reading(each, outcome.ended) for each in readings},
+        "metrics": {
+            each.metric.name: describe_reading(each, outcome.ended, result.sampled_at)
+            for each in readings
+        },
         "responders": responders,
     }

@@ -315,6 +315,20 @@ def test_smaller_low_priority_changes_wait_longer(bounds, second):
     assert [i for i, level in enumerate(published) if level is not None] == [0, 1, 1 + second]
 
 
+@pytest.mark.parametrize(
+    ("before", "after", "waits"),
+    [(16, 64.1, False), (16, 3.9, False), (16, 60, True), (0.1, 2.1, False), (3, 0.1, False)],
+)
+def test_change_by_a_factor_of_four_never_waits(before, after, waits):
+    metric = Metric("disk", "MB/s", 2.0, Priority.LOW, scale="log")
+    assert (levels(metric, [1000, before, after])[2] is None) == waits
+
+
+def test_refresh_of_a_steady_value_delays_no_change():
+    samples = [0.0] + [0.5 * WEIGHTED.bound] * 300 + [1.6 * WEIGHTED.bound]
+    assert levels(WEIGHTED, samples)[299:] == [None, 5, 16]
+
+
 def test_low_priority_alarm_never_waits():
     assert None not in levels(replace(WEIGHTED, alarm=50.0), [49.9, 50.0, 49.9])
 

@@ -40,7 +40,7 @@ class FakeAgent:
     conflicting_node: Identity | None = None
     started_ns = 0
     is_cut_off = False
-    period = SECOND
+    period = sample_every = SECOND
     last_round: int | None = 0
     last_heard = 0
     key_usage: ClassVar[dict[str, int | None]] = {}

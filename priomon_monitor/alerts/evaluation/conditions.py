@@ -87,7 +87,7 @@ class Conditions:
 
     def _observe_missing_metrics(self, machine: Machine) -> Holds | Clear:
         missing_seconds = {}
-        for metric, level, _ in machine.readings.values():
+        for metric, level, *_ in machine.readings.values():
             if level < ABSENT:
                 continue
             standard_name = abbreviate_metric(metric).partition("=")[0]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from priomon_core.metrics import ABSENT, Metric
 from priomon_node.cluster import machines
 from priomon_node.cluster.machines import Machine
-from priomon_node.cluster.readings import finite_value, max_error, missing_seconds
+from priomon_node.cluster.readings import finite_value, may_delay, missing_seconds
 from priomon_node.cluster.slow_lines import slow_lines
 from priomon_node.cluster.views import describe_machine
 from priomon_node.runtime.types import Json
@@ -133,7 +133,7 @@ def _metric_family(name: str, metric: Metric, live: Iterable[Machine]) -> Family
 def _describe_accuracy(metric: Metric, divisor: int) -> str:
     if isinf(metric.max_error):
         return "with no bound on its error"
-    delay = " within a minute" if max_error(metric) > 1 else ""
+    delay = " within a minute" if may_delay(metric) and not metric.keeps_bound else ""
     if metric.scale == "log":
         return f"accurate to a factor of {metric.bound:g}{delay}"
     unit = "" if metric.unit in UNITS else f" {metric.unit}"

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 import priomon
-from priomon_core.metrics import BUILT_IN
-from priomon_core.state.description import format_description
+from priomon_core.metrics import BUILT_IN, LOAD, TEMPERATURE
+from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_monitor.overview.machines import build_overview
 from priomon_node.client.nodes import choose_node
@@ -72,3 +72,16 @@ def test_pick_errors_explain_the_cause(agent: Any, question: dict[str, Any], exp
             **({"conditions": [], "by": "cpu", "pattern": question.pop("name", "*")} | question),
         )
     assert str(caught.value) == expected
+
+
+@pytest.mark.parametrize("version", ["0.4.0", "0.5.0", THIS_RELEASE.version])
+@pytest.mark.parametrize(
+    ("metric", "values"),
+    [(TEMPERATURE, (45, 50, 50.5, 69)), (LOAD, (0.1, 0.7, 0.8, 3.5)), (LOAD, (2, 3, 3.2, 7))],
+)
+def test_low_priority_values_tie_only_within_one_bound(agent, version, metric, values):
+    about = format_description([metric], release=THIS_RELEASE._replace(version=version))
+    for number, value in enumerate(values):
+        identity = Identity(f"m{number}", 1, Address("fd00::7", 7946), about)
+        agent.add_node(identity, 1, ((0, metric.level(value)),))
+    assert picked(agent, by=metric.name) == {"m0", "m1"}

@@ -68,6 +68,7 @@ def test_node_has_only_its_published_metrics(still_agent: New) -> None:
         "unit": "%",
         "bound": 5.0,
         "scale": "linear",
+        "floor": None,
         "low": 45.0,
         "high": 55.0,
         "age_seconds": a["age_seconds"],
