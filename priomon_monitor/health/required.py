@@ -65,25 +65,36 @@ class RequiredItems:
         `found` has all existing items of `read_kinds`.
         """
         items = {(item.kind, item.name): item for item in found}
+        stopped_engine = _find_stopped_engine(items.values())
         down_since = {}
         for key in required:
             item = items.get(key)
-            if item is None and key[0] not in read_kinds:
+            engine = stopped_engine if key[0] == containers.KIND else ""
+            if item is None and key[0] not in read_kinds and not engine:
                 predicate = f"is required, but this machine cannot check all its {key[0]}s"
                 item = make_item(*key, Verdict(State.UNKNOWN, predicate))
             elif item is None or item.activity in (Activity.STOPPED, Activity.PAUSED):
                 down_since[key] = self._down_since.get(key, now)
                 if item is None or item.state is not State.FAILING:  # a failure says more
-                    item = _describe_stop(key, item, now - down_since[key])
+                    item = _describe_stop(key, item, now - down_since[key], engine)
             items[key] = item._replace(is_required=True)
         self._down_since = down_since
         return list(items.values())
 
 
-def _describe_stop(key: ItemKey, item: Item | None, duration_ns: int) -> Item:
+def _find_stopped_engine(items: Iterable[Item]) -> str:
+    """Return the name of a stopped container engine if all others are readable, or else ""."""
+    unread = [item for item in items if item.kind == containers.KIND and item.activity is None]
+    is_stopped = len(unread) == 1 and containers.ENGINE_STOPPED in unread[0].causes
+    return unread[0].name if is_stopped else ""
+
+
+def _describe_stop(key: ItemKey, item: Item | None, duration_ns: int, stopped_engine: str) -> Item:
     activity = item.activity if item else None
     # systemd does not list inactive units.
     absence = "does not exist" if key[0] == containers.KIND else "is not running"
+    if stopped_engine:
+        absence = f"{stopped_engine} is stopped"
     predicate = f"is required, but {f'is {activity}' if activity else absence}"
     state = State.FAILING if duration_ns >= GRACE_NS else State.WARNING
     return make_item(*key, Verdict(state, predicate, causes=("stopped",)))._replace(

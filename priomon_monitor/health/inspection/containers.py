@@ -22,6 +22,7 @@ from priomon_monitor.health.inspection.container_data import (
 )
 from priomon_monitor.health.inspection.engines import (
     Engine,
+    EngineStoppedError,
     find_engines,
     find_foreign_engines,
     require_running,
@@ -46,6 +47,7 @@ from priomon_monitor.health.inspection.restarts import (
 )
 
 KIND = "container"
+ENGINE_STOPPED = "engine_stopped"  # a code in `Item.causes`
 ENGINE_TIMEOUT_SECONDS = 30.0
 # An engine whose socket has disappeared is reported as unknown for this long.
 ENGINE_MEMORY_SECONDS = 24 * 3600.0
@@ -89,7 +91,8 @@ def collect(host: Host, previous: Reading) -> Report:
         try:
             services = _EngineReader(host, engine).check_services(saved_restarts)
         except Exception as error:  # one engine must not affect the others
-            items.append(make_item(KIND, engine.name, unreadable(error)))
+            causes = (ENGINE_STOPPED,) if isinstance(error, EngineStoppedError) else ()
+            items.append(make_item(KIND, engine.name, unreadable(error)._replace(causes=causes)))
             is_complete = False
             if engine.name in recent:
                 reading[engine.name] = recent[engine.name] | {"running": {}}

@@ -15,6 +15,10 @@ _USERS_CGROUP = "sys/fs/cgroup/user.slice"
 _ROOTLESS_CGROUPS = {"Docker": "app.slice/docker.service", "Podman": "*.slice/libpod-*"}
 
 
+class EngineStoppedError(ReadError):
+    """An engine is known to be stopped, rather than merely unreachable."""
+
+
 class Engine(NamedTuple):
     """A container engine and the path of its API socket."""
 
@@ -70,11 +74,11 @@ def find_foreign_engines(host: Host) -> list[str]:
 
 def require_running(host: Host, engine: Engine) -> None:
     """Raise `ReadError` if an engine is not running."""
+    if _is_docker_stopped(host, engine):
+        raise EngineStoppedError("docker.service is not running")
     if _is_missing(engine.socket):
         advice = "run `systemctl enable --now podman.socket`" if engine.is_podman else "start it"
         raise ReadError(f"{engine.socket} does not exist; {advice}")
-    if _is_docker_stopped(host, engine):
-        raise ReadError("docker.service is not running")
 
 
 def _is_docker_stopped(host: Host, engine: Engine) -> bool:

@@ -6,6 +6,7 @@ import pytest
 
 from priomon_monitor.health.inspection.containers import LIST_ALL, LIST_UNHEALTHY, collect
 from priomon_monitor.health.inspection.host import NotFoundError, ReadError
+from priomon_monitor.health.required import GRACE_NS, RequiredItems
 
 DOCKER = "run/docker.sock"
 PODMAN = "run/podman/podman.sock"
@@ -191,6 +192,19 @@ def test_containers_are_unknown_for_a_day_after_the_socket_of_their_engine_disap
     (host.root / DOCKER).unlink()
     assert (host.inspect(after=60)["Docker"][0], host.unread_kinds) == ("unknown", {"container"})
     assert (host.inspect(after=DAY), host.unread_kinds) == ({}, set())
+
+
+@pytest.mark.parametrize(("is_stopped", "state"), [(True, "failing"), (False, "unknown")])
+def test_required_container_fails_after_a_minute_if_docker_is_stopped(host, is_stopped, state):
+    host.write(DOCKER)
+    host.write("run/systemd/units/other")
+    if is_stopped:
+        host.programs["dockerd"] = None
+    required, found = RequiredItems(), collect(host, {}).items
+    for now in (0, GRACE_NS):
+        _, web = required.apply(found, [("container", "web")], (), now)
+    assert web.state == state
+    assert (web.reason == "web is required, but Docker is stopped.") == is_stopped
 
 
 def test_stopped_docker_gets_no_request_that_would_make_systemd_start_it(host):
