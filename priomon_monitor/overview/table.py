@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 from priomon_core.formatting import format_duration, format_number, format_quantity
 from priomon_monitor.checks.display import natural_check_width, render_checks
 from priomon_node.client.overview import with_listed_metrics
+from priomon_node.display.notices import group_notices
 from priomon_node.display.text import (
     BAD,
     BOLD,
@@ -315,6 +316,7 @@ def render_summary(
     if problem:
         lines.append(justify([(f"! {problem}", WARN)], [], width))
 
+    notices = group_notices(notices)
     max_notices = max(rows // 4, 2)
     shown = notices if len(notices) <= max_notices else notices[: max_notices - 1]
     for notice in shown:

@@ -24,6 +24,7 @@ from priomon_node.cli.common import (
 )
 from priomon_node.client.nodes import choose_node, describe_address, host_of
 from priomon_node.client.overview import fetch_overview, with_listed_metrics
+from priomon_node.display.notices import group_notices
 from priomon_node.display.text import Line, describe_capacity, format_reading, line_formatter
 from priomon_node.features import features_in_output_order, load
 
@@ -48,7 +49,7 @@ def nodes(agent: Client, as_json: bool) -> None:
         click.echo(json.dumps(agent.request("GET", "/v1/nodes", "nodes")["nodes"]))
         return
     overview = fetch_overview(agent)
-    notices = [f"  {notice['text']}" for notice in overview["notices"]]
+    notices = [f"  {notice['text']}" for notice in group_notices(overview["notices"])]
     table = _format_nodes(with_listed_metrics(overview))
     print_result(as_json, overview, "\n".join([overview["headline"], *notices, "", table]))
 

@@ -293,3 +293,19 @@ def test_screen_follows_the_opened_machine_until_the_user_quits(make_overview: M
     screen.run_screen(Mock(), overview)
     assert [call.args[0] for call in poller.follow.call_args_list] == [None, None, ("web-2", 37)]
     assert [len(call.args[0]) for call in terminal.draw.call_args_list] == [24] * 3
+
+
+def test_problems_are_grouped_by_cause_and_silenced_ones_are_marked(make_overview: Make) -> None:
+    def down(name, **fields):
+        notice = {"id": name, "subject": {"name": name}, "text": f"{name} is down. Check it."}
+        return notice | {"severity": "bad", "since_seconds": 5, "node": name} | fields
+
+    notices = [down("nas", silenced=True), down("shop", cause="sql"), down("sql", cause="db")]
+    notices += [down("db"), down("a", cause="b"), down("b", cause="a")]
+    lines = map(plain_text, render_page(make_overview(2) | {"notices": notices}))
+    assert [line[3:].partition(" Check it.")[0] for line in lines if "is down" in line] == [
+        "db is down. It affects shop and sql.",
+        "a is down.",
+        "b is down.",
+        "Silenced: nas is down.",
+    ]
