@@ -17,7 +17,7 @@ from typing import NamedTuple
 from priomon_core.alerting.compat import OLDER_RULE_VERSION, read_record
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import CLUSTER, MACHINES
-from priomon_core.alerting.receipts import Receipt
+from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import FOREVER, MAX_ENTRY_BYTES, MAX_LIFE_SECONDS, Entry
 from priomon_core.shared.store import Change
@@ -155,6 +155,17 @@ class Ledger:
             return None
         phase, receipts = self.firing[incident].phase, self._receipts(incident).values()
         return max((stamp for receipt, stamp in receipts if receipt.phase == phase), default=None)
+
+    def last_delivery(self, channel: str, now: int) -> int | None:
+        """Return when any node last sent an alert to a channel (ns), if that is still recorded."""
+        suffix = f"\t{channel}"
+        keys = [key for key in self.store.all_keys() if key.endswith(suffix)]
+        times = []
+        for entry in filter(None, (self.store.get(key, now) for key in keys)):
+            receipt = Receipt.from_text(entry.text)
+            if receipt is not None and receipt.severity != UNCONFIRMED:
+                times.append(_stamp(entry, now).at)
+        return max(times, default=None)
 
     def put_episodes(self, episodes: Mapping[str, Episode], now: int) -> None:
         """Write episodes, by incident. Raises `SettingError` or its subclass `StoreFullError`."""

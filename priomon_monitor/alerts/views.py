@@ -104,8 +104,8 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
 def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) -> list[Json]:
     """Return the result of `Dispatcher.status` for all channels, with further keys.
 
-    They are `label`, `filter`, `filter_text`, `quiet_hours`, `name`, and `id`, which is None for a
-    channel that only this machine has.
+    They are `label`, `filter`, `filter_text`, `quiet_hours`, `name`, `delivered_seconds`, and `id`,
+    which is None for a channel that only this machine has.
     """
     ids = {channel: key for key, channel in shared.channels.items()}
     channels = dispatcher.channels
@@ -118,6 +118,7 @@ def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) 
             "filter_text": str(channel.filter),
             "quiet_hours": channel.quiet_hours and str(channel.quiet_hours),
             "name": channel.given_name or None,
+            "delivered_seconds": dispatcher.seconds_since_delivery(channel),
         }
         for channel, status in zip(channels, dispatcher.status(channels, is_admin), strict=True)
     ]

@@ -273,6 +273,14 @@ class Dispatcher:
             elif result is not None and result.warning:
                 yield f"Notifications through {channel} arrive only in part: {result.warning}."
 
+    def seconds_since_delivery(self, channel: Channel) -> float | None:
+        """Return how long ago any machine sent an alert to a shared channel, if that is known."""
+        if channel not in self._channels[CLUSTER]:
+            return None
+        now = self._agent.now_ns()
+        sent_at = self._evaluator.ledger.last_delivery(self.senders[channel].outbox.channel, now)
+        return None if sent_at is None else (now - sent_at) / SECOND
+
     def status(self, channels: Sequence[Channel], is_admin: bool = False) -> list[Json]:
         """Return the result of each channel's last message.
 

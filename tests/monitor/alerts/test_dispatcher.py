@@ -195,6 +195,19 @@ def test_channel_failure_is_cleared_once_the_server_is_reachable_again(start_clu
     assert dispatcher.status([phone])[0]["arrived"] is None
 
 
+def test_all_machines_know_when_a_shared_channel_was_last_used(start_cluster, phone):
+    cluster = start_cluster(3)
+    for dispatcher in cluster.dispatchers.values():
+        dispatcher.set_channels([phone], CLUSTER)
+    cluster.wait(15)
+    assert cluster.dispatchers["n0"].seconds_since_delivery(phone) is None
+    cluster.crash("n2")
+    cluster.until(lambda: phone.messages, 60)
+    cluster.wait(20)
+    ages = [cluster.dispatchers[name].seconds_since_delivery(phone) for name in ("n0", "n1")]
+    assert ages == pytest.approx([20, 20], abs=2)
+
+
 def test_local_and_cluster_channels_each_get_one_notification(start_cluster, phone):
     siren = FakeChannel("siren")
     cluster = start_cluster(4)

@@ -271,5 +271,5 @@ def test_refreshes_keep_the_focus_and_typed_text(visitor, demo, key):
     visitor.open("/#")
     visitor.click("[aria-label='Add a machine']")
     visitor.press("Create invitation")
-    visitor.until("dialog code", "priomon join")
+    visitor.until("dialog code", "priomon join --service --inspect")
     assert focused(visitor).text == "Create another"

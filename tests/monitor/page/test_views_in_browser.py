@@ -60,7 +60,7 @@ def check_jobs(visitor):
 def check_history(visitor):
     assert row_of(visitor, "shop is down: timeout").endswith("25 min")
     assert row_of(visitor, "web-3 is down").endswith("so far")
-    assert "Silenced · Affected gitea, nextcloud" in row_of(visitor, "gateway is down")
+    assert "Planned · Affected gitea, nextcloud" in row_of(visitor, "gateway is down")
     assert "HTTP 500" not in visitor.read("#incidents")  # 17 days ago
     for _ in range(2):
         visitor.click("[aria-label=Earlier]")

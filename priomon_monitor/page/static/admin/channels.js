@@ -12,12 +12,15 @@ import { ChannelDialog } from "./channel_form.js";
 import { Item, ItemList } from "./item.js";
 
 /**
- * Describe the last message that this agent sent. Other agents may have sent later ones.
+ * Describe the last message that this agent sent, or else the last one of any agent.
  * @param {Json} channel
  * @returns {[Tone, string]}
  */
-function describeDelivery({ arrived, answer, warning, seconds }) {
-  if (arrived === null) return ["gone", "This machine has not used it yet"];
+function describeDelivery({ arrived, answer, warning, seconds, delivered_seconds: delivered }) {
+  if (arrived === null) {
+    if (delivered === null) return ["gone", "Not used recently"];
+    return ["fine", `Worked ${formatDuration(delivered)} ago`];
+  }
   const details = `${formatDuration(seconds)} ago: ${answer}`;
   if (!arrived) return ["bad", `Failed ${details}`];
   return warning ? ["warn", `Worked in part ${details}`] : ["fine", `Worked ${details}`];

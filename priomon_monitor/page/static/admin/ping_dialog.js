@@ -2,20 +2,9 @@
 
 import { Button } from "../components/button.js";
 import { closeDialog, Dialog } from "../components/dialog.js";
-import { Command, shellQuote } from "../components/text.js";
+import { Command, pingCommand } from "../components/text.js";
 import { agentUrl } from "../lib/api.js";
 import { html } from "../lib/preact.js";
-
-const CURL = "curl -fsS -m 10 --retry 5 -o /dev/null";
-
-/**
- * Return a command that sends a job's exit code to the first of these URLs that works.
- * @param {string[]} urls
- */
-function pingCommand(urls) {
-  const requests = urls.map((url) => `${CURL} ${shellQuote(url)}/$code`).join(" || ");
-  return `COMMAND; code=$?; ${requests}`;
-}
 
 /**
  * The properties are the response of POST /v1/heartbeats.

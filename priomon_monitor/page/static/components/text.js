@@ -29,6 +29,17 @@ export function shellQuote(word) {
   return `'${word.replaceAll("'", "'\\''")}'`;
 }
 
+const CURL = "curl -fsS -m 10 --retry 5 -o /dev/null";
+
+/**
+ * Return a command that sends a job's exit code to the first of these URLs that works.
+ * @param {string[]} urls
+ */
+export function pingCommand(urls) {
+  const requests = urls.map((url) => `${CURL} ${shellQuote(url)}/$code`).join(" || ");
+  return `COMMAND; code=$?; ${requests}`;
+}
+
 /**
  * A command, and a button that copies it.
  * @param {{ text: string }} props

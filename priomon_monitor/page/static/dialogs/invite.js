@@ -9,6 +9,8 @@ import { useIsAdmin } from "../lib/cluster.js";
 import { html, useState } from "../lib/preact.js";
 
 const INVITATION = { seconds: 3600, uses: 1 };
+const OPTIONS_NOTE =
+  "--service starts the agent at every boot. --inspect adds a root service that checks containers and disks; leave it out on macOS and Windows.";
 
 export function InviteDialog() {
   const isAdmin = useIsAdmin();
@@ -31,7 +33,8 @@ export function InviteDialog() {
         type="password"
         autocomplete="current-password"
       />
-      ${result && html`<${Command} text=${result.invitation.line} />`}
+      ${result && html`<${Command} text="${result.invitation.line} --service --inspect" />`}
+      ${result && html`<p class="note">${OPTIONS_NOTE}</p>`}
       ${result && html`<p class="note">It works once, within an hour. Keep it secret until then.</p>`}
       <${ErrorLine} error=${error} />
       <div class="actions">

@@ -73,7 +73,7 @@ export function groupIncidents(incidents) {
 function describeContext({ in_maintenance: isPlanned, effects = [], reason }) {
   const names = [...new Set(effects.map(({ subject }) => subject.name))].sort();
   const phrases = [
-    isPlanned && "Silenced",
+    isPlanned && "Planned",
     names.length > 0 && `Affected ${names.join(", ")}`,
     ENDINGS.get(reason ?? ""),
   ];

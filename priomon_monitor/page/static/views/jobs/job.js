@@ -7,7 +7,7 @@ import { Card, Figures } from "../../components/layout.js";
 import { Bar } from "../../components/meter.js";
 import { DailyStrip, StripAxis } from "../../components/strip.js";
 import { Table } from "../../components/table.js";
-import { Command, ErrorLine, LoginLink, shellQuote } from "../../components/text.js";
+import { Command, ErrorLine, LoginLink, pingCommand } from "../../components/text.js";
 import { agentUrl, pathSegment } from "../../lib/api.js";
 import { agentTime, useIsAdmin } from "../../lib/cluster.js";
 import { formatExactDuration, formatTime } from "../../lib/format.js";
@@ -84,8 +84,8 @@ function RunTable({ runs, path }) {
 function PingCommand({ path }) {
   if (!path) return html`<p><${LoginLink} /> to see the ping URL.</p>`;
   return html`
-    <p>Run this at the end of the job, if it succeeds:</p>
-    <${Command} text="curl -fsS -m 10 --retry 5 -o /dev/null ${shellQuote(agentUrl(path.slice(1)))}" />`;
+    <p>Start the job like this, with your own <code>COMMAND</code>:</p>
+    <${Command} text=${pingCommand([agentUrl(path.slice(1))])} />`;
 }
 
 /** @param {{ job: Check }} props */
