@@ -25,8 +25,18 @@ from priomon_node.settings.values import is_loopback
 _ADDRESS = r"[\w:\[][\w.:%\[\]-]*"
 JOIN_LINE = re.compile(rf"priomon join ('?){_ADDRESS}\1 \w[\w-]*", re.ASCII)
 WHEEL_URL = re.compile(rf"https?://{_ADDRESS}/install/\w+/{re.escape(FILE_NAME)}", re.ASCII)
-# pipx prefers uv where it finds one, and some versions of uv reject a file URL with a checksum.
-PIPX_INSTALL = "PIPX_DEFAULT_BACKEND=pip pipx install"
+# pipx installs from the same source again in `reinstall-all`, so the wheel must outlast its URL.
+KEPT_WHEEL = f"~/.local/share/priomon/{FILE_NAME}"
+# Downloads URL#sha256=CHECKSUM to a path, on a machine that may have neither curl nor sha256sum.
+# The checksum protects the download, so a certificate need not be valid for the agent's address.
+DOWNLOAD = (
+    "import hashlib,pathlib,ssl,sys,urllib.request as web; sys.tracebacklimit=0; "
+    'url,sha=sys.argv[1].split("#sha256="); '
+    "data=web.urlopen(url,timeout=90,context=ssl._create_unverified_context()).read(); "
+    'hashlib.sha256(data).hexdigest()==sha or sys.exit("wrong checksum: "+url); '
+    "file=pathlib.Path(sys.argv[2]); file.parent.mkdir(parents=True,exist_ok=True); "
+    "file.write_bytes(data)"
+)
 # pipx puts commands into this folder, which is in PATH only after the next login.
 WITH_PIPX_PATH = 'PATH="$HOME/.local/bin:$PATH"'
 
@@ -59,32 +69,31 @@ def compose_install_lines(invitation: Json) -> InstallLines:
     if served["sha256"] != checksum or not WHEEL_URL.fullmatch(url):
         raise WheelError("the agent runs other files than this command; restart or upgrade it")
 
-    source, advice = _describe_source(url, checksum)
+    source, advice = _describe_source(url)
+    download = shlex.join(["python3", "-Ic", DOWNLOAD, f"{source}#sha256={checksum}"])
+    install = f"{download} {KEPT_WHEEL} && pipx install {KEPT_WHEEL}"
     options = " --service" if local_service().is_service_installed() else ""
-    upgrade = f"{PIPX_INSTALL} --force {source}"
+    upgrade = f"{install} --force"
     if options:
         upgrade += f" && {WITH_PIPX_PATH} priomon up --service"
     options += "".join(f" --{each.FLAG}" for each in ROOT_SERVICES if each.unit_file().exists())
-    join = f"{PIPX_INSTALL} {source} && {WITH_PIPX_PATH} {read_join_line(invitation)}{options}"
+    join = f"{install} && {WITH_PIPX_PATH} {read_join_line(invitation)}{options}"
     return InstallLines(join, upgrade, advice)
 
 
-def _describe_source(url: str, checksum: str) -> tuple[str, str]:
-    """Return the arguments with which pipx finds the wheel, and what to do if it cannot."""
+def _describe_source(url: str) -> tuple[str, str]:
+    """Return the URL at which the other machine finds the wheel, and what to do if it cannot."""
     parts = urlsplit(url)
-    # The checksum protects the download, so the certificate need not be valid for this address.
-    has_tls = parts.scheme == "https"
-    download = shlex.join(["curl", "-fkO" if has_tls else "-fO", url])
+    download = shlex.join(["curl", "-fkO" if parts.scheme == "https" else "-fO", url])
     if is_loopback(parts.hostname or ""):
         advice = (
             "This agent serves HTTP only to this machine. First download the wheel here, and copy\n"
             f"it to /tmp on the other machine:\n  {download}"
         )
-        return shlex.quote(f"file:///tmp/{FILE_NAME}#sha256={checksum}"), advice
+        return f"file:///tmp/{FILE_NAME}", advice
     advice = (
         f"If the other machine cannot reach TCP port {parts.port}, download the wheel here, copy "
         f"it to /tmp\nthere, and replace the URL before the # with file:///tmp/{FILE_NAME}:\n"
         f"  {download}"
     )
-    trust = [f"--pip-args=--trusted-host={parts.netloc}"] if has_tls else []
-    return shlex.join([*trust, f"{url}#sha256={checksum}"]), advice
+    return url, advice

@@ -84,7 +84,8 @@ def _list_declared_files(checkout: Path) -> Iterator[tuple[str, Path]]:
 def _list_recorded_files(installed: Distribution) -> Iterator[Path]:
     """Yield the files that the installer put into the packages, except for compiled ones."""
     for file in installed.files or ():
-        is_in_package = file.parts[0].isidentifier()  # unlike scripts and metadata
+        folder = file.parts[0]  # that of a script can be "bin" or ".."
+        is_in_package = folder.startswith("priomon") and folder.isidentifier()
         if is_in_package and file.suffix not in COMPILED_SUFFIXES:
             yield Path(file)
 

@@ -106,7 +106,7 @@ def test_machine_joins_with_one_line_and_is_upgraded_with_another(machines, cont
     url = shlex.split(line)[3].partition("#")[0]
     second.run(f"curl -fO {url} && printf x | dd of={FILE_NAME} bs=1 seek=10 conv=notrunc")
     changed = second.attempt(line.replace(url, f"file:///tmp/{FILE_NAME}"))
-    assert changed.returncode != 0 and "DO NOT MATCH THE HASHES" in changed.stdout
+    assert changed.returncode != 0 and "wrong checksum" in changed.stdout
 
     assert "second is up, and starts at boot" in second.run(f"{line} --log-format json")
     assert second.run("find /opt ! -type l '(' ! -user root -o -perm /022 ')'") == ""
@@ -125,6 +125,10 @@ def test_machine_joins_with_one_line_and_is_upgraded_with_another(machines, cont
     (copy,) = second.run("ls /opt/priomon-service").split()
     commands = second.run("grep ^ExecStart= /etc/systemd/system/priomon*.service")
     assert commands.count(copy) == 2 and "--log-format=json" in commands
+
+    first.run("sudo priomon invite --end")
+    second.run("pipx reinstall-all")
+    assert NEXT_VERSION in second.run("~/.local/bin/priomon --version")
 
     second.run("sudo priomon down")
     assert second.run("find /opt /usr/local/bin /etc/systemd -name 'priomon*'") == ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -104,6 +105,14 @@ def test_only_root_can_change_the_files_of_the_debian_package(tmp_path: Path) ->
         mode, owner, *_ = line.split()
         assert owner == "root/root", line
         assert mode.startswith("l") or "w" not in mode[4:], line
+
+
+@pytest.mark.parametrize("architecture", ["amd64", "arm64"])
+def test_debian_package_has_each_extension_module_for_every_python(architecture, tmp_path):
+    listing = run("dpkg-deb", "--contents", package(f"_{architecture}.deb"), folder=tmp_path)
+    found = set(re.findall(r"site-packages/(\S+)\.cpython-3(\d+)-\S+\.so", listing))
+    modules = {module for module, _ in found} | {"_brotli", "_cffi_backend"}
+    assert found == {(module, minor) for module in modules for minor in ("11", "12", "13", "14")}
 
 
 def test_distributions_pass_twine_check(tmp_path: Path) -> None:

@@ -49,7 +49,11 @@ def test_wheel_depends_only_on_the_content_of_the_packages_own_files(checkout):
 def test_installed_and_compiled_wheel_reproduces_itself(checkout, tmp_path, monkeypatch):
     wheel, installed = build_wheel(checkout), tmp_path / "site-packages"
     ZipFile(BytesIO(wheel)).extractall(installed)
-    added = ["../bin/priomon", *(name for name in FOREIGN if name.endswith((".so", ".pyc")))]
+    added = [
+        "../bin/priomon",
+        "bin/priomon",
+        *(name for name in FOREIGN if name.endswith((".so", ".pyc"))),
+    ]
     write(installed, FOREIGN + added)
     with (installed / DIST_INFO / "RECORD").open("a") as record:
         record.writelines(f"{name},,\n" for name in added)
