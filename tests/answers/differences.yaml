@@ -1,0 +1,32 @@
+# The answers that each release changes on purpose.
+#
+# agents, simulations: patterns for the paths that compare.py prints, by program
+# changelog: words from the release's entry in CHANGELOG.md
+
+0.6.0:
+  - agents: [pick by heat, pick by pinned, pick by runq]
+    reason: 0.5.0 took low-priority values up to five bounds apart for a tie, against its guide.
+    changelog: treats only values within one bound as equal
+
+  - agents:
+      - GET /v1/nodes.nodes.?.metrics.heat.low
+      - GET /v1/nodes.nodes.?.metrics.heat.high
+      - GET /v1/nodes.nodes.?.metrics.pinned.low
+      - GET /v1/nodes.nodes.?.metrics.pinned.high
+      - GET /v1/nodes.nodes.?.metrics.runq.low
+      - GET /v1/nodes.nodes.?.metrics.runq.high
+      - GET /v1/overview.nodes.?.values.[457].[12]
+    reason: The range still contains the true value, and is as narrow as in 0.4.0 for a steady one.
+    changelog: narrows to one bound within a minute
+
+  - simulations: [low priority.*]
+    reason: With a bound of 2, a change by a factor of 30 could wait, which is not a moderate one.
+    changelog: by a factor of four on a log scale never waits
+
+  - simulations: [plot.λ.0, plot.lost.0, plot.delay < 1 s.0]
+    reason: 0.5.0 drew another measure with a similar name.
+    changelog: The exact name of a measure always selects that measure
+
+  - simulations: [tune.agent.detector]
+    reason: The simulator's default kept real agents from noticing dead machines.
+    changelog: no longer turns the agents' failure detection off

@@ -1,0 +1,119 @@
+"""Asks the simulator, through its Python API and its commands."""
+
+import html
+import re
+from pathlib import Path
+
+import networkx as nx
+import own_protocols as own
+import yaml
+from asking import ask, run_command, without
+
+import priomon_sim as sim
+
+# These describe the computer, the code or the engine's work, or are sentences for people.
+INCIDENTAL = {"wall_seconds", "code_version", "events", "trace_hash", "notes"}
+SLOW = {"latency": "200 ms"}
+LINKS = {"from": "node1", "to": "*"}
+DEGRADE = {"kind": "degrade", "at": 2, "nodes": "all"}
+CHURN = {"kind": "churn", "at": 1, "nodes": "50%", "per_minute": 30, "down": 2}
+NETWORKS = {
+    "default": {},
+    "lossy": {"network": {"loss": "20%", "duplicate": "10%"}},
+    "jitter": {"network": {"latency": {"kind": "uniform", "low": "5 ms", "high": "50 ms"}}},
+    "narrow": {"network": {"bandwidth": "100 B/s", "queue": "2 kB"}},
+    "ring": {"topology": {"kind": "ring"}},
+    "sites": {"topology": {"kind": "sites", "remote": [{"nodes": 3, **SLOW}]}},
+    "two link rules": {"network": {"links": [LINKS | {"loss": "50%"}, LINKS | SLOW]}},
+    "degrade": {"network": SLOW, "faults": [DEGRADE | {"conditions": {"loss": "10%"}}]},
+    "crash": {"faults": [{"kind": "crash", "at": 3, "nodes": 2}]},
+    "partition": {"faults": [{"kind": "partition", "at": 2, "lasts": 4, "nodes": "50%"}]},
+    "churn": {"faults": [CHURN]},
+}
+LIBRARY = ["Push", "Pull", "PushPull", "PushSum", "PushSumNode", "Cyclon"]
+LIBRARY += ["Flood", "HyParView", "Plumtree", "GossipSub"]
+
+
+def run(strategy, **settings):
+    defaults = {"nodes": 8, "duration": "10 s", "gossip": {"strategy": strategy}}
+    return sim.run(quiet=True, **defaults | settings)
+
+
+def summarize(strategy, **settings):
+    return without(INCIDENTAL, dict(run(strategy, **settings).summary))
+
+
+def count_low_priority_updates():
+    metrics = {name: {"priority": "low", "silence": "20 s"} for name in ("cpu", "network")}
+    return run("tree", nodes=3, duration="3 min", metrics=metrics).published
+
+
+def find_plotted_measures():
+    result, shown = run(own.Constants), {}
+    for name in own.SIMILAR_NAMES:
+        result.plot(name).save("plot.svg")
+        texts = re.findall(r"<text[^>]*>([^<]*)", Path("plot.svg").read_text("utf-8"))
+        shown[name] = sorted(set(map(html.unescape, texts)) & set(own.SIMILAR_NAMES))
+    return shown
+
+
+def query_run_with_a_process():
+    graph = nx.cycle_graph(["rome", "paris", "oslo", "riga"])
+    graph.edges["paris", "oslo"].update(latency="80 ms", loss="10%")
+    seen = []
+
+    def outage(env, cluster):
+        cluster.set_value("oslo", "cpu", 77)
+        yield env.timeout(8)
+        seen.append(cluster.view("rome", "oslo"))
+        cluster.crash("oslo")
+
+    settings = {"topology": graph, "duration": "30 s", "detection": {"detector": "swim"}}
+    run(own.PushPull, nodes=4, processes=[outage], folder="stored", **settings)
+    database = sim.reopen("stored/notebook.db").db
+    views = {name: list(database[name].rows) for name in ("node_totals", "failures")}
+    return {"seen": seen, **views}
+
+
+def sweep():
+    grid = {"network.loss": ["0%", "30%"]}
+    settings = {"nodes": 6, "duration": "5 s", "gossip": {"strategy": own.Ping}}
+    sim.sweep(grid=grid, seeds=6, folder="stored", quiet=True, **settings)
+    rows = run_command("sim points stored/notebook-sweep.db --format json")
+    return {f"{row['measure']} at point {row['point']}": row for row in rows}
+
+
+def run_file():
+    return without({*INCIDENTAL, "report"}, run_command("sim run site.yaml --json"))
+
+
+def tune():
+    options = "--trials 3 --seeds 1..1 --sampler latin --on serial --json"
+    best = run_command(f"sim tune site.yaml --goal lag_p99<=4s {options}")["best"]
+    return {"best": best, "agent": yaml.safe_load(Path("results/site/site-agent.yaml").read_text())}
+
+
+for name, network in NETWORKS.items():
+    ask(f"network {name}", summarize, own.Ping, **network)
+for protocol in (own.Transfer, own.PushPull, own.Rumour, own.Inherited):
+    ask(f"own {protocol.__name__}", summarize, protocol, network={"loss": "5%", **SLOW})
+for name in LIBRARY:
+    ask(f"library {name}", summarize, f"priomon_sim.protocols:{name}", nodes=12, duration="25 s")
+for name in ("tree", "scuttlebutt", "rumor"):
+    ask(f"strategy {name}", summarize, name, network={"loss": "5%"})
+ask("own filter", summarize, "tree", filter=own.Coarse)
+ask("low priority", count_low_priority_updates)
+ask("defaults", lambda: sim.load(nodes=4, duration="5 s").dump())
+ask("plot", find_plotted_measures)
+ask("process", query_run_with_a_process)
+ask("sweep", sweep)
+
+Path("trace.csv").write_text(
+    "time,cpu,memory,network,storage\n"
+    + "".join(f"{second},{second * 37 % 100},40,{second * 9000},70\n" for second in range(20))
+)
+Path("site.yaml").write_text(
+    "{nodes: 4, duration: 10 s, start: known, workload: {kind: trace, path: trace.csv}}"
+)
+ask("run", run_file)
+ask("tune", tune)
