@@ -9,12 +9,13 @@ series and the log have their own escaping. A shell is given only names that pas
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TypeVar
 
 Answer = TypeVar("Answer")
 
 FORMULA_START = re.compile(r"\s*[=+\-@]")
+NUMBER = re.compile(r"[-+]?(\d+(\.\d*)?|\.\d+)([eE][-+]?\d+)?%?", re.ASCII)
 MIN_NUMBER_WITH_EXPONENT = 1e9
 
 
@@ -99,6 +100,14 @@ def escape_spreadsheet(text: str) -> str:
     if FORMULA_START.match(text):
         return f"'{text}"
     return text
+
+
+def escape_csv_row(cells: Iterable[object]) -> list[object]:
+    """Escape the formulas in a row. Numbers stay as they are, even if they are given as text."""
+    return [
+        escape_spreadsheet(cell) if isinstance(cell, str) and not NUMBER.fullmatch(cell) else cell
+        for cell in cells
+    ]
 
 
 def escape_mail_header(text: str) -> str:

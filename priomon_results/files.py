@@ -15,6 +15,7 @@ from typing import Any, Literal
 from numpy.typing import ArrayLike
 
 from priomon_core.errors import PriomonError
+from priomon_core.formatting import escape_csv_row
 from priomon_results.store import Store
 
 
@@ -92,8 +93,8 @@ def to_data_frame(columns: Mapping[str, ArrayLike]) -> Frame:
 def _to_csv(columns: Columns) -> bytes:
     text = StringIO(newline="")
     writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(columns)
-    writer.writerows(zip(*columns.values(), strict=True))
+    writer.writerow(escape_csv_row(columns))
+    writer.writerows(map(escape_csv_row, zip(*columns.values(), strict=True)))
     return text.getvalue().encode()
 
 

@@ -17,6 +17,7 @@ import click
 
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import (
+    escape_csv_row,
     escape_spreadsheet,
     format_duration,
     format_names,
@@ -151,7 +152,7 @@ def history(
 
     if as_csv:
         writer = csv.writer(sys.stdout, lineterminator="\n")
-        writer.writerow(["time", "node", *(metric["name"] for metric in metrics)])
+        writer.writerow(escape_csv_row(["time", "node", *(metric["name"] for metric in metrics)]))
         for name in machines if node is None else [node]:
             writer.writerows(_rows(check or _fetch_chart(agent, name, query), metrics))
         return

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from priomon_results.files import OutputError, export_table
+from priomon_results.files import OutputError, export_table, write_columns
 from priomon_results.schema import RunHeader
 from priomon_results.store import Store, StoreError
 
@@ -103,3 +103,10 @@ def test_unknown_runs_and_tables_are_refused(
     with pytest.raises(StoreError, match=message):
         export_table(store, run, table, "csv", str(tmp_path / "out.csv"))
     assert not (tmp_path / "out.csv").exists()
+
+
+def test_csv_escapes_formulas_but_not_numbers(tmp_path):
+    cells = ["=2+2", "-2+3", "@x", -5, -1e-7, "-5", "+1.5%", "a=b"]
+    write_columns({"=name": cells}, "csv", str(tmp_path / "out.csv"))
+    expected = "'=name '=2+2 '-2+3 '@x -5 -1e-07 -5 +1.5% a=b"
+    assert (tmp_path / "out.csv").read_text().split() == expected.split()
