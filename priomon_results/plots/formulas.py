@@ -6,7 +6,8 @@ import re
 from functools import lru_cache
 from typing import NamedTuple
 
-FONT = "DejaVu Sans"
+from priomon_results.plots.fonts import FONT
+
 # No space may follow the opening sign or precede the closing one, so "$5 to $10" is plain text.
 FORMULA = re.compile(r"\$(?!\s)[^$]+(?<!\s)\$(?!\d)")
 SVG_COMMANDS = {1: "M", 2: "L", 3: "Q", 4: "C"}  # by matplotlib's path code

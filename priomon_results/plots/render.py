@@ -15,7 +15,8 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.files import replace_file
 from priomon_results.plots.chart import Box, Chart, Shape, Text
-from priomon_results.plots.formulas import FONT, Outline, typeset_formula
+from priomon_results.plots.fonts import FONT, choose_fonts
+from priomon_results.plots.formulas import Outline, typeset_formula
 
 WIDTH_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(mm|cm|in)")
 
@@ -136,6 +137,18 @@ def _svg_path(shape: Shape, box: Box) -> str:
     return f'<svg {viewport}><path d="{path}" {style} opacity="{shape.opacity:g}"/></svg>'
 
 
+def _fonts_for(path: Path, text: str) -> list[str]:
+    """Return the fonts for the text of a PNG or PDF file, and warn if they do not cover it."""
+    fonts, missing = choose_fonts(text)
+    if missing:
+        warnings.warn(
+            f"{path}: no installed font has {missing}, so the plot shows boxes; use the SVG file, "
+            "or install a font such as Noto Sans and delete matplotlib's font cache",
+            stacklevel=2,
+        )
+    return fonts
+
+
 def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: int) -> None:
     """Save a chart as PNG or PDF. Raises `OutputError`."""
     # Importing matplotlib takes half a second, which SVG output does not need.
@@ -153,6 +166,7 @@ def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: i
         .translate(0, height / pixels_per_inch)
         + figure.dpi_scale_trans
     )
+    fonts = _fonts_for(path, "".join(mark.text for mark in marks if isinstance(mark, Text)))
     points_per_pixel = 72 / pixels_per_inch
     for mark in marks:
         if isinstance(mark, Text):
@@ -163,7 +177,7 @@ def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: i
                 transform=from_pixels,
                 ha={"start": "left", "middle": "center", "end": "right"}[mark.anchor],
                 fontsize=points_per_pixel * mark.size,
-                fontfamily=FONT,
+                fontfamily=fonts,
                 color=mark.colour,
                 rotation=90 * mark.vertical,
                 rotation_mode="anchor",
@@ -196,8 +210,7 @@ def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: i
     drawn = io.BytesIO()
     # Type 42 embeds TrueType fonts, which journals require.
     with warnings.catch_warnings(), rc_context({"pdf.fonttype": 42}):
-        # Names can use any script. The font lacks some, but the SVG version shows them.
-        warnings.filterwarnings("ignore", "Glyph .* missing")
+        warnings.filterwarnings("ignore", "Glyph .* missing")  # `_fonts_for` warns once for all
         if path.suffix.lower() == ".pdf":
             figure.savefig(drawn, format="pdf", metadata={"CreationDate": None})
         else:

@@ -1,0 +1,24 @@
+"""Chooses fonts for PNG and PDF files. For SVG, the viewer does that."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+FONT = "DejaVu Sans"
+PLACEHOLDER_FONT = "LastResort"  # has a box for every character
+
+
+def choose_fonts(text: str) -> tuple[list[str], str]:
+    """Return the installed font families that `text` needs, and the characters that none has."""
+    from matplotlib.font_manager import FontProperties, fontManager, get_font
+
+    missing = {char for char in text if not char.isascii() and char.isprintable()}
+    families = [FONT]
+    for family in [FONT, *sorted(fontManager.get_font_names())]:
+        if missing and not family.replace(" ", "").lstrip(".").startswith(PLACEHOLDER_FONT):
+            with suppress(OSError, RuntimeError):  # a font that is damaged or cannot be scaled
+                font = get_font(fontManager.findfont(FontProperties(family=[family])))
+                if found := {char for char in missing if font.get_char_index(ord(char))}:
+                    families.append(family)
+                    missing -= found
+    return list(dict.fromkeys(families)), "".join(sorted(missing))
