@@ -194,11 +194,10 @@ def _custom_rows(summary: Summary) -> list[OverviewRow]:
 
 
 def _conditions_sentence(run: Run) -> str:
-    network = run.parameters.get("network", {})
     has_lost = bool(_loss_sentences(run.summary))
     conditions = [
         f"the {short_class_name(run.strategy)} strategy",
-        *_network_conditions(network, has_lost),
+        *_network_conditions(run, has_lost),
     ]
     if run.summary.get("faults"):
         conditions.append(format_count(run.summary["faults"], "fault"))
@@ -212,11 +211,10 @@ def _conditions_sentence(run: Run) -> str:
     return f"{nodes} gossiped for {duration} s with {listed} (seed {run.seed})."
 
 
-def _network_conditions(network: Mapping[str, Any], has_lost: bool) -> list[str]:
+def _network_conditions(run: Run, has_lost: bool) -> list[str]:
+    network = run.parameters.get("network", {})
     conditions = []
-    loss, latency, bandwidth = (
-        network.get(name) or {} for name in ("loss", "latency", "bandwidth")
-    )
+    loss, bandwidth = (network.get(name) or {} for name in ("loss", "bandwidth"))
     if loss.get("kind") == "bernoulli":
         share = loss["share"].replace(" ", "")
         if share != "0%":
@@ -225,17 +223,33 @@ def _network_conditions(network: Mapping[str, Any], has_lost: bool) -> list[str]
             conditions.append("no packet loss")
     elif loss:
         conditions.append("packet loss in bursts")
-    if network.get("regions"):
-        conditions.append("latencies by region")
-    elif "low" in latency and "high" in latency:
-        conditions.append(f"{latency['low']} to {latency['high']} of latency")
-    elif typical := latency.get("value") or latency.get("median") or latency.get("mean"):
-        conditions.append(f"{typical} of latency")
-    if network.get("groups"):
+    if latency := _describe_latency(run):
+        conditions.append(latency)
+    if run.parameters.get("topology", {}).get("vertex_attributes"):
+        conditions.append("bandwidths by node")
+    elif network.get("groups"):
         conditions.append("bandwidths by group")
     elif isinstance(bandwidth, str) and bandwidth != "none":
         conditions.append(f"{_in_bits(bandwidth)} links")
     return conditions
+
+
+def _describe_latency(run: Run) -> str:
+    network, topology = (run.parameters.get(name, {}) for name in ("network", "topology"))
+    if network.get("regions"):
+        return "latencies by region"
+    latency = topology.get("hop_latency")
+    if not isinstance(latency, Mapping):
+        latency = network.get("latency") or {}
+    if used := run.summary.get("link_latency_seconds"):
+        ends = [f"{format_number(1000 * used[end])} ms" for end in ("min", "max")]
+        amount = " to ".join(dict.fromkeys(ends))
+    elif "low" in latency and "high" in latency:
+        amount = f"{latency['low']} to {latency['high']}"
+    else:
+        amount = latency.get("value") or latency.get("median") or latency.get("mean") or ""
+    scope = " per hop" if topology.get("role") == "underlay" else ""
+    return amount and f"{amount} of latency{scope}"
 
 
 def _in_bits(rate: str) -> str:

@@ -61,6 +61,7 @@ from priomon_sim.scenario.parameters import Seconds as Seconds
 from priomon_sim.scenario.parameters import parameter as parameter
 from priomon_sim.scenario.units import Share as Share
 from priomon_sim.scenario.units import Size as Size
+from priomon_sim.scenario.vertex_attributes import is_bandwidth
 from priomon_sim.scenario.yaml_source import Location, Source, read_yaml
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.sweeps.inputs import current_code, save_inputs
@@ -452,9 +453,15 @@ def _inline_graph(settings: Mapping[str, Any]) -> Mapping[str, Any]:
             for name, value in data.items()
         }
         edges.append([names[a], names[b], attributes])
+    vertex_data: dict[str, dict[str, str]] = {}
+    for vertex, data in graph.nodes(data=True):
+        for name, value in data.items():
+            if is_bandwidth(name) or isinstance(options.get("vertex_attributes"), Mapping):
+                vertex_data.setdefault(str(vertex), {})[str(name)] = str(value)
     inline = {
         "kind": "graph",
         "vertices": list(names.values()),
+        "vertex_data": vertex_data,
         "edges": edges,
         "directed": graph.is_directed(),
     }

@@ -169,6 +169,7 @@ class LiveRun:
             )
         self._scenario = scenario
         self._plan = plan
+        self._link_summary = plan.network.summarise()
         self._members = members
         self._progress = progress
         self._writer = writer
@@ -289,6 +290,7 @@ class LiveRun:
             "lost": self.traces.lost(),
             "faults": self._dispatcher.count_faults(),
             "examination": self.traces.check_invariants().to_dict(),
+            **self._link_summary,
         }
         details |= {
             "timers": self.traces.timers(),

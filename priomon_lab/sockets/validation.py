@@ -100,6 +100,7 @@ def execute_on_sockets(scenario: Scenario, store: Store, progress: Progress) -> 
     ):
         prober = LeanProber(model, writer, progress, cluster)
         live = {"network": "sockets", "processes": cluster.processes, "trace_hash": "", "events": 0}
+        live |= model.plan.network.summarise()
         cluster.start()
         try:
             model.driver.clock.run_to(scenario.duration)

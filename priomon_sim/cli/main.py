@@ -278,7 +278,7 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
     else:
         lean_plan = plan_lean_cluster(loaded)
         edges, notes = lean_plan.adjacency.edge_count, lean_plan.notes
-        memory = PROCESS_BYTES + estimate_memory(loaded)
+        memory = PROCESS_BYTES + estimate_memory(loaded) + lean_plan.network.estimate_region_bytes()
     size = f"{loaded.nodes:,} nodes, {edges:,} edges, {loaded.duration / 1e9:g} s"
     click.echo(f"{scenario}: ok: {size}, {ceil(memory / 1e6):,} MB of memory, hash {loaded.hash}")
     available = available_memory()

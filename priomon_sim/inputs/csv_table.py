@@ -1,6 +1,6 @@
 """A tolerant reader for CSV files from programs and spreadsheets.
 
-Cells can be separated by commas, semicolons, tabs or `|`. Numbers can have a decimal comma,
+Cells can be separated by commas, semicolons, tabs, `|` or spaces. Numbers can have a decimal comma,
 thousands separators and a unit. Times can be seconds, dates, or a spreadsheet's serial dates. Title
 lines above the header, a line of units below it, comments and empty lines are skipped.
 Ambiguous input is rejected.
@@ -11,49 +11,34 @@ who sees the error may not be allowed to read it.
 
 from __future__ import annotations
 
-import codecs
-import csv
 import gzip
 import math
 import re
 import zlib
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterator, Sequence, Set
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
 from typing import IO, Any, NamedTuple
-from unicodedata import normalize
 
 from priomon_core.errors import PriomonError
+from priomon_sim.inputs.cells import (
+    NUMBER,
+    POINT_SEPARATORS,
+    SEPARATORS,
+    SPACES,
+    UNITS,
+    RecordError,
+    find_decimal_marks,
+    guess_encoding,
+    normalise_number,
+    split_records,
+    to_plain_digits,
+)
 
 SAMPLE_LINES = 200  # the format is detected from this many lines
-SEPARATORS = "\t;|,"  # the first wins a tie; the comma is last because numbers can contain it
 MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "-", "--"}
-# The groups are the digits, the exponent and the unit.
-NUMBER = re.compile(
-    r"([-+]?(?:\d[\d.,]*|[.,]\d+))(e[-+]?\d+)?\s*([^\d\s].*)?", re.ASCII | re.IGNORECASE
-)
-# A space or an apostrophe between groups of digits, as in 1 234.
-THOUSANDS_SEPARATOR = re.compile(r"(?<=\d)[ '\N{RIGHT SINGLE QUOTATION MARK}](?=\d{3})")
-PREFIXES = {
-    "": 1.0,
-    "k": 1e3,
-    "K": 1e3,
-    "M": 1e6,
-    "G": 1e9,
-    "Ki": 2.0**10,
-    "Mi": 2.0**20,
-    "Gi": 2.0**30,
-}
-BYTES_PER_UNIT = {"B": 1.0, "B/s": 1.0, "Bps": 1.0, "b/s": 0.125, "bit/s": 0.125, "bps": 0.125}
-# The factor for each unit that a cell can have. Sizes and rates are converted to bytes.
-UNITS = {
-    prefix + unit: factor * size
-    for prefix, factor in PREFIXES.items()
-    for unit, size in BYTES_PER_UNIT.items()
-}
-UNITS |= {"%": 1.0, "s": 1.0, "ms": 1.0, "\N{DEGREE SIGN}C": 1.0}
 # (threshold, divisor): a Unix time above the threshold is in nano-, micro- or milliseconds.
 TIMESTAMP_SCALES = ((1e17, 1e9), (1e14, 1e6), (1e11, 1e3))
 DATE_TIME = re.compile(
@@ -84,44 +69,6 @@ def column_key(name: str) -> str:
     return re.sub(r"[\W_]+", "_", name.lower()).strip("_")
 
 
-def _decimal_mark(digits: str) -> str:
-    """Return a number's decimal mark, "." or ",", or "" if it is unclear, as in 1234 and 1,234."""
-    if "," in digits and "." in digits:
-        return max(",.", key=digits.rindex)  # the last one
-    mark, other_mark = (",", ".") if "," in digits else (".", ",")
-    head, *groups = digits.lstrip("+-").split(mark)
-    could_be_thousands = (
-        head.isdigit()
-        and len(head) <= 3
-        and head[0] != "0"
-        and all(len(group) == 3 for group in groups)
-    )
-    if len(groups) == 1:
-        return "" if could_be_thousands else mark
-    # A mark that occurs several times separates thousands.
-    return other_mark if groups and could_be_thousands else ""
-
-
-def _decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
-    """Return the decimal mark of each column.
-
-    A column without a clear mark gets the mark that the rest of the table uses, or "" if that is
-    unclear too.
-    """
-    marks_by_column = []
-    for column in zip(*rows, strict=True):
-        matches = filter(None, map(NUMBER.fullmatch, column))
-        marks_by_column.append({_decimal_mark(match[1]) for match in matches} - {""})
-    all_marks = set[str]().union(*marks_by_column)
-    fallback = next(iter(all_marks)) if len(all_marks) == 1 else ""
-    return [next(iter(marks)) if len(marks) == 1 else fallback for marks in marks_by_column]
-
-
-def _normalise_number(cell: str) -> str:
-    """Convert full-width digits and the like to ASCII, and remove spaces between digit groups."""
-    return THOUSANDS_SEPARATOR.sub("", normalize("NFKC", cell))
-
-
 class CsvFile:
     """A CSV file, optionally gzipped, of which at most `max_lines` lines are read.
 
@@ -145,29 +92,26 @@ class CsvFile:
     def records(self, separator: str) -> Iterator[tuple[int, list[str]]]:
         """Yield the line number and the cells of each non-empty record."""
         with self._open_text() as text:
-            reader = csv.reader(text, delimiter=separator, skipinitialspace=True, strict=True)
             try:
-                for record in islice(reader, self._max_lines):
-                    cells = [cell.strip() for cell in record]
-                    if any(cells):
-                        yield reader.line_num, cells
-            except csv.Error as error:
+                yield from split_records(text, separator, strict=True, limit=self._max_lines)
+            except RecordError as error:
                 message = f"not CSV ({error}); expected cells separated by commas"
-                raise self.error(reader.line_num, message) from error
+                raise self.error(error.line, message) from error
+
+    @property
+    def separators(self) -> str:
+        """The separators that the file may have."""
+        if declared := re.fullmatch(r'"?sep=(.)"?\s*', self.sample[0]):  # Excel's convention
+            return declared[1]
+        last_line = next(line for line in reversed(self.sample) if line.strip()).strip()
+        has_only_spaces = SPACES in last_line and not re.search(r"[\t;|]|\D,|,\D", last_line)
+        return SEPARATORS + SPACES * has_only_spaces
 
     def _guess_encoding(self) -> str:
         with self._open("rb") as file:
-            start = file.read(1 << 16)
-        if start[:2] in (b"\xff\xfe", b"\xfe\xff"):
-            return "utf-16"
-        if b"\0" in start:
-            raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
-        try:
-            # The incremental decoder accepts a character that is cut off at the end.
-            codecs.getincrementaldecoder("utf-8")().decode(start)
-        except UnicodeDecodeError:
-            return "cp1252"  # the default of Windows in Western locales
-        return "utf-8-sig"
+            if encoding := guess_encoding(file.read(1 << 16)):
+                return encoding
+        raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
 
     @contextmanager
     def _open_text(self) -> Iterator[IO[str]]:
@@ -196,16 +140,25 @@ class _Header(NamedTuple):
     separator: str
     names: list[str]
 
+    def rank(self) -> tuple[bool, int, bool]:
+        """Return a key that is highest for the most plausible separator."""
+        # Tabs can be mere padding after the real separator.
+        is_padding = len(self.names) > 1 and all(
+            name.endswith((*SEPARATORS,)) for name in self.names[:-1]
+        )
+        count = sum(map(bool, self.names))
+        return bool(count) and self.separator != SPACES, count, not is_padding
+
 
 def _find_header(
     sample: Sequence[str], separator: str, is_header: Callable[[Set[str]], bool]
 ) -> _Header:
     """Find the header, assuming the given separator. The result has no names if there is none."""
-    reader = csv.reader(sample, delimiter=separator, skipinitialspace=True)
-    for cells in reader:
-        names = [cell.strip().lstrip("# ") for cell in cells]
-        if is_header({column_key(name) for name in names}):
-            return _Header(reader.line_num, separator, names)
+    with suppress(RecordError):  # with the wrong separator, a cell can be too long
+        for line, cells in split_records(sample, separator):
+            names = [cell.lstrip("# ") for cell in cells]
+            if is_header({column_key(name) for name in names}):
+                return _Header(line, separator, names)
     return _Header(0, separator, [])
 
 
@@ -219,10 +172,8 @@ class CsvTable:
     def __init__(self, file: CsvFile, is_header: Callable[[Set[str]], bool], expected: str) -> None:
         self.error = file.error
         self._file = file
-        declared = re.fullmatch(r'"?sep=(.)"?\s*', file.sample[0])  # Excel's convention
-        separators = declared[1] if declared else SEPARATORS
-        headers = [_find_header(file.sample, separator, is_header) for separator in separators]
-        header = max(headers, key=lambda header: sum(map(bool, header.names)))
+        headers = [_find_header(file.sample, mark, is_header) for mark in file.separators]
+        header = max(headers, key=_Header.rank)
         if not header.names:
             raise self.error(1, f"found no header with {expected}")
         self.header_line = header.line
@@ -232,9 +183,8 @@ class CsvTable:
         rows = [cells for _, cells in islice(self.rows(), SAMPLE_LINES)]
         if not rows:
             raise self.error(0, "the file has a header but no rows; expected one row per sample")
-        self._marks = _decimal_marks(rows)
-        # Files with commas or tabs as separators normally come from a locale with a decimal point.
-        self._default_mark = "." if self._separator in ",\t" else ""
+        self._marks = find_decimal_marks(rows)
+        self._default_mark = "." if self._separator in POINT_SEPARATORS else ""
         # For dates such as 1/2/2026: whether the day comes first, and the first such date seen.
         self._day_first: bool | None = None
         self._first_date: tuple[int, int] | None = None
@@ -259,7 +209,7 @@ class CsvTable:
     def has_unit(self, index: int) -> bool:
         """Return whether the cells of a column include a unit, as in 25.6 kB/s."""
         cells = (row[index] for _, row in self.rows() if row[index].lower() not in MISSING_VALUES)
-        match = NUMBER.fullmatch(_normalise_number(next(cells, "")))
+        match = NUMBER.fullmatch(normalise_number(next(cells, "")))
         return bool(match and match[3])
 
     def missing_column_error(self, column: str) -> TraceError:
@@ -297,7 +247,7 @@ class CsvTable:
                 if math.isfinite(value):
                     return value
 
-        text = _normalise_number(cell)
+        text = normalise_number(cell)
         if text.lower() in MISSING_VALUES or text.startswith("#"):  # such as #DIV/0!
             return math.nan
         match = NUMBER.fullmatch(text)
@@ -305,25 +255,11 @@ class CsvTable:
             raise self.error(line, f"column {column!r}: expected a finite number")
         digits, exponent, unit = match.groups()
 
-        mark = _decimal_mark(digits) or self._marks[index]
-        if not mark and "," not in digits:
-            mark = likely_mark
-        if not mark and not digits.lstrip("+-").isdecimal():
-            raise self.error(
-                line,
-                (
-                    f"column {column!r}: cannot tell a decimal mark from a thousands separator; "
-                    "remove thousands separators, or do not use exactly three decimals"
-                ),
-            )
-        integer, _, fraction = digits.partition(mark or ".")
-        first_group, *groups = integer.split("," if mark == "." else ".")
-        has_bad_groups = groups and (
-            len(first_group) > 4 or any(len(group) != 3 for group in groups)
-        )
-        if has_bad_groups or (fraction and not fraction.isdecimal()):
-            raise self.error(line, f"column {column!r}: expected a finite number")
-        value = float(f"{first_group}{''.join(groups)}.{fraction}{exponent or ''}")
+        try:
+            digits = to_plain_digits(digits, self._marks[index], self._separator)
+        except ValueError as error:
+            raise self.error(line, f"column {column!r}: {error}") from None
+        value = float(digits + (exponent or ""))
         return value * UNITS[unit] if unit else value
 
     def detect_serial_dates(self, column: str, index: int, node_index: int | None) -> bool:

@@ -7,14 +7,24 @@ by further columns that a header names. A header can also put the two names into
 from __future__ import annotations
 
 import ast
-import csv
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import networkx as nx
 
+from priomon_sim.inputs.cells import (
+    NUMBER,
+    SEPARATORS,
+    SPACES,
+    RecordError,
+    find_decimal_marks,
+    normalise_number,
+    split_records,
+    to_plain_digits,
+)
 from priomon_sim.network.topology import TopologyError
 
 # The names of the two node columns in a header, without case and punctuation.
@@ -30,11 +40,12 @@ COLUMN_NAMES = (
     ("id1", "id2"),
     ("u", "v"),
 )
-WORDS = " "  # stands for any whitespace, as a delimiter
 WORD = re.compile(r'"[^"]*"|\(.*?\)(?!\S)|\S+')  # networkx writes a vertex such as (0, 1) unquoted
-NUMBER = re.compile(r"[-+.]?\d")
+NUMBER_START = re.compile(r"[-+.]?\d")
 ATTRIBUTES = re.compile(r'((?:[^"{]|"[^"]*")*)(\{.*)')  # a brace outside of quotes
 CSV_COMMENT = re.compile(r'\s+#(?:\s[^"]*)?$')  # the space after it tells it from "Room #1"
+# Two names and a number whose comma or space separates no cells, as in a|b|1,5 ms.
+BARS_WITH_NUMBER = re.compile(r"(\s*[^|,;\s]+\s*\|){2}\s*[-+]?[\d.,]*\d( ?(m?s|%))?\s*")
 MAX_TITLE_LINES = 5
 
 
@@ -51,16 +62,7 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
     is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
     graph = nx.DiGraph() if is_directed else nx.Graph()
     lines = _drop_title(_read_lines(text))
-    for line in lines:
-        if line.text.count('"') % 2:
-            raise TopologyError(
-                f"{path}:{line.number}: a quote is not closed; expected each edge on one line"
-            )
-    try:
-        rows = _split_lines(lines)
-    except csv.Error as error:
-        raise TopologyError(f"{path}: not an edge list: {error}") from None
-
+    separator, rows = _read_cells(path, lines)
     ends = _find_header(rows)
     header = rows[0] if ends else None
     if header is None and rows and _is_incomplete_header(rows):
@@ -70,19 +72,24 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
         )
     source, target = ends or (0, 1)
     columns = [name.lower() for name in header or ("", "", "weight")]
+    marks = find_decimal_marks(
+        ["" if column in (source, target) else cell for column, cell in enumerate(cells)]
+        for cells in rows
+        if len(cells) > 2
+    )
     for line, cells in zip(lines, rows, strict=True):
         if cells == header:
             continue
         where = f"{path}:{line.number}"
         if len(cells) <= max(source, target) or not cells[source] or not cells[target]:
             raise TopologyError(f"{where}: expected the names of two nodes, or a # comment")
-        if header is None and any(cells[2:]) and not NUMBER.match(cells[2]):
+        if header is None and any(cells[2:]) and not NUMBER_START.match(cells[2]):
             raise TopologyError(
                 f"{where}: found {len(cells)} words, expected the names of two nodes and at most "
                 "a weight; name other columns in a header such as source,target,latency"
             )
         attributes: dict[str, Any] = {
-            name: cell
+            name: _standardise(cell, marks[column], separator)
             for column, (name, cell) in enumerate(zip(columns, cells, strict=False))
             if name and cell and column not in (source, target)
         }
@@ -97,11 +104,39 @@ def parse_edge_list(path: Path, text: str) -> nx.Graph:
     return graph
 
 
+def _read_cells(path: Path, lines: Sequence[Line]) -> tuple[str, list[list[str]]]:
+    """Return the separator that most lines have, and the cells of each line."""
+    for line in lines:
+        if line.text.count('"') % 2:
+            raise TopologyError(
+                f"{path}:{line.number}: a quote is not closed; expected each edge on one line"
+            )
+    texts = [line.text for line in lines]
+    separator = _find_separator(texts)
+    try:
+        if _has_bars(texts, separator):
+            separator = "|"
+        return separator, _split_lines(texts, separator)
+    except RecordError as error:
+        raise TopologyError(f"{path}: not an edge list: {error}") from None
+
+
+def _standardise(cell: str, column_mark: str, separator: str) -> str:
+    """Rewrite a number such as `1.234,5 ms` as in a scenario. A single point is always decimal."""
+    if match := NUMBER.fullmatch(normalise_number(cell)):
+        digits, rest = match[1], match.string[match.end(1) :]
+        if "," not in digits and digits.count(".") < 2:
+            return digits + rest
+        with suppress(ValueError):  # this matters only if the attribute is used, which reports it
+            return to_plain_digits(digits, column_mark, separator) + rest
+    return cell
+
+
 def _read_lines(text: str) -> list[Line]:
     """Return the lines that are neither empty nor comments."""
     lines = []
     for number, line in enumerate(text.splitlines(), 1):
-        content = line.lstrip(',; \t"')
+        content = line.lstrip(SEPARATORS + ' "')
         if content and not line.lstrip().startswith(("#", "%", "sep=")):
             line = CSV_COMMENT.sub("", line)
             match = ATTRIBUTES.fullmatch(line) if "{" in line else None
@@ -111,9 +146,9 @@ def _read_lines(text: str) -> list[Line]:
 
 def _drop_title(lines: list[Line]) -> list[Line]:
     """Remove the lines of one cell that a spreadsheet has above its header."""
-    for delimiter in "\t;,":
+    for separator in SEPARATORS:
         for count, line in enumerate(lines[: MAX_TITLE_LINES + 1]):
-            cells = [cell for cell in line.text.split(delimiter) if cell]
+            cells = [cell for cell in line.text.split(separator) if cell]
             if len(cells) > 1:
                 if _find_node_columns(cells):
                     return lines[count:]
@@ -121,20 +156,16 @@ def _drop_title(lines: list[Line]) -> list[Line]:
     return lines
 
 
-def _split_lines(lines: Sequence[Line]) -> list[list[str]]:
-    """Split each line into cells, at the delimiter that most lines have."""
-    texts = [line.text for line in lines]
-    delimiter = _find_delimiter(texts)
-    if delimiter == WORDS:
+def _split_lines(texts: Sequence[str], separator: str) -> list[list[str]]:
+    if separator == SPACES:
         return [_split_words(text) for text in texts]
-    if delimiter == "\t" and any(re.match(r"\t*[^\t]+\t\t+\S", text) for text in texts):
+    if separator == "\t" and any(re.match(r"\t*[^\t]+\t\t+\S", text) for text in texts):
         texts = [re.sub(r"\t+", "\t", text.strip()) for text in texts]  # aligned columns
     # One reader per line keeps a stray quote from swallowing the following lines.
-    readers = (csv.reader([text], delimiter=delimiter, skipinitialspace=True) for text in texts)
-    return [[cell.strip() for cell in next(reader, [])] for reader in readers]
+    return [next(split_records([text], separator), (0, []))[1] for text in texts]
 
 
-def _find_delimiter(texts: Sequence[str]) -> str:
+def _find_separator(texts: Sequence[str]) -> str:
     unquoted = [re.sub(r'"[^"]*"', "name", text).strip() for text in texts]
 
     def is_common(pattern: str) -> bool:
@@ -143,8 +174,25 @@ def _find_delimiter(texts: Sequence[str]) -> str:
     if is_common(r"^[^\t]*[^\t,;]\t"):
         return "\t"
     if all(_is_pair_of_words(_split_words(text)) for text in unquoted):
-        return WORDS
-    return next((mark for mark in ";," if is_common(mark)), WORDS)
+        return SPACES
+    if not re.search("[;,|]", unquoted[0]) and _find_node_columns(_split_words(unquoted[0])):
+        return SPACES  # the header shows that the commas of the other lines are decimal marks
+    return next((mark for mark in ";," if is_common(mark)), SPACES)
+
+
+def _has_bars(texts: Sequence[str], other: str) -> bool:
+    """Return whether bars separate the cells. They are part of the names if `other` also fits."""
+    if not texts or not all("|" in text for text in texts):
+        return False
+    if all(map(BARS_WITH_NUMBER.fullmatch, texts)):
+        return True
+    return any(
+        len(cells) < 2
+        or cells[0].endswith("|")
+        or cells[1] == "|"
+        or (any(cells[2:]) and not NUMBER_START.match(cells[2]))
+        for cells in _split_lines(texts, other)
+    )
 
 
 def _split_words(text: str) -> list[str]:
@@ -159,7 +207,7 @@ def _split_words(text: str) -> list[str]:
 
 def _is_pair_of_words(words: Sequence[str]) -> bool:
     """Return whether any commas are part of two names, as in `0,0 0,1` but not in `a, b`."""
-    if len(words) < 2 or not all(map(NUMBER.match, words[2:])):
+    if len(words) < 2 or not all(map(NUMBER_START.match, words[2:])):
         return False
     a, b = words[:2]
     return all(a.count(mark) == b.count(mark) and not a.endswith(mark) for mark in ",;")

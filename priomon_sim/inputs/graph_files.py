@@ -11,6 +11,7 @@ from xml.etree.ElementTree import ParseError
 
 import networkx as nx
 
+from priomon_sim.inputs.cells import guess_encoding
 from priomon_sim.inputs.edge_list import parse_edge_list
 from priomon_sim.network.topology import TopologyError
 
@@ -51,7 +52,9 @@ def _read_bytes(path: Path) -> bytes:
 
 
 def _decode(path: Path, content: bytes) -> str:
-    encoding = "utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
+    encoding = guess_encoding(content)
+    if encoding is None:
+        raise TopologyError(f"{path}: not a text file; if it is a spreadsheet, save it as CSV")
     try:
         return content.decode(encoding)
     except UnicodeDecodeError as error:

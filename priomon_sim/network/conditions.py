@@ -179,6 +179,7 @@ class RegionMap:
 
     of_node: Sequence[int]
     models: Sequence[Sequence[LinkModel]]
+    jitter: float = 0.0  # of the latencies in `models`, except the default; see `with_jitter`
 
     def model(self, source: int, target: int) -> LinkModel:
         """Return the conditions between the regions of two nodes."""

@@ -22,6 +22,14 @@ _PARAMETER_COUNTS: dict[float, int] = {CONSTANT: 1, UNIFORM: 2, NORMAL: 3, LOGNO
 _MAX_SIGMA = 2
 
 
+def with_jitter(mean: int, jitter: float) -> Distribution:
+    """Return lognormal delays whose standard deviation is the fraction `jitter` of their mean."""
+    if not jitter or mean <= 1:
+        return CONSTANT, mean
+    variance = math.log1p(jitter**2)
+    return LOGNORMAL, math.log(mean) - variance / 2, math.sqrt(variance)
+
+
 def check_distribution(distribution: Distribution) -> None:
     """Raise `SettingError` unless the tuple describes a valid latency distribution."""
     if not _is_valid(distribution):

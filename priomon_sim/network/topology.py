@@ -61,6 +61,8 @@ class Graph:
     # In a directed graph, the neighbours that each node can send to.
     successors: Sequence[Sequence[int]] | None = None
     notes: Sequence[str] = ()  # warnings about parts of a user's graph that were ignored
+    # The bandwidth (B/s) of uplinks (`node`) and downlinks (`~node`).
+    line_rates: Mapping[int, float] = field(default_factory=dict)
 
     @staticmethod
     def from_edges(nodes: int, edges: Iterable[Edge], positions: Positions | None = None) -> Graph:

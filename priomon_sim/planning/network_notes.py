@@ -34,6 +34,7 @@ CHANGES_EDGES = "applies to the edges at its nodes; before 0.5.0, it applied to 
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[str]:
     """Return notes on the settings that have no effect, or another one than before 0.5.0."""
     return [
+        *network.notes,
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
         *_note_idle_faults(scenario, timeline),

@@ -9,18 +9,22 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from typing import Any
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network.conditions import QUEUE_KEYS, LinkChange, LinkModel, Loss
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import Links
+from priomon_sim.network.rng import delay_quantile
 from priomon_sim.network.routes import Pair
 from priomon_sim.network.topology import Graph, hop_counts
 from priomon_sim.planning.node_groups import plan_groups, plan_regions
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Link
 
+REGION_PAIR_BYTES = 40
+MODEL_BYTES = 330
 ONE_WAY_EDGES = -1  # the ID of the change that cuts the reverse directions of a directed graph
 
 
@@ -52,8 +56,13 @@ class NetworkPlan:
         self.names = names
         self.default = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
         self.nat_groups = scenario.network.nat_groups(names, scenario.seed)
-        self.regions = plan_regions(scenario, names, self.default)
-        self.lines = plan_groups(scenario, names, self.default)
+        self.notes: list[str] = []
+        self.regions = plan_regions(scenario, names, self.default, self.notes)
+        self.lines = {
+            line: _apply_attributes(self.default, {"bandwidth": rate})
+            for line, rate in graph.line_rates.items()
+        }
+        self.lines |= plan_groups(scenario, names, self.default, self.notes)
         self.overrides: dict[Pair, LinkModel] = {}
         self.paths: dict[Pair, LinkChange] = {}
         for edge, attributes in graph.conditions.items():
@@ -72,6 +81,31 @@ class NetworkPlan:
     def model(self, pair: Pair) -> LinkModel:
         """Return the conditions of a link in an overlay, or of an edge in an underlay."""
         return self.overrides.get(pair, self.regions.model(*pair) if self.regions else self.default)
+
+    def summarise(self) -> dict[str, Any]:
+        """Return the range of the links' median latencies for a summary, if some have their own."""
+        if self.regions is not None:
+            return {}
+        rows = self.graph.neighbours
+        own = [
+            model.latency
+            for (a, b), model in self.overrides.items()
+            if (a, b) not in self.blocked and (len(rows[a]) == len(rows) - 1 or b in rows[a])
+        ]
+        latencies = {*own}
+        latencies |= {path.values.latency for path in self.paths.values() if "latency" in path.keys}
+        if latencies <= {self.default.latency}:
+            return {}
+        if len(own) + len(self.blocked) < 2 * self.graph.edge_count:
+            latencies.add(self.default.latency)
+        medians = [delay_quantile(tuple(map(float, each)), 0.5) / 1e9 for each in latencies]
+        return {"link_latency_seconds": {"min": min(medians), "max": max(medians)}}
+
+    def estimate_region_bytes(self) -> int:
+        """Return the memory that the conditions between the regions take."""
+        rows = self.regions.models if self.regions else ()
+        models = {id(model) for row in rows for model in row}
+        return REGION_PAIR_BYTES * len(rows) ** 2 + MODEL_BYTES * len(models)
 
     def create_links(self) -> Links:
         """Create the simulated network."""

@@ -5,15 +5,16 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import cache
 
 import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import parse_targets
-from priomon_sim.inputs.latency_matrix import read_latency_matrix, region_key
+from priomon_sim.inputs.latency_matrix import LatencyMatrix, region_key
 from priomon_sim.network.conditions import LinkModel, RegionMap
-from priomon_sim.network.latency import CONSTANT
+from priomon_sim.network.latency import with_jitter
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.model import Scenario
 
@@ -22,7 +23,7 @@ GROUP_STREAM, REGION_STREAM = 2, 3  # keep these random numbers apart from those
 
 
 def plan_groups(
-    scenario: Scenario, names: Sequence[str], default: LinkModel
+    scenario: Scenario, names: Sequence[str], default: LinkModel, notes: list[str]
 ) -> dict[int, LinkModel]:
     """Return the uplink (`node`) and downlink (`~node`) of each node in `network.groups`."""
     groups = scenario.network.groups
@@ -31,7 +32,9 @@ def plan_groups(
     selectors = {
         f"network.groups[{number}].nodes": group.nodes for number, group in enumerate(groups)
     }
-    assigned = _assign_nodes(selectors, names, np.random.default_rng([scenario.seed, GROUP_STREAM]))
+    assigned = _assign_nodes(
+        selectors, names, np.random.default_rng([scenario.seed, GROUP_STREAM]), notes
+    )
     lines: dict[int, LinkModel] = {}
     for number, group in enumerate(groups):
         nodes = np.flatnonzero(assigned == number)
@@ -41,13 +44,16 @@ def plan_groups(
     return lines
 
 
-def plan_regions(scenario: Scenario, names: Sequence[str], default: LinkModel) -> RegionMap | None:
+def plan_regions(
+    scenario: Scenario, names: Sequence[str], default: LinkModel, notes: list[str]
+) -> RegionMap | None:
     """Return the regions of `network.regions`, if it is set. Raises `PriomonError`."""
     settings = scenario.network.regions
     if settings is None:
         return None
-    matrix = read_latency_matrix(scenario.locate(settings.file))
-    regions = list(matrix)
+    matrix = LatencyMatrix(scenario.locate(settings.file))
+    notes += matrix.notes
+    regions = matrix.regions
     for name in settings.nodes:
         if region_key(name) not in regions:
             raise SettingError(
@@ -56,7 +62,7 @@ def plan_regions(scenario: Scenario, names: Sequence[str], default: LinkModel) -
 
     selectors = {f"network.regions.nodes.{name}": nodes for name, nodes in settings.nodes.items()}
     assigned = _assign_nodes(
-        selectors, names, np.random.default_rng([scenario.seed, REGION_STREAM])
+        selectors, names, np.random.default_rng([scenario.seed, REGION_STREAM]), notes
     )
     listed = [regions.index(region_key(name)) for name in settings.nodes]
     unlisted = np.setdiff1d(np.arange(len(regions)), listed)
@@ -71,22 +77,26 @@ def plan_regions(scenario: Scenario, names: Sequence[str], default: LinkModel) -
 
     ns_per_unit = 500_000 if settings.round_trip else 1_000_000
 
+    @cache  # many pairs have the same latency
     def create_model(latency: float) -> LinkModel:
         if math.isnan(latency):
             return default
-        return replace(default, latency=(CONSTANT, round(latency * ns_per_unit)))
+        return replace(default, latency=with_jitter(round(latency * ns_per_unit), settings.jitter))
 
-    return RegionMap(
-        of_node.tolist(), [list(map(create_model, row.values())) for row in matrix.values()]
-    )
+    inhabited, indexes = np.unique(of_node, return_inverse=True)
+    models = [list(map(create_model, row.tolist())) for row in matrix.between(inhabited.tolist())]
+    return RegionMap(indexes.tolist(), models, settings.jitter)
 
 
 def _assign_nodes(
-    selectors: Mapping[str, str | int], names: Sequence[str], random: np.random.Generator
+    selectors: Mapping[str, str | int],
+    names: Sequence[str],
+    random: np.random.Generator,
+    notes: list[str],
 ) -> NDArray[np.int32]:
     """Return, for each node, the number of the first selector that takes it, or `UNASSIGNED`.
 
-    The keys of `selectors` are the names of their settings, for the message of a `SettingError`.
+    The keys of `selectors` are the names of their settings, for `notes` and a `SettingError`.
     """
     assigned = np.full(len(names), UNASSIGNED, np.int32)
     remainder = 0.0  # carried over, so that shares that add up to 100% take every node
@@ -106,7 +116,11 @@ def _assign_nodes(
             raise SettingError(
                 f"{setting}: cannot pick {wanted:,} nodes, because only {len(free):,} are left"
             )
-        if not wanted and 0 not in (targets.count, targets.share):
+        if not wanted and targets.share and len(matching):
+            notes.append(
+                f"{setting} has no node, because {selector} of {len(matching):,} is too few"
+            )
+        elif not wanted and 0 not in (targets.count, targets.share):
             raise SettingError(f"{setting}: {selector} selects none of the remaining nodes")
         assigned[random.choice(free, wanted, replace=False)] = number
     return assigned

@@ -55,6 +55,11 @@ def create_plan(scenario: Scenario) -> Plan:
     """Plan a scenario. Raises `PriomonError` if its graph, links, faults or fan-out are invalid."""
     graph = _build_graph(scenario)
     names = graph.names or scenario.node_names()
+    if scenario.level == "array" and graph.line_rates:
+        raise SettingError(
+            "topology.vertex_attributes: an ArrayProtocol does not support bandwidth; "
+            "set it to false"
+        )
     if scenario.level == "array" and graph.conditions:
         raise SettingError(
             "topology.edge_attributes: an ArrayProtocol does not support latency, loss or "

@@ -29,6 +29,7 @@ class Cyclon(sim.Protocol):
     view_size: int = sim.parameter(20, ge=1)
     shuffle_length: int = sim.parameter(8, ge=1)
     partner: Literal["oldest", "random"] = sim.parameter("oldest")
+    _priomon_views = ("view_size", "shuffle_length")  # the sizes that the estimate of memory counts
 
     @sim.hook
     def setup(self) -> None:

@@ -29,6 +29,7 @@ class HyParView(Mesh):
     connect_timeout: sim.Seconds = sim.parameter("500 ms", gt=0)
     join_time: sim.Seconds = sim.parameter("3 s")
     rejoin: bool = sim.parameter(True)
+    _priomon_views = ("active_size", "passive_size")  # the sizes that the estimate of memory counts
 
     def setup(self) -> None:
         """Schedule this node's join."""

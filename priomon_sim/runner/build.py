@@ -79,6 +79,7 @@ class ClusterPlan(Plan):
         generations = sum(self.timeline.generations)
         return (
             PROCESS_BYTES
+            + self.network.estimate_region_bytes()
             + PAIR_BYTES * generations**2
             + GENERATION_BYTES * generations
             + self.history_bytes * generations // len(self.peers)

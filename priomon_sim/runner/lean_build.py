@@ -25,6 +25,7 @@ from priomon_sim.scenario.topology import GeneratedTopology
 NODE_BYTES = {"lean": 1600, "array": 60}
 MESSAGE_BYTES = {"lean": 300, "array": 50}  # per message in flight
 LINK_BYTES = 96  # per link that has been used, unless the network is simple
+VIEW_ENTRY_BYTES = 100
 FAULT_BYTES = 300  # per node, while the faults select their nodes
 SPARSE_EDGE_BYTES = 100  # per edge, while the graph is generated
 
@@ -73,7 +74,7 @@ def estimate_memory(scenario: Scenario) -> int:
     latency = network.latency.distribution(scenario.locate)
     # The rounds whose messages are in flight at once. All nodes have their first round together.
     in_flight = 1 + delay_quantile(tuple(map(float, latency)), 0.75) / gossip.period
-    needed = nodes * NODE_BYTES[scenario.level]
+    needed = nodes * (NODE_BYTES[scenario.level] + _estimate_view_bytes(scenario))
     needed += round(nodes * gossip.fanout * in_flight * MESSAGE_BYTES[scenario.level])
     if scenario.faults:
         needed += nodes * FAULT_BYTES
@@ -90,6 +91,14 @@ def estimate_memory(scenario: Scenario) -> int:
         messages = nodes * gossip.fanout * scenario.duration // gossip.period
         needed += LINK_BYTES * min(messages, 2 * edges)
     return needed
+
+
+def _estimate_view_bytes(scenario: Scenario) -> int:
+    """Return the memory of the peers that one node of a protocol from the library remembers."""
+    protocol = scenario.gossip.load_class()
+    sizes = [getattr(protocol, name) for name in getattr(protocol, "_priomon_views", ())]
+    entries: int = sum(min(size, scenario.nodes) for size in sizes if isinstance(size, int))
+    return VIEW_ENTRY_BYTES * entries
 
 
 def check_memory(scenario: Scenario, needed: int) -> None:

@@ -135,10 +135,11 @@ def _check_queue(scenario: Scenario) -> Iterator[Conflict]:
 
 @check("network", "topology")
 def _check_overlay_settings(scenario: Scenario) -> Iterator[Conflict]:
-    for key in ("groups", "regions"):
-        if getattr(scenario.network, key) and scenario.topology.role == "underlay":
+    paths = ("network", "groups"), ("network", "regions"), ("topology", "vertex_attributes")
+    for section, key in paths:
+        if getattr(getattr(scenario, section), key, None) and scenario.topology.role == "underlay":
             yield (
-                ("network", key),
+                (section, key),
                 "only applies with role: overlay; in an underlay, set the conditions of edges",
             )
 
@@ -154,7 +155,7 @@ def _has_bandwidth(scenario: Scenario) -> bool:
     if scenario.topology.find_size_conflict(scenario.nodes):
         return True  # another check reports that the graph cannot be built
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
-    return any("bandwidth" in conditions for conditions in graph.conditions.values())
+    return bool(graph.line_rates) or any("bandwidth" in own for own in graph.conditions.values())
 
 
 @check("network", "nodes", "topology")

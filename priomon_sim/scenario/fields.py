@@ -23,8 +23,10 @@ from pydantic import (
     GetJsonSchemaHandler,
     PlainSerializer,
     SerializationInfo,
+    SerializerFunctionWrapHandler,
     TypeAdapter,
     ValidationInfo,
+    model_serializer,
 )
 from pydantic_core import CoreSchema, core_schema
 
@@ -97,6 +99,16 @@ def _attribute_docstrings(module: str) -> dict[str, dict[str, str]]:
 def yaml_default(default: Any) -> Any:
     """Declare a field's default in YAML notation, such as `yaml_default("1 s")`."""
     return Field(default=default)
+
+
+def omit_if_empty(*keys: str) -> Any:
+    """Return a serializer that leaves settings out of dumps and hashes while they are off."""
+
+    def serialize(self: Settings, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        values = handler(self).items()
+        return {key: value for key, value in values if key not in keys or getattr(self, key)}
+
+    return model_serializer(mode="wrap")(serialize)
 
 
 def at_least(

@@ -15,6 +15,7 @@ from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import numbered_names
 from priomon_sim.network.topology import Edge, Graph, Positions, TopologyError
 from priomon_sim.scenario.units import DURATION, RATE, SHARE
+from priomon_sim.scenario.vertex_attributes import VertexAttributes, read_line_rates
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -24,15 +25,24 @@ DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
 MAX_LISTED_NAMES = 6
 
 
-def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
-    """Read a topology from a file. See `import_graph` for `attributes`. Raises `TopologyError`."""
+def read_graph(
+    path: Path,
+    nodes: int,
+    attributes: Mapping[str, str] | None = None,
+    bandwidths: VertexAttributes = False,
+) -> Graph:
+    """Read a topology from a file. See `import_graph` for the rest. Raises `TopologyError`."""
     from priomon_sim.inputs.graph_files import read_graph_file  # slow, because it loads networkx
 
-    return import_graph(read_graph_file(path), nodes, str(path), attributes)
+    return import_graph(read_graph_file(path), nodes, str(path), attributes, bandwidths)
 
 
 def import_graph(
-    source: nx.Graph, nodes: int, where: str, attributes: Mapping[str, str] | None
+    source: nx.Graph,
+    nodes: int,
+    where: str,
+    attributes: Mapping[str, str] | None,
+    bandwidths: VertexAttributes = False,
 ) -> Graph:
     """Convert a networkx graph to a topology. Raises `TopologyError`.
 
@@ -40,6 +50,7 @@ def import_graph(
 
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
     as "delay ms". If it is None, attributes and directions are ignored, with a warning.
+    `bandwidths` is the setting `vertex_attributes`.
     """
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
@@ -55,7 +66,8 @@ def import_graph(
     edges = [(numbers[a], numbers[b], data) for a, b, data in source.edges(data=True) if a != b]
     graph = Graph.from_edges(nodes, ((a, b) for a, b, _ in edges), positions)
     names = _node_names(source, vertices)
-    notes = []
+    rates, notes = read_line_rates([source.nodes[v] for v in vertices], names, bandwidths, where)
+    graph = replace(graph, line_rates=rates)
     if loops := source.number_of_edges() - len(edges):
         notes.append(f"self-loops in the topology were ignored: {loops:,}")
     present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}

@@ -36,6 +36,7 @@ from priomon_sim.scenario.fields import (
     Shorthand,
     Targets,
     at_least,
+    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.units import DURATION, Duration, PositiveDuration, Rate, Share, Size
@@ -351,12 +352,20 @@ class Regions(Settings):
     """
     round_trip: bool = False
     """Whether the file has round-trip times, which are halved. Default: false."""
+    jitter: Share = yaml_default("0%")
+    """The standard deviation of each latency in the file, as a percentage of it. The delays are
+    lognormal, and keep their mean.
+
+    Default: 0%.
+    """
     nodes: dict[str, Targets] = yaml_default({})
     """The nodes of each region, selected as in groups, such as {europe: 40%}. The other nodes are
     dealt in turn to the regions that are not listed.
 
     Default: none.
     """
+
+    _omit_unused = omit_if_empty("jitter")
 
 
 class Network(Conditions):

@@ -23,10 +23,18 @@ from priomon_sim.network.topology import (
     disc_layout,
     distance_layout,
 )
-from priomon_sim.scenario.fields import FilePath, OrAuto, OrNone, Settings, yaml_default
+from priomon_sim.scenario.fields import (
+    FilePath,
+    OrAuto,
+    OrNone,
+    Settings,
+    omit_if_empty,
+    yaml_default,
+)
 from priomon_sim.scenario.graph_import import DEFAULT_ATTRIBUTES, import_graph, read_graph
 from priomon_sim.scenario.network import Latency, Locate
 from priomon_sim.scenario.units import Duration, Rate, Share
+from priomon_sim.scenario.vertex_attributes import VertexAttributes
 
 MAX_GRID_ASPECT_RATIO = 4  # columns per row, if the grid's shape is chosen automatically
 
@@ -381,7 +389,24 @@ class Sites(NumberedTopology):
         return replace(Graph.from_edges(nodes, edges), conditions=conditions)
 
 
-class GraphFile(BaseTopology):
+class ImportedTopology(BaseTopology):
+    """A graph of the user's, whose vertices have names and attributes."""
+
+    vertex_attributes: VertexAttributes = False
+    """Whether to take each node's bandwidth in an overlay from the attributes of its vertex:
+    bandwidth, upload and download, or Shadow's host_bandwidth_up and host_bandwidth_down.
+
+    To use other attributes, give a mapping with optional units: {upload: up Mbit/s}. Default:
+    false.
+    """
+
+    _omit_unused = omit_if_empty("vertex_attributes", "vertex_data")
+
+    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
+        return self.build(nodes, 0, locate).names or ()
+
+
+class GraphFile(ImportedTopology):
     """A graph from a file. It must have as many vertices as the scenario has nodes."""
 
     kind: Literal["file"]
@@ -397,19 +422,20 @@ class GraphFile(BaseTopology):
     LinkSpeedRaw bit/s}. Default: false.
     """
 
-    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
-        return self.build(nodes, 0, locate).names or ()
-
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return read_graph(locate(self.path), nodes, _attribute_names(self.edge_attributes))
+        return read_graph(
+            locate(self.path), nodes, _attribute_names(self.edge_attributes), self.vertex_attributes
+        )
 
 
-class InlineGraph(BaseTopology):
+class InlineGraph(ImportedTopology):
     """A graph that is listed in the scenario. `sim.run(topology=G)` makes one from networkx."""
 
     kind: Literal["graph"]
     vertices: list[str | int] = yaml_default([])
     """The vertices in order. Default: the vertices of the edges, in order of appearance."""
+    vertex_data: dict[str, dict[str, Any]] = yaml_default({})
+    """The attributes of the vertices, such as {rome: {bandwidth: 10 Mbit/s}}. Default: none."""
     edges: list[Any]
     """The edges, each [a, b] or [a, b, {latency: 20 ms, loss: 1%, bandwidth: 10 Mbit/s}]. No
     default.
@@ -436,14 +462,18 @@ class InlineGraph(BaseTopology):
                     )
         return edges
 
-    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
-        return self.build(nodes, 0, locate).names or ()
-
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         graph = _networkx().MultiDiGraph() if self.directed else _networkx().MultiGraph()
         graph.add_nodes_from(self.vertices)
         graph.add_edges_from(map(tuple, self.edges))
-        return import_graph(graph, nodes, "topology", _attribute_names(self.edge_attributes))
+        by_name = {str(vertex): data for vertex, data in graph.nodes(data=True)}
+        for name, data in self.vertex_data.items():
+            if name not in by_name:
+                raise SettingError(f"topology.vertex_data: the graph has no vertex {name!r}")
+            by_name[name].update(data)
+        return import_graph(
+            graph, nodes, "topology", _attribute_names(self.edge_attributes), self.vertex_attributes
+        )
 
 
 Topology = Annotated[

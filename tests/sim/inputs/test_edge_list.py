@@ -21,6 +21,8 @@ CASES = {
     "spaces after commas": ("a, b\nb, c  # last\n", PATH),
     "weights": ("a b 0.5\nb c 2 #slow\n", PATH),
     "decimal commas": ("a;b;0,5\nb;c;1,5\n", PATH),
+    "CAIDA": ("# relationships\na|b|0|bgp\nb|c|-1|mlp\n", PATH),
+    "bars and spaces": ("New York|a\nb|a\n", ["New York|a", "b|a"]),
     "aligned": ("a\tb\nb\t\tc\n", PATH),
     "quoted": ('a,"Portland, ME"\na,"Portland, OR"\n', ["a|Portland, ME", "a|Portland, OR"]),
     "spaces in names": ("New York,a\nLos Angeles,a\n", ["New York|a", "Los Angeles|a"]),
@@ -35,6 +37,12 @@ def test_edges_are_read(case):
     text, edges = CASES[case]
     expected = nx.Graph([edge.split("|") for edge in edges])
     assert nx.utils.edges_equal(parse_edge_list(Path("edges"), text).edges, expected.edges)
+
+
+@pytest.mark.parametrize("separator", " \t,;")
+@pytest.mark.parametrize("names", [("as|1", "as|2"), ("gi|1|2", "b")])
+def test_bars_can_be_part_of_names(names, separator):
+    assert [*parse_edge_list(Path("edges"), separator.join(names)).edges] == [names]
 
 
 def test_header_names_the_attributes_but_not_the_row_number():

@@ -126,11 +126,16 @@ OTHER_VALUES = {
     "GraphFile.edge_attributes": True,
     "InlineGraph.edge_attributes": False,
     "Empirical.file": "other-delays.csv",
+    "jitter": "30%",
+    "vertex_attributes": True,
+    "vertex_data": {"node1": {"bandwidth": "100 kbit/s"}},
     "Regions.file": "other-regions.csv",
     "Regions.nodes": {"a": "node1"},
 }
 # The other keys that a key needs. None removes one.
 CONTEXTS = {
+    "InlineGraph.vertex_attributes": {"vertex_data": {"node1": SLOW}},
+    "vertex_data": {"vertex_attributes": True, "vertex_data": {"node1": SLOW}},
     "queue": SLOW,
     "burst": SLOW,
     "hop_latency": {"role": "underlay"},
@@ -142,7 +147,7 @@ CONTEXTS = {
 # `kind` is covered by trying each model, and the other key only permits a graph.
 SKIPPED = ("kind", "allow_disconnected")
 # These came after 0.4.0, so they may be refused where they cannot apply.
-REFUSABLE = re.compile(r"network\.(groups|regions)|faults\[0\]\.site")
+REFUSABLE = re.compile(r"network\.(groups|regions)|faults\[0\]\.site|topology\.vertex_attributes")
 
 
 def find_models(node):

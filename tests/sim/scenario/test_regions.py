@@ -1,20 +1,33 @@
 """`network.regions`: the file as people save it, and the latencies on each level."""
 
+import re
+
 import numpy as np
 import pytest
 
 import priomon_sim as sim
 from priomon import PriomonError
-from priomon_sim.inputs.latency_matrix import read_latency_matrix
+from priomon_sim.inputs.latency_matrix import LatencyMatrix
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays
+from tests.support.sim_cli import invoke
 
 CLEAN = "from,Oslo,São Paulo\nOslo,2,110.5\nSão Paulo,110.5,4\n"
+
+
+def read_latency_matrix(path):
+    matrix = LatencyMatrix(path)
+    rows = matrix.between(range(len(matrix.regions)))
+    return {
+        region: dict(zip(matrix.regions, row, strict=True))
+        for region, row in zip(matrix.regions, rows, strict=True)
+    }
 
 
 @pytest.mark.parametrize(
     "content",
     [
         CLEAN.encode("utf-8-sig"),
+        "from,Oslo,São Paulo,Remarks\nOslo,2,110.5,2 probes\nSão Paulo,110.5,4,\n".encode(),
         CLEAN.replace(",", "\t").encode("utf-16"),
         CLEAN.replace(",", ";").replace(".", ",").replace("\n", "\r\n").encode("cp1252"),
         f"Latencies, in ms, one way\n\n{CLEAN},,\n".encode(),
@@ -39,6 +52,8 @@ def test_saved_variants_give_the_same_matrix(tmp_path, content):
         (",4", ",#REF!", ":3: column 'São Paulo': expected a latency"),
         (CLEAN, "0,45,110\n45,0,80\n110,80,0\n", "found no header with the regions' names"),
         ("\nOslo", "\nOlso", ":2: expected the first cell to be one of the regions"),
+        ("\nOslo", "\nNorway", ":2: expected the first cell"),
+        (",4\n", ",4\nTotal,112.5,114.5\n", ":4: expected the first cell"),
         ("\nSão Paulo", "\nOslo", ":3: line 2 already has"),
     ],
 )
@@ -78,3 +93,58 @@ def test_array_protocol_gets_the_regions_and_a_step_that_fits_them(network):
     gossip = {"strategy": Once, "period": 60}
     run = sim.run(nodes=4, duration=60, gossip=gossip, network=network, keep_state=True, quiet=True)
     assert run.state.delays == pytest.approx([0.03, 0.1, 0.15, 0.02])
+
+
+def describe(tmp_path, matrix, **regions):
+    (tmp_path / "it.csv").write_text(matrix)
+    network = {"regions": {"file": str(tmp_path / "it.csv"), **regions}}
+    return repr(sim.run(nodes=4, duration=1, network=network, quiet=True))
+
+
+def test_region_needs_no_column(tmp_path):
+    assert "'isle' has no column" in describe(tmp_path, ",a,b\na,,40\nisle,200,180\nb,41,\n")
+    assert read_latency_matrix(tmp_path / "it.csv")["b"]["isle"] == 180
+
+
+def test_region_without_nodes_needs_no_latencies(tmp_path):
+    matrix = ",a,new,b\na,,,40\nnew,,,\nb,41,,\n"
+    with pytest.raises(PriomonError, match=r"network\.regions\.nodes: {new: 0%}"):
+        describe(tmp_path, matrix)
+    assert "has no node" not in describe(tmp_path, matrix, nodes={"new": "0%"})
+    assert "nodes.new has no node" in describe(tmp_path, matrix, nodes={"new": "0.3%"})
+
+
+class Many(Once):
+    def setup(self):
+        self.delays = np.zeros(1000)
+        self.send([1] * 1000, [2] * 1000, range(1000), size=1)
+
+
+@pytest.mark.parametrize("protocol", [Probe, ReplicaProbe, Many])
+def test_jitter_is_the_deviation_and_keeps_the_mean(network, protocol):
+    network["regions"]["jitter"] = "50%"
+    settings = {"nodes": 4, "topology": {"kind": "ring"}, "network": network}
+    if protocol is Many:
+        run = sim.run(
+            **settings, duration=2, gossip={"strategy": Many}, keep_state=True, quiet=True
+        )
+        delays = run.state.delays
+    else:
+        delays = measure_delays(
+            [Send(1 + n / 1e4, 1, 2) for n in range(1000)], protocol, **settings
+        )
+    assert (np.mean(delays), np.std(delays)) == pytest.approx((0.1, 0.05), abs=0.005)
+
+
+def test_estimate_of_memory_counts_regions_and_views(tmp_path):
+    def megabytes(*settings):
+        output = invoke("validate", tmp_path / "it.yaml", *(f"--set={s}" for s in settings)).output
+        return int(re.search(r"(\d+) MB of memory", output)[1])
+
+    gossip = "gossip: {strategy: 'priomon_sim.protocols:Cyclon'}"
+    (tmp_path / "it.yaml").write_text(f"nodes: 1000\nduration: 1\n{gossip}")
+    rows = [["", *(f"r{a}" for a in range(80))]]
+    rows += [[f"r{a}", *(f"{a}.{b}" for b in range(80))] for a in range(80)]
+    (tmp_path / "it.csv").write_text("\n".join(map(",".join, rows)))
+    assert megabytes("network.regions=it.csv") > megabytes()
+    assert megabytes("gossip.parameters.view_size=120") > megabytes() + 5

@@ -1,0 +1,137 @@
+"""The encodings, separators and numbers that all tables share: traces, matrices and edge lists."""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice, zip_longest
+from unicodedata import normalize
+
+SEPARATORS = "\t;|,"  # the first wins a tie; the comma is last because numbers can contain it
+SPACES = " "  # any number of them separates the cells of a table that has no other separator
+POINT_SEPARATORS = ",\t "  # files with these normally come from a locale with a decimal point
+# The groups are the digits, the exponent and the unit.
+NUMBER = re.compile(
+    r"([-+]?(?:\d[\d.,]*|[.,]\d+))(e[-+]?\d+)?\s*([^\d\s].*)?", re.ASCII | re.IGNORECASE
+)
+# A space or an apostrophe between groups of digits, as in 1 234.
+THOUSANDS_SEPARATOR = re.compile(r"(?<=\d)[ '\N{RIGHT SINGLE QUOTATION MARK}](?=\d{3})")
+PREFIXES = {
+    "": 1.0,
+    "k": 1e3,
+    "K": 1e3,
+    "M": 1e6,
+    "G": 1e9,
+    "Ki": 2.0**10,
+    "Mi": 2.0**20,
+    "Gi": 2.0**30,
+}
+BYTES_PER_UNIT = {"B": 1.0, "B/s": 1.0, "Bps": 1.0, "b/s": 0.125, "bit/s": 0.125, "bps": 0.125}
+# The factor for each unit that a cell can have. Sizes and rates are converted to bytes.
+UNITS = {
+    prefix + unit: factor * size
+    for prefix, factor in PREFIXES.items()
+    for unit, size in BYTES_PER_UNIT.items()
+}
+UNITS |= {"%": 1.0, "s": 1.0, "ms": 1.0, "\N{DEGREE SIGN}C": 1.0}
+
+
+class RecordError(ValueError):
+    """The record that ends in `line` cannot be split into cells."""
+
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(reason)
+        self.line = line
+
+
+def guess_encoding(start: bytes) -> str | None:
+    """Return the encoding of a file that starts with these bytes, or None if it is not text."""
+    if start[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
+        return "utf-16"
+    if b"\0" in start:
+        return None
+    try:
+        # The incremental decoder accepts a character that is cut off at the end.
+        codecs.getincrementaldecoder("utf-8")().decode(start)
+    except UnicodeDecodeError:
+        return "cp1252"  # the default of Windows in Western locales
+    return "utf-8-sig"
+
+
+def split_records(
+    lines: Iterable[str], separator: str, strict: bool = False, limit: int | None = None
+) -> Iterator[tuple[int, list[str]]]:
+    """Yield the line number and the cells of the first `limit` records, except the empty ones.
+
+    Raises `RecordError`; with `strict`, also for a misplaced quote.
+    """
+    reader = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
+    try:
+        for record in islice(reader, limit):
+            cells = [cell.strip() for cell in record]
+            if any(cells):
+                yield reader.line_num, cells
+    except csv.Error as error:
+        raise RecordError(reader.line_num, str(error)) from None
+
+
+def _decimal_mark(digits: str) -> str:
+    """Return a number's decimal mark, "." or ",", or "" if it is unclear, as in 1234 and 1,234."""
+    if "," in digits and "." in digits:
+        return max(",.", key=digits.rindex)  # the last one
+    mark, other_mark = (",", ".") if "," in digits else (".", ",")
+    head, *groups = digits.lstrip("+-").split(mark)
+    could_be_thousands = (
+        head.isdigit()
+        and len(head) <= 3
+        and head[0] != "0"
+        and all(len(group) == 3 for group in groups)
+    )
+    if len(groups) == 1:
+        return "" if could_be_thousands else mark
+    # A mark that occurs several times separates thousands.
+    return other_mark if groups and could_be_thousands else ""
+
+
+def find_decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
+    """Return the decimal mark of each column.
+
+    A column without a clear mark gets the mark that the rest of the table uses, or "" if that is
+    unclear too.
+    """
+    marks_by_column = []
+    for column in zip_longest(*rows, fillvalue=""):
+        matches = filter(None, map(NUMBER.fullmatch, column))
+        marks_by_column.append({_decimal_mark(match[1]) for match in matches} - {""})
+    all_marks = set[str]().union(*marks_by_column)
+    fallback = next(iter(all_marks)) if len(all_marks) == 1 else ""
+    return [next(iter(marks)) if len(marks) == 1 else fallback for marks in marks_by_column]
+
+
+def normalise_number(cell: str) -> str:
+    """Convert full-width digits and the like to ASCII, and remove spaces between digit groups."""
+    return THOUSANDS_SEPARATOR.sub("", normalize("NFKC", cell))
+
+
+def to_plain_digits(digits: str, column_mark: str, separator: str) -> str:
+    """Return a number's digits with a decimal point and without thousands separators.
+
+    `column_mark` is from `find_decimal_marks`, and `separator` is that of the table. Raises
+    `ValueError`.
+    """
+    mark = _decimal_mark(digits) or column_mark
+    if not mark and "," not in digits and separator in POINT_SEPARATORS:
+        mark = "."
+    if not mark and not digits.lstrip("+-").isdecimal():
+        raise ValueError(
+            "cannot tell a decimal mark from a thousands separator; "
+            "remove thousands separators, or do not use exactly three decimals"
+        )
+    integer, _, fraction = digits.partition(mark or ".")
+    first_group, *groups = integer.split("," if mark == "." else ".")
+    has_bad_groups = groups and (len(first_group) > 4 or any(len(group) != 3 for group in groups))
+    if has_bad_groups or (fraction and not fraction.isdecimal()):
+        raise ValueError("expected a finite number")
+    return f"{first_group}{''.join(groups)}.{fraction}".removesuffix(".")

@@ -1,0 +1,67 @@
+"""Reads the bandwidths of the nodes' connections from the vertices of a graph."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal
+
+from priomon_core.errors import SettingError
+from priomon_sim.inputs.cells import UNITS
+from priomon_sim.network.topology import TopologyError
+from priomon_sim.scenario.units import QUANTITY, RATE
+
+Direction = Literal["upload", "download"]
+VertexAttributes = bool | dict[Direction, str]
+Vertices = Sequence[Mapping[str, Any]]  # the attributes of each node
+
+# The first one that a vertex has is used. Shadow's graphs have the long names.
+DEFAULT_NAMES: dict[Direction, tuple[str, ...]] = {
+    "upload": ("upload", "host_bandwidth_up", "bandwidth_up", "bandwidth"),
+    "download": ("download", "host_bandwidth_down", "bandwidth_down", "bandwidth"),
+}
+
+
+def is_bandwidth(attribute: object) -> bool:
+    """Return whether the name of a vertex attribute suggests a bandwidth."""
+    return attribute in DEFAULT_NAMES or "bandwidth" in str(attribute).lower()
+
+
+def read_line_rates(
+    vertices: Vertices, names: Sequence[str], setting: VertexAttributes, where: str
+) -> tuple[dict[int, float], list[str]]:
+    """Return `Graph.line_rates`, and a note on the unused bandwidths. Raises `TopologyError`."""
+    given = setting if isinstance(setting, dict) else {}
+    rates = {}
+    used = set()
+    for direction, defaults in DEFAULT_NAMES.items() if setting else ():
+        wanted, _, unit = given.get(direction, "").partition(" ")
+        candidates = [wanted] if wanted else defaults
+        for node, data in enumerate(vertices):
+            if attribute := next((name for name in candidates if name in data), None):
+                used.add(attribute)
+                place = f"{where}: vertex {names[node]}: {attribute}"
+                line = node if direction == "upload" else ~node
+                rates[line] = _parse_rate(f"{data[attribute]} {unit}", place)
+        if wanted and wanted not in used:
+            raise TopologyError(
+                f"{where}: no vertex has the attribute {wanted!r}, "
+                "which is listed in topology.vertex_attributes"
+            )
+    if setting and not rates:
+        raise TopologyError(
+            f"{where}: no vertex has a bandwidth; name its attributes in "
+            "topology.vertex_attributes, such as {upload: up Mbit/s, download: down Mbit/s}"
+        )
+    unused = {str(name) for data in vertices for name in data if is_bandwidth(name)} - used
+    note = f"vertex attributes were ignored: {', '.join(sorted(unused))}"
+    return rates, [f"{note} (see topology.vertex_attributes)"] if unused else []
+
+
+def _parse_rate(text: str, place: str) -> float:
+    """Parse a rate. Shadow leaves out the "/s", as in "10 Mbit" and "512 Kibit"."""
+    if (match := QUANTITY.fullmatch(text)) and (factor := UNITS.get(f"{match[2]}/s")):
+        text = f"{float(match[1]) * factor} B/s"
+    try:
+        return RATE.parse(text)
+    except SettingError as error:
+        raise TopologyError(f"{place}: {error}") from None
