@@ -79,8 +79,13 @@ def find_sources(classes: Iterable[type]) -> Sources:
 
 
 def hash_class(cls: type) -> str:
-    """Return a string that changes with every edit of the user's code that a class uses."""
-    contents = [source.content for source in find_sources([cls]).values()]
+    """Return a string that changes with every edit of the user's code that a class uses.
+
+    Until an edited module is imported again, the string is that of neither version.
+    """
+    contents: list[bytes] = []
+    for source in find_sources([cls]).values():
+        contents += dict.fromkeys([source.content, _read(source.file)])
     contents += [repr(found.parts).encode() for found in _definitions_without_file(cls)]
     return "".join(blake2b(content, digest_size=6).hexdigest() for content in contents)
 

@@ -36,18 +36,18 @@ def test_modules_are_found_without_importing_them(user_folder, statement, expect
     assert sys.modules.keys().isdisjoint(expected.split())
 
 
-def test_hash_follows_the_imported_code_until_it_is_reloaded(user_folder):
+def test_old_code_never_gets_the_hash_of_its_edited_file(user_folder):
     user_folder.write("limits.py", "HOPS = 7")
     user_folder.write_protocol("HOPS", top="from limits import HOPS")
     original = hash_class(load_class())
     user_folder.write("limits.py", "HOPS = 3")
-    assert hash_class(load_class()) == original
+    edited = hash_class(load_class())
     assert find_outdated(find_sources([load_class()])) == {"study", "limits"}
     reload(sys.modules["limits"])
     assert find_outdated(find_sources([load_class()])) == {"study"}
     reload(sys.modules["study"])
     assert not find_outdated(find_sources([load_class()]))
-    assert hash_class(load_class()) != original
+    assert len({original, edited, hash_class(load_class())}) == 3
 
 
 def test_edit_between_the_import_and_the_first_run_is_noticed(user_folder, monkeypatch):
