@@ -190,6 +190,7 @@ class Panel:
     is_map: bool = False
     has_bars: bool = False
     headers: dict[str, list[tuple[float, str]]] = field(default_factory=dict)
+    shares_axes: bool = False  # set by `share_axes`
 
     def line(
         self,
@@ -361,6 +362,7 @@ def share_axes(panels: Sequence[Panel]) -> None:
     """Give panels of one measure the same scales. An axis stays logarithmic only if all are."""
     drawn = [panel for panel in panels if panel.finite_values("y").size]
     for panel in drawn:
+        panel.shares_axes = True
         panel.fit_open_axes()
     for axes in ([panel.x for panel in drawn], [panel.y for panel in drawn]):
         for axis in axes:

@@ -84,6 +84,8 @@ def _series_panel(
         finished = sum(is_counter or curve is not missing for curve in curves)
         _draw_band(panel, times, values, colour, with_finished_runs(label, finished, len(curves)))
 
+    if any(shape.marker for shape in panel.shapes):  # the border would cut a marker in half
+        panel.x.fit(panel.finite_values("x"))
     drawn = panel.finite_values("y")
     is_wide = len(drawn) > 0 and drawn.max() > LOG_AXIS_FACTOR * drawn.min() > 0
     panel.y.fit(drawn, log=bool(is_wide) and not is_counter and example.unit != "%")

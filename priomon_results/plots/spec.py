@@ -12,7 +12,7 @@ from typing import Any, Literal, SupportsFloat
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.formatting import short_class_name
-from priomon_results.plots.chart import Axis, Chart, Floats, Panel
+from priomon_results.plots.chart import Axis, Chart, Floats, Panel, share_axes
 from priomon_results.plots.render import save_chart
 
 VIEWS = ("time", "distribution", "cdf")  # the values of `x` that are not settings
@@ -62,7 +62,9 @@ class PlotSpec:
             ):
                 self._restyle_axis(axis, label, scale, values)
                 hides_values |= scale == "log" and bool((values <= 0).any())
-            if {self.x_min, self.x_max, self.y_min, self.y_max} != {"auto"}:
+        share_axes([panel for panel in chart.panels if panel.shares_axes])  # after a new scale
+        if {self.x_min, self.x_max, self.y_min, self.y_max} != {"auto"}:
+            for panel in chart.panels:
                 self._crop(panel)
         if hides_values:
             chart.caption += " · a log axis cannot show values of 0 or less"

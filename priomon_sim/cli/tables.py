@@ -27,6 +27,7 @@ from priomon_results.schema import Run
 from priomon_results.store import Store
 
 DEFAULT_WIDTH = 120  # in characters, if the output is not a terminal
+COLUMN_GAP = 3  # a border, and a space on either side
 
 
 def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
@@ -164,7 +165,46 @@ def print_section(section: Section) -> None:
         if any(row[column] not in ("", PLACEHOLDER) for row in section.rows):
             columns.append(column)
     columns = columns[: section.terminal_columns]
+    width = _make_console().width
+    if _would_break_words(section, columns, width):
+        _print_in_parts(section, columns, width)
+    else:
+        _print_columns(section, columns)
 
+
+def _would_break_words(section: Section, columns: Sequence[int], width: int) -> bool:
+    """Return whether a table is too wide even if it wraps at the longest word of its numbers."""
+    texts = {
+        column: [row[column] for row in (section.headings, *section.rows)] for column in columns
+    }
+    numbers = [
+        text for column in columns if column >= section.text_columns for text in texts[column]
+    ]
+    limit = max(map(len, " ".join(numbers).split()), default=0)
+    widths = [min(max(map(len, texts[column])), limit if column else width) for column in columns]
+    return bool(numbers) and sum(widths) + COLUMN_GAP * len(columns) >= width
+
+
+def _print_in_parts(section: Section, columns: Sequence[int], width: int) -> None:
+    """Spread the columns of numbers over several tables, each of which repeats the text columns."""
+    headings, widths = [*section.headings], {}
+    for column in columns:
+        unbroken = [*headings[column].split(), *(row[column] for row in section.rows)]
+        widths[column] = max(map(len, unbroken))
+        headings[column] = "\n".join(wrap(headings[column], widths[column]))
+    keys = [column for column in columns if column < section.text_columns]
+    room = max(width - sum(widths[key] + COLUMN_GAP for key in keys), width // 4)
+    parts: list[list[int]] = []
+    for column in columns[len(keys) :]:
+        if not parts or sum(widths[each] + COLUMN_GAP for each in (*parts[-1], column)) >= room:
+            parts.append([])
+        parts[-1].append(column)
+    for index, part in enumerate(parts):
+        title = "" if index else section.title
+        _print_columns(section._replace(title=title, headings=headings), [*keys, *part])
+
+
+def _print_columns(section: Section, columns: Sequence[int]) -> None:
     table = Table(title=escape(section.title), title_justify="left")
     for column in columns:
         table.add_column(

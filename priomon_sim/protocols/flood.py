@@ -81,7 +81,7 @@ class Flood(sim.Protocol):
             self.seen[number] = hops
             if hops:
                 self.record_distribution("hops", hops)
-                self.record_distribution("delivery time", age, "s")
+                self.record_distribution("delivery time", round(age, 9), "s")
             self.forward(number, peer)
 
     # The workload
@@ -130,6 +130,8 @@ class Flood(sim.Protocol):
                 for duplicates in ledger.duplicates_per_delivery():
                     self.record_value("duplicates per delivery", duplicates, headline="mean")
                 self.count_event("unjudged messages", ledger.count_unjudged())
+                if unfinished := ledger.count_unfinished():
+                    self.count_event("unfinished messages", unfinished)
 
     @sim.hook
     def measure_cluster(self, reports: Mapping[int, Report]) -> None:

@@ -10,6 +10,8 @@ import math
 from collections import Counter, defaultdict
 from typing import NamedTuple
 
+QUIET_SHARE = 0.1  # a message is finished if no copy has arrived for this share of its age
+
 
 class Verdict(NamedTuple):
     """The state of a message at its deadline. It has no redundancy if it reached no other node."""
@@ -35,6 +37,7 @@ class BroadcastLedger:
         self._timely: defaultdict[int, Counter[int]] = defaultdict(Counter)  # by message and node
         self._deliveries: Counter[int] = Counter()  # by message, including the publication
         self._duplicates: Counter[int] = Counter()
+        self._last_copy_at: dict[int, int] = {}
         self._judged: list[int] = []
         self._verdicts: list[Verdict] = []
 
@@ -71,6 +74,7 @@ class BroadcastLedger:
     def count_copy(self, node: int, number: int, is_duplicate: bool) -> None:
         """Count a copy of a message that a node has received or published."""
         (self._duplicates if is_duplicate else self._deliveries)[number] += 1
+        self._last_copy_at[number] = self._now
         if number >= self._next:
             self._timely[number][node] += 1
 
@@ -80,12 +84,20 @@ class BroadcastLedger:
         return verdicts
 
     def duplicates_per_delivery(self) -> list[float]:
-        """Return this ratio for each judged message that reached a node, with all late copies."""
+        """Return this ratio for each finished message that reached a node, with its late copies."""
         return [
             self._duplicates[number] / (self._deliveries[number] - 1)
             for number in self._judged
-            if self._deliveries[number] > 1
+            if self._deliveries[number] > 1 and self._is_finished(number)
         ]
+
+    def count_unfinished(self) -> int:
+        """Return the number of judged messages whose copies are still arriving."""
+        return sum(not self._is_finished(number) for number in self._judged)
+
+    def _is_finished(self, number: int) -> bool:
+        age = self._now - self._start - number * self._interval
+        return self._now - self._last_copy_at[number] >= QUIET_SHARE * age
 
     def count_unjudged(self) -> float:
         """Return the number of messages that were due after the warm-up, but have no verdict."""

@@ -49,6 +49,8 @@ def test_shared_axes_cover_all_panels_with_data():
     share_axes(panels)
     for panel in panels[:2]:
         assert (panel.x, panel.y) == (Axis(high=7), Axis(low=1, high=900))
+    PlotSpec(y_scale="log").restyle(Chart("", "", panels))
+    assert panels[0].y == panels[1].y and panels[0].y.log
 
 
 @pytest.mark.parametrize("method", [Panel.series, Panel.markers])

@@ -55,3 +55,12 @@ def test_seeds_share_one_table_and_each_warning_appears_once(summary, capsys, se
     assert output.count("notebook: 3 nodes") == 1 and "median" in output
     *warnings, note = output.rpartition("┘\n")[2].splitlines()
     assert (len(warnings), note) == (settled is False, "note: the same note")
+
+
+def test_table_with_too_many_columns_continues_below_without_breaking_words(capsys):
+    numbers = [f"{n} [0 99]" for n in range(14)]
+    headings = ["name", *["reliability"] * 14]
+    print_section(Section("", headings, [["a", *numbers]], text_columns=1))
+    rows = [[cell.strip() for cell in row] for row in cells(capsys)]
+    assert [row[0] for row in rows] == ["name", "a"] * 2
+    assert rows[0] + rows[2][1:] == headings and rows[1][1:] + rows[3][1:] == numbers

@@ -48,6 +48,12 @@ def test_duplicates_include_those_after_the_deadline():
     assert measures["duplicates per delivery"]["mean"] == 4
 
 
+def test_message_that_the_end_of_the_run_cuts_off_does_not_lower_the_duplicates():
+    measures = run(Flood, {"within": "15 ms"}, duration=6.041, **RING).custom_measures
+    assert measures["duplicates per delivery"]["mean"] == 2 / 9
+    assert measures["unfinished messages"]["total"] == 1
+
+
 def test_messages_of_a_paused_source_and_of_the_last_seconds_are_unjudged():
     pause = {"kind": "pause", "at": 5.5, "lasts": 4, "nodes": "node0"}
     measures = run(Flood, {"within": 1}, duration=11.5, faults=[pause], **RING).custom_measures
