@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import reprlib
 import sys
-from collections import Counter, deque
+import warnings
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterator
 from dataclasses import fields, is_dataclass
 from enum import Enum
@@ -23,6 +24,7 @@ from priomon_core.errors import SettingError
 
 EXTENSION_CODE = 1
 MAX_DEPTH = 50  # of nested extension values; a value that contains itself reaches it
+DEFAULT_FACTORIES = (None, bool, int, float, str, bytes, list, dict)  # and all converted types
 
 
 class Conversion(NamedTuple):
@@ -47,6 +49,7 @@ BUILT_IN: dict[type, Conversion] = {
     set: Conversion(list, set),
     frozenset: Conversion(list, frozenset),
     Counter: Conversion(dict, Counter),
+    OrderedDict: Conversion(dict, OrderedDict),
     deque: Conversion(lambda queue: [[*queue], queue.maxlen], lambda parts: deque(*parts)),
     range: Conversion(lambda each: [each.start, each.stop, each.step], lambda parts: range(*parts)),
     int: Conversion(hex, lambda digits: int(digits, 16)),  # only those beyond 64 bits
@@ -63,6 +66,7 @@ class Codec:
         for cls in sorted(_visible_classes(protocol), key=repr):
             if conversion := _find_conversion(cls):
                 conversions[cls] = conversion
+        conversions[defaultdict] = _defaultdict_conversion([*DEFAULT_FACTORIES, *conversions])
         self._numbers = {cls: number for number, cls in enumerate(conversions)}
         self._conversions = [*conversions.values()]
 
@@ -77,7 +81,7 @@ class Codec:
         """Return the value that `encode` was given."""
         return msgpack.unpackb(data, ext_hook=self._restore, strict_map_key=False)
 
-    def _pack(self, value: Any, depth: int) -> bytes:
+    def _pack(self, value: Any, depth: int, is_extra: bool = False) -> bytes:
         def flatten(part: Any) -> Any:
             number = self._numbers.get(np.generic if isinstance(part, np.generic) else type(part))
             if number is None:
@@ -86,16 +90,48 @@ class Codec:
                     "text, bytes, containers, numpy arrays, or a dataclass, named tuple or enum "
                     "that the protocol's module defines or imports by name"
                 )
-            flat = self._conversions[number].flatten(part)
-            return msgpack.ExtType(EXTENSION_CODE, self._pack([number, flat], depth + 1))
+            parts = [number, self._conversions[number].flatten(part)]
+            parts += self._pack_extras(part, depth + 1, is_extra)
+            return msgpack.ExtType(EXTENSION_CODE, self._pack(parts, depth + 1, is_extra))
 
         if depth > MAX_DEPTH:
             raise ValueError(f"it contains itself, or is nested more than {MAX_DEPTH} levels deep")
         return bytes(msgpack.packb(value, default=flatten, strict_types=True))
 
+    def _pack_extras(self, value: Any, depth: int, is_extra: bool) -> Iterator[list[Any]]:
+        """Yield the name and the encoding of each attribute that is not a field.
+
+        One that cannot be encoded may be a mere cache, so it is left out with a warning.
+        """
+        for name, extra in _find_extras(value).items():
+            try:
+                yield [name, self._pack(extra, depth, is_extra=True)]
+            except ValueError:
+                if is_extra:  # leave out the outer attribute as a whole
+                    raise
+                warnings.warn(
+                    f"{type(value).__qualname__}.{name} is not sent, because its value of the "
+                    f"type {type(extra).__qualname__} cannot be encoded",
+                    RuntimeWarning,
+                    stacklevel=1,
+                )
+
     def _restore(self, code: int, data: bytes) -> Any:
-        number, flat = self.decode(data)
-        return self._conversions[number].restore(flat)
+        number, flat, *extras = self.decode(data)
+        value = self._conversions[number].restore(flat)
+        for name, extra in extras:
+            object.__setattr__(value, name, self.decode(extra))
+        return value
+
+
+def _find_extras(value: Any) -> dict[str, Any]:
+    """Return the attributes of a dataclass or a named tuple that are not among its fields."""
+    if isinstance(value, Enum) or not (is_dataclass(value) or hasattr(value, "_make")):
+        return {}
+    state: Any = object.__getstate__(value)
+    attributes, slots = state if isinstance(state, tuple) else (state, {})
+    names = {field.name for field in fields(value)} if is_dataclass(value) else set()
+    return {name: each for name, each in ((attributes or {}) | slots).items() if name not in names}
 
 
 def _visible_classes(protocol: type) -> Iterator[type]:
@@ -113,6 +149,17 @@ def _find_conversion(cls: Any) -> Conversion | None:
     if is_dataclass(cls):
         return _dataclass_conversion(cls)
     return None
+
+
+def _defaultdict_conversion(factories: list[Any]) -> Conversion:
+    def flatten(value: Any) -> list[Any]:
+        if value.default_factory not in factories:
+            raise ValueError(
+                "the factory of a defaultdict must be a type that can be sent, such as int or list"
+            )
+        return [factories.index(value.default_factory), dict(value)]
+
+    return Conversion(flatten, lambda parts: defaultdict(factories[parts[0]], parts[1]))
 
 
 def _dataclass_conversion(cls: Any) -> Conversion:

@@ -1,6 +1,6 @@
 """A message keeps its values and types, or its sender is told why it cannot."""
 
-from collections import Counter, deque
+from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any, NamedTuple
@@ -48,9 +48,41 @@ MESSAGES = st.recursive(
 @given(MESSAGES)
 @example([Mine.Kind.PING, -(2**160), range(1, 9, 2), Counter("aab"), deque([(1,)], 3)])
 @example([np.float64(0.1), np.int8(3), np.eye(2, dtype=np.float32)])
+@example([defaultdict(set, {1: {2}}), defaultdict(int), defaultdict(), OrderedDict(b=1, a=2)])
 @settings(max_examples=60, derandomize=True, deadline=None)
 def test_decoding_restores_values_and_types(message):
     assert repr(Codec(Mine).decode(Codec(Mine).encode(message, "send"))) == repr(message)
+
+
+@dataclass
+class Rumour:
+    text: str
+    hops = 0
+
+
+@dataclass
+class SlottedRumour:
+    __slots__ = ("hops", "text")
+    text: str
+
+
+class TracedEntry(Entry):
+    hops = 0
+
+
+@pytest.mark.parametrize("message", [Rumour("a"), SlottedRumour("a"), TracedEntry(1, 2)])
+def test_attribute_that_is_not_a_field_arrives(message):
+    message.hops = (3,)
+    received = Codec(Mine).decode(Codec(Mine).encode(message, "send"))
+    assert (received, received.hops) == (message, (3,))
+
+
+def test_extra_attribute_that_cannot_be_encoded_is_left_out_with_a_warning():
+    message = Rumour("a")
+    message.hops, message.cache = 3, [message, message]
+    with pytest.warns(RuntimeWarning, match=r"Rumour\.cache is not sent"):
+        data = Codec(Mine).encode(message, "send")
+    assert vars(Codec(Mine).decode(data)) == {"text": "a", "hops": 3}
 
 
 def cycle():
@@ -65,6 +97,7 @@ def cycle():
         (("ping", [Mine()]), "the type Mine"),
         ({"callback": len}, "function len"),
         (np.array([Mine()]), "Object arrays"),
+        (defaultdict(lambda: 1), "factory of a defaultdict"),
         (cycle(), "contains itself"),
     ],
 )
