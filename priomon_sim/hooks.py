@@ -13,7 +13,15 @@ from typing import Any, TypeVar
 
 from priomon_core.errors import SettingError
 
-HOOK_NAMES = ("setup", "leaving", "measure", "measure_cluster", "measure_event")
+HOOK_NAMES = (
+    "setup",
+    "leaving",
+    "measure",
+    "measure_cluster",
+    "measure_event",
+    "connection_broken",
+    "transfer_progressed",
+)
 MARK = "is_priomon_hook"
 
 Method = TypeVar("Method", bound=Callable[..., Any])

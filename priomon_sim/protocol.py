@@ -50,6 +50,7 @@ from priomon_sim import compat
 from priomon_sim.adapter import Adapted, Adapter, adapter_of
 from priomon_sim.hooks import find_hook, find_method
 from priomon_sim.message_checks import check_size
+from priomon_sim.outgoing import OutgoingMessage
 
 
 class ProtocolMessage(Message):
@@ -64,6 +65,10 @@ class ReliableMessage(ProtocolMessage):
     """A message that was sent with `reliable=True`."""
 
     stream = True
+
+    def __init__(self, sender: int, size: int, content: Any) -> None:
+        super().__init__(sender, size, content)
+        self.handle = OutgoingMessage()
 
 
 class ValuesMessage(ProtocolMessage):
@@ -101,7 +106,7 @@ class Host:
 
     call_later: Callable[[int, Callable[[int], None]], None]
     measures: CustomMeasures
-    send: Callable[[int, Any, int, bool], None] | None = None
+    send: Callable[[int, Any, int, bool], OutgoingMessage | None] | None = None
     cluster_size: int = field(kw_only=True)
     stop_run: Callable[[], None] = field(kw_only=True)
     clock: TrueClock | None = field(default=None, kw_only=True)
@@ -137,6 +142,8 @@ class Protocol(Adapted):
     - `measure()`: a probe is due. The method may return a report.
     - `measure_cluster(reports)`: gets the running nodes' reports by node; see `ClusterObserver`.
     - `measure_event(node, event)`: gets each `RunEvent`, and each event from `report_event`.
+    - `connection_broken(peer)`: a peer with which this node has a connection has stopped.
+    - `transfer_progressed(peer)`: reliable bytes from a peer have arrived, and more will follow.
     """
 
     has_replica = True
@@ -400,21 +407,26 @@ class Protocol(Adapted):
                 size += adapter.replica.values.size_of_changes(slot, 0, version)
         adapter.outbox.append((peer, ValuesMessage(adapter.replica.key, size, note, slots, row)))
 
-    def send(self, peer: Any, message: Any, size: Any, reliable: bool = False) -> None:  # type: ignore[override]
+    def send(  # type: ignore[override]
+        self, peer: Any, message: Any, size: Any, reliable: bool = False
+    ) -> OutgoingMessage | None:
         """Send a peer any object, as a datagram of `size` bytes plus the IP and UDP headers.
 
         A datagram is lost if any of its packets is. `reliable` messages to a peer arrive once and
-        in order, and loss only delays them. The object is not copied, so do not change it later.
+        in order, unless either node stops, and return a handle with the method `cancel`. The object
+        is not copied, so do not change it later.
         """
         if type(self).has_replica == 0:
-            self.__simulator().send(peer, message, size, reliable)  # type: ignore[misc]
-        elif isinstance(peer, Delta):
+            return self.__simulator().send(peer, message, size, reliable)  # type: ignore[misc]
+        if isinstance(peer, Delta):
             # The base class calls its own method of this name as send(delta, peer, now).
             super().send(peer, message, size)
-        else:
-            adapter = adapter_of(self, "send")
-            kind = ReliableMessage if reliable else ProtocolMessage
-            adapter.outbox.append((peer, kind(adapter.replica.key, check_size(size), message)))
+            return None
+        adapter = adapter_of(self, "send")
+        kind = ReliableMessage if reliable else ProtocolMessage
+        queued = kind(adapter.replica.key, check_size(size), message)
+        adapter.outbox.append((peer, queued))
+        return queued.handle if isinstance(queued, ReliableMessage) else None
 
     # The `Strategy` interface
 

@@ -1,7 +1,7 @@
 """Regenerate the tables and pictures in docs/ and results/.
 
 Name groups or single parts. The default is every group except `peers`, which needs root and the
-other tools. `screenshots` needs Chromium, and `kernel` needs Linux with tc and nftables. Real
+other tools. `screenshots` needs Chromium, and `kernel` needs root on Linux, tc and nftables. Real
 agents and processor times need an idle machine. Each part leaves its runs in results/figures.
 """
 
@@ -73,10 +73,15 @@ GROUPS: dict[str, dict[str, Part]] = {
         "protocols": guides.protocols,
         "rumour-scaling": guides.rumour_scaling,
         "transfers": table_from("transfers"),
+        "slow-peers": table_from("slow_peers"),
         "experiment": guides.experiment,
     },
     "live": {"live-alarms": live.alarms, "sockets": live.sockets},
-    "kernel": {"live-priorities": live.priorities, "live-sites": live.sites},
+    "kernel": {
+        "live-priorities": live.priorities,
+        "live-sites": live.sites,
+        "kernel-tcp": table_from("kernel_tcp"),
+    },
     "costs": {
         "large-runs": table_from("large_runs"),
         "plain-python": table_from("plain_python"),

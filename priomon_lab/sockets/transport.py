@@ -19,13 +19,15 @@ FRAME_HEADER = struct.Struct("!III")  # the source, the target and the length of
 
 
 class Transport:
-    """The sockets of one process's `nodes`. It calls `deliver(source, target, data)` on arrival.
+    """The sockets of one process's `nodes`. It calls `deliver` with the arguments of each `send`.
 
     Other programs can reach these ports too. A datagram must therefore come from a node's port,
     and a connection must start with the listener's token.
     """
 
-    def __init__(self, nodes: Iterable[int], deliver: Callable[[int, int, bytes], None]) -> None:
+    def __init__(
+        self, nodes: Iterable[int], deliver: Callable[[int, int, bytes, bool], None]
+    ) -> None:
         self.datagrams_sent = 0
         self.datagrams_received = 0
         self._nodes = nodes
@@ -102,7 +104,7 @@ class Transport:
         for data, address in waiting:
             if address in self._nodes_by_address:
                 self.datagrams_received += 1
-                self._deliver(self._nodes_by_address[address], node, data)
+                self._deliver(self._nodes_by_address[address], node, data, False)
 
     async def _read_stream(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
@@ -112,5 +114,5 @@ class Transport:
                 while True:
                     header = await reader.readexactly(FRAME_HEADER.size)
                     source, target, length = FRAME_HEADER.unpack(header)
-                    self._deliver(source, target, await reader.readexactly(length))
+                    self._deliver(source, target, await reader.readexactly(length), True)
         writer.close()

@@ -111,7 +111,7 @@ class Worker:
         self._pipe = pipe
         self._scenario = scenario
         self._nodes: dict[int, SocketNode] = {}
-        self._inbox: list[tuple[int, int, bytes]] = []
+        self._inbox: list[tuple[int, int, bytes, bool]] = []
         self._wake = asyncio.Event()
         self._log = MeasureLog(Codec(scenario.gossip.load_class()))
         self._wants_to_stop = False
@@ -119,13 +119,14 @@ class Worker:
         self._transport = Transport(nodes, self._enqueue)
         cls = scenario.gossip.load_class()
         self._services = services = Services(
-            scenario, cls, Codec(cls), self._transport, self._log, self._stop_run
+            scenario, nodes, cls, Codec(cls), self._transport, self._log, self._stop_run
         )
         local_nodes = self._nodes
 
         class LocalStandIn(StandIn):
             @hook
             def setup(self) -> None:
+                self.services = services
                 if self.me in nodes:
                     self.node = local_nodes[self.me] = SocketNode(services, self)
 
@@ -174,8 +175,8 @@ class Worker:
             self._count_timer(time.monotonic_ns() - start - due)
             clock.run_to(due)
         clock.run_to(now)
-        for source, target, data in self._inbox:
-            self._nodes[target].receive(source, data)
+        for source, target, data, reliable in self._inbox:
+            self._nodes[target].receive(source, data, reliable)
         self._inbox.clear()
         clock.run_to(now)
 
@@ -184,8 +185,8 @@ class Worker:
         self._timers["late"] += delay > LATE_NS
         self._timers["longest_delay"] = max(self._timers["longest_delay"], delay)
 
-    def _enqueue(self, source: int, target: int, data: bytes) -> None:
-        self._inbox.append((source, target, data))
+    def _enqueue(self, source: int, target: int, data: bytes, reliable: bool) -> None:
+        self._inbox.append((source, target, data, reliable))
         self._wake.set()
 
     def _stop_run(self) -> None:

@@ -146,7 +146,7 @@ class ReplicaNode(Node):
             if not is_stream:
                 transport.send_datagram(self, peer, message, message.size)
             elif isinstance(message, ReliableMessage):
-                transport.send_reliable(self, peer, message, message.size)
+                transport.send_reliable(self, peer, message, message.size, message.handle)
             else:
                 transport.send_stream(self, peer, message, message.size)
         outbox.clear()
@@ -274,9 +274,10 @@ class Driver(EventDriver):
         legacy_nodes: Collection[int] = (),
         budgets: Sequence[int] = (),
         names: Sequence[str] = (),
+        tcp: bool = False,
     ) -> None:
         count = len(peers)
-        super().__init__(clock, links, count, overhead)
+        super().__init__(clock, links, count, overhead, tcp)
         self.settings = settings
         self.detection = detection
         self.sample_every = sample_every

@@ -20,6 +20,7 @@ from priomon_sim.hooks import find_method
 from priomon_sim.network.links import Links
 from priomon_sim.network.rng import child_state, uniform
 from priomon_sim.network.topology import OtherNodes
+from priomon_sim.outgoing import OutgoingMessage
 from priomon_sim.protocol import (
     Protocol,
     attach,
@@ -89,12 +90,16 @@ class LeanNode(Node):
         self.protocol.now = self.local_time(now)
         self._find_method("received")(source, content)
 
-    def send(self, peer: int, message: Any, size: int, reliable: bool = False) -> None:
+    def send(
+        self, peer: int, message: Any, size: int, reliable: bool = False
+    ) -> OutgoingMessage | None:
         """Send a message with a payload of `size` bytes."""
         if reliable:
-            self.driver.transport.send_reliable(self, peer, message, size)
-        else:
-            self.driver.transport.send_datagram(self, peer, message, size)
+            handle = OutgoingMessage()
+            self.driver.transport.send_reliable(self, peer, message, size, handle)
+            return handle
+        self.driver.transport.send_datagram(self, peer, message, size)
+        return None
 
     def _find_method(self, name: str) -> Any:
         member = getattr(self.protocol, name)  # the usual case needs no uncompiled code
@@ -151,8 +156,9 @@ class LeanDriver(EventDriver):
         seed: int,
         together: bool,
         overhead: int,
+        tcp: bool = False,
     ) -> None:
-        super().__init__(clock, links, len(peers), overhead)
+        super().__init__(clock, links, len(peers), overhead, tcp)
         self.period = settings.period
         self.fanout = settings.fanout
         self.sample_of = sample_of

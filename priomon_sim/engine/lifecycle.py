@@ -27,6 +27,7 @@ from priomon_sim.network.links import Links
 from priomon_sim.protocol import Host, Protocol, call_hook
 
 SOCKET_BUFFER_BYTES = 212_992  # the default of net.core.rmem_default on Linux
+CONNECTION_BROKEN = object()  # keeps the place of that notice among a paused node's messages
 
 
 class Backlog:
@@ -98,10 +99,21 @@ class Node(Endpoint):
         elif not self.backlog.add(source, content, payload, is_stream):
             self.cluster.links.count_lost("buffer")
 
-    def run_hook(self, name: str) -> None:
+    def note_broken(self, peer: int) -> None:
+        """Tell the protocol that a connection has broken, once the node is not paused."""
+        if self.backlog is None:
+            self.run_hook("connection_broken", peer)
+        else:
+            self.backlog.messages.append((peer, CONNECTION_BROKEN))
+
+    def note_progress(self, peer: int) -> None:
+        """Tell the protocol that a transfer from a peer has advanced."""
+        self.run_hook("transfer_progressed", peer)
+
+    def run_hook(self, name: str, *arguments: Any) -> None:
         """Call an opt-in hook of a `Protocol`, unless the node is paused or down."""
         if self.is_awake and isinstance(self.protocol, Protocol):
-            call_hook(self.protocol, name, self.local_time(self.cluster.queue.now))
+            call_hook(self.protocol, name, self.local_time(self.cluster.queue.now), *arguments)
             self.flush()
 
     def call_later(self, delay: int, callback: Callable[[int], None]) -> None:
@@ -141,7 +153,7 @@ class EventDriver:
     - `storage[i]`: the `Protocol.stable_storage` of node i.
     """
 
-    def __init__(self, clock: Clock, links: Links, count: int, overhead: int) -> None:
+    def __init__(self, clock: Clock, links: Links, count: int, overhead: int, tcp: bool) -> None:
         self.clock = clock
         self.queue = clock.event_queue
         self.stop_run = clock.stop  # one bound method for all nodes
@@ -151,7 +163,7 @@ class EventDriver:
         self.members: list[Any] = [None] * count
         self.running = [True] * count
         self.storage: dict[int, dict[Any, Any]] = defaultdict(dict)
-        self.transport = Transport(clock, links, self.members, overhead)
+        self.transport = Transport(clock, links, self.members, overhead, tcp)
         self._asleep: set[int] = set()  # the nodes that are paused or down
 
     def _replace_node(self, index: int, generation: int) -> None:
@@ -202,6 +214,7 @@ class EventDriver:
 
     def start(self, index: int, generation: int) -> None:
         """Start a new generation of a stopped node."""
+        self.transport.note_start(index)
         self.clocks.resync(index, self.now)
         self.running[index] = True
         self.measures.add_event(index, RunEvent.NODE_RESTARTED)
@@ -229,7 +242,10 @@ class EventDriver:
         node.is_awake = True
         self._asleep.remove(index)
         for source, content in backlog.messages:
-            node.receive(source, content, self.now)
+            if content is CONNECTION_BROKEN:
+                node.note_broken(source)
+            else:
+                node.receive(source, content, self.now)
         for timer in backlog.timers:
             self.queue.put(timer, self.now)
 

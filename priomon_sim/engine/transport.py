@@ -2,7 +2,7 @@
 
 The transport checks a message, has its sender count it, moves it along its route, and hands it to
 its target. It never looks at the content. Each datagram in flight is one object in the clock's
-event queue; transfers.py moves the messages that are reliable or need several packets.
+event queue; transfers.py moves those of several packets, and connections/ the reliable messages.
 """
 
 from __future__ import annotations
@@ -11,10 +11,12 @@ from functools import partial
 from typing import Any
 
 from priomon_sim.engine.clock import Clock, Scheduled
-from priomon_sim.engine.transfers import LargeDatagrams, ReliableMessages
+from priomon_sim.engine.connections.table import Connections
+from priomon_sim.engine.transfers import LargeDatagrams
 from priomon_sim.message_checks import MAX_MESSAGE_BYTES, check_peer, check_size
 from priomon_sim.network.conditions import MTU
 from priomon_sim.network.links import Links
+from priomon_sim.outgoing import OutgoingMessage
 
 
 class Endpoint(Scheduled):
@@ -43,6 +45,14 @@ class Endpoint(Scheduled):
 
     def deliver(self, packet: Packet, now: int) -> None:
         """Take a message that has arrived. The transport may then reuse `packet`."""
+        raise NotImplementedError
+
+    def note_broken(self, peer: int) -> None:
+        """Handle the notice that the connection to a peer has broken."""
+        raise NotImplementedError
+
+    def note_progress(self, peer: int) -> None:
+        """Handle the arrival of bytes on a connection that has more to deliver."""
         raise NotImplementedError
 
 
@@ -79,10 +89,13 @@ def _deliver(packet: Packet, now: int) -> None:
 class Transport:
     """The network between the `endpoints`, whose owner replaces those that restart.
 
-    `overhead` is the number of bytes that each message adds to its payload on the wire.
+    `overhead` is the number of bytes that each message adds to its payload on the wire. `tcp` is
+    the setting `network.tcp`.
     """
 
-    def __init__(self, clock: Clock, links: Links, endpoints: list[Any], overhead: int) -> None:
+    def __init__(
+        self, clock: Clock, links: Links, endpoints: list[Any], overhead: int, tcp: bool
+    ) -> None:
         self.endpoints = endpoints
         self.overhead = overhead
         self.spare_packets: list[Packet] = []  # reusing one saves an allocation
@@ -90,7 +103,7 @@ class Transport:
         self._links = links
         self._queue = clock.event_queue
         self._large = LargeDatagrams(clock, links)
-        self._reliable = ReliableMessages(clock, links, self._count_stream_bytes)
+        self._reliable = Connections(clock, links, endpoints, tcp)
 
     def send_datagram(self, sender: Endpoint, peer: Any, content: Any, payload: Any) -> None:
         """Send a datagram of `payload` bytes. Raises `SettingError` for an invalid peer or size."""
@@ -112,13 +125,15 @@ class Transport:
             self.cross(packet, now)
             self.spare_packets.append(packet)
 
-    def send_reliable(self, sender: Endpoint, peer: Any, content: Any, payload: Any) -> None:
-        """Send a message that arrives once and in order. The arguments are as for a datagram."""
+    def send_reliable(
+        self, sender: Endpoint, peer: Any, content: Any, payload: Any, handle: OutgoingMessage
+    ) -> None:
+        """Send a message that arrives once and in order, unless its `handle` is cancelled."""
         source, target = sender.index, self._check_peer(peer)
         size = self._check_size(payload) + self.overhead
         sender.count_stream()
         packet = self._pack(source, target, content, size, True)
-        self._reliable.send(source, target, size, partial(_deliver, packet))
+        self._reliable.send(source, target, size, partial(_deliver, packet), handle)
 
     def send_stream(self, sender: Endpoint, peer: Any, content: Any, wire_size: Any) -> None:
         """Send a message over a TCP connection of its own. `wire_size` includes all headers."""
@@ -127,7 +142,7 @@ class Transport:
         sender.count_stream()
         packet = self._pack(source, target, content, size, True)
         if self._links.limited and self._links.can_connect(source, target):
-            self._reliable.send(source, target, size, partial(_deliver, packet))
+            self._reliable.send(source, target, size, partial(_deliver, packet), OutgoingMessage())
             return
         at, retransmitted = self._links.stream_arrival(source, target, size, self._queue.now)
         sender.count_stream_bytes(size + retransmitted)
@@ -145,8 +160,11 @@ class Transport:
 
     def note_stop(self, index: int, announced: bool) -> None:
         """Handle the stop of a node. One that leaves completes its reliable messages."""
-        if not announced:
-            self._reliable.crash(index)
+        self._reliable.stop_node(index, announced)
+
+    def note_start(self, index: int) -> None:
+        """Handle the restart of a node."""
+        self._reliable.start_node(index)
 
     def _pack(self, source: int, target: int, content: Any, size: int, is_stream: bool) -> Packet:
         """Return a packet that arrives when it fires."""
@@ -157,9 +175,6 @@ class Transport:
         packet.size = size
         packet.is_stream = is_stream
         return packet
-
-    def _count_stream_bytes(self, index: int, size: int) -> None:
-        self.endpoints[index].count_stream_bytes(size)
 
     # These two handle the usual case without calling uncompiled code.
 

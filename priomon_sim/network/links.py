@@ -12,7 +12,7 @@ link is lost or delayed in the same way in both.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 
 from priomon_core.errors import SettingError
 from priomon_core.state.table import LongRow
@@ -286,7 +286,7 @@ class Links:
         Each message has its own connection. Segments are lost independently, at the link's mean
         loss rate, and are resent with exponential backoff. The time is -1 if the target is
         unreachable or TCP gives up. This ignores queues, so it is only for links that are not
-        `limited`; see engine/transfers.py for the others.
+        `limited`; see engine/connections/ for the others.
         """
         link = link_id(source, target)
         number = self.next_number(source, target)
@@ -371,18 +371,16 @@ class Links:
             return delay, path_delay(child_state(state, COPY), hop.count, 0.0, model.latency)
         return (delay,)
 
-    def burst_survivals(self, hop: Hop, size: int, departure: int) -> list[float]:
-        """Return, for each packet of `size` bytes, the probability that no burst drops it."""
+    def burst_survivals(self, hop: Hop, size: int, departure: int) -> Iterator[float]:
+        """Yield, for each packet of `size` bytes, the probability that no burst drops it."""
         loss = hop.model.loss
         source, target = hop.ends
         spacing = transmission_time(MTU, hop.line_model.bandwidth)
-        survivals = []
         for later_packets in reversed(range(count_packets(size))):
             when = departure - later_packets * spacing
             if loss.counted:
                 when = self._packets.next_number(link_id(source, target)) * NS_PER_DATAGRAM
-            survivals.append(self._burst_survival(source, target, loss, when))
-        return survivals
+            yield self._burst_survival(source, target, loss, when)
 
     def unsent_bytes(self, node: int, now: int) -> int:
         """Return the bytes that a node's uplink has dropped or still has in its queue.

@@ -37,6 +37,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *network.notes,
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
+        *_note_idle_tcp(scenario),
         *_note_idle_faults(scenario, timeline),
         *_note_changed_rules(scenario, network),
         *_note_changed_faults(scenario, network, timeline),
@@ -149,6 +150,16 @@ def _note_idle_conditions(
                 yield f"{setting}.{key} does not apply to the TCP messages of this strategy"
     if network.nat_groups is not None and len(set(network.nat_groups)) == 1:
         yield "network.routers has no effect, because no router is between two nodes"
+
+
+def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:
+    if not scenario.network.tcp:
+        return
+    protocol = scenario.gossip.load_class()
+    if _uses_tcp(scenario):
+        yield "network.tcp applies to this strategy only while a bandwidth is limited"
+    elif not hasattr(protocol, "has_replica") or getattr(protocol, "reliable", None) is False:
+        yield "network.tcp has no effect, except on messages that are sent with reliable=True"
 
 
 def _exceeds_an_edge(rule: Rule, network: NetworkPlan) -> bool:

@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any
 
 import priomon_sim as sim
+from priomon_sim.outgoing import OutgoingMessage
 from priomon_sim.protocols.ledger import BroadcastLedger
 
 HEADER_BYTES = 16  # the kind of message, and its fixed fields
@@ -58,13 +59,13 @@ class Flood(sim.Protocol):
 
     # Messages
 
-    def send_payload(self, peer: int, number: int) -> None:
+    def send_payload(self, peer: int, number: int) -> OutgoingMessage | None:
         """Send a message that this node has seen."""
-        self.post(peer, "payload", number, self.seen[number] + 1, size=self.payload)
+        return self.post(peer, "payload", number, self.seen[number] + 1, size=self.payload)
 
-    def post(self, peer: int, kind: str, *fields: Any, size: int = 0) -> None:
+    def post(self, peer: int, kind: str, *fields: Any, size: int = 0) -> OutgoingMessage | None:
         """Send `fields` to the peer's method `on_KIND`, as a header plus `size` bytes."""
-        self.send(peer, (kind, *fields), HEADER_BYTES + size, self.reliable)
+        return self.send(peer, (kind, *fields), HEADER_BYTES + size, self.reliable)
 
     def received(self, peer: int, message: Any) -> None:
         """Call the method for the message's kind."""

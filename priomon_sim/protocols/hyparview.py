@@ -126,6 +126,14 @@ class HyParView(Mesh):
             self.passive.discard(peer)
             self.fill_active()
 
+    def connection_broken(self, peer: int) -> None:
+        """Replace an active or invited peer that has stopped, without waiting for a round."""
+        if self.reliable and (peer in self.links or peer in self.invited):
+            super().connection_broken(peer)
+            self.invited.discard(peer)
+            self.passive.discard(peer)
+            self.fill_active()
+
     # The passive view
 
     def send_shuffle(self, peer: int, origin: int, offer: Sequence[int], ttl: int) -> None:

@@ -1,8 +1,8 @@
 """The base class of protocols that choose their own links, and must notice when one breaks.
 
-HyParView and GossipSub learn that from their connections. A simulated message to a dead node
-vanishes without an error, so both ends of a link send a keepalive in each round instead. A peer
-that has crashed, restarted or dropped the link sends none, and the link expires.
+Both ends of a link send a keepalive in each round. A peer that has crashed, restarted or dropped
+the link sends none, and the link expires. With `reliable`, a broken connection ends its link at
+once, and a transfer in progress counts as a keepalive, because the real ones wait behind it.
 """
 
 from __future__ import annotations
@@ -39,6 +39,18 @@ class Mesh(Flood):
         """Renew a link."""
         if peer in self.links:
             self.links[peer] = 0
+
+    @sim.hook
+    def transfer_progressed(self, peer: int) -> None:
+        """Renew a link whose keepalives may be waiting behind other messages."""
+        if self.reliable and peer in self.links:
+            self.links[peer] = 0
+
+    @sim.hook
+    def connection_broken(self, peer: int) -> None:
+        """Drop the link to a peer that has stopped."""
+        if self.reliable:
+            self.links.pop(peer, None)
 
     def pick(self, peers: Iterable[int], count: int) -> list[int]:
         """Return up to `count` of `peers`, chosen at random."""

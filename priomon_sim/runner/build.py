@@ -186,6 +186,7 @@ def build_simulation(
         generations=plan.timeline.generations,
         reads=scenario.queries is not None,
         nat_groups=plan.nat_groups,
+        tcp=scenario.network.tcp,
         legacy_nodes=plan.legacy_nodes,
         budgets=plan.budgets,
         names=plan.names,

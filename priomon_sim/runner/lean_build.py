@@ -140,7 +140,14 @@ def build_lean_simulation(scenario: Scenario, stand_in: Any = None) -> LeanSimul
     else:
         network = plan.create_links()
         driver = LeanDriver(
-            clock, protocol_class, settings, plan.peers, network, samples.latest, *common
+            clock,
+            protocol_class,
+            settings,
+            plan.peers,
+            network,
+            samples.latest,
+            *common,
+            scenario.network.tcp,
         )
     build.schedule_faults(driver, plan.timeline)
     churn = ChurnPlayer(driver, plan.timeline.stream_churn())

@@ -387,9 +387,14 @@ class Network(Conditions):
     """Bandwidth classes in an overlay, such as {nodes: 20%, bandwidth: 1 Mbit/s}. Default: none."""
     regions: OrNone[Annotated[Regions, Shorthand("file", str)]] = yaml_default("none")
     """The latencies between regions in an overlay, which replace latency. Default: none."""
+    tcp: bool = False
+    """Whether reliable messages have TCP's slow start, restart after idleness and response to loss.
+
+    Default: false, which sends them as fast as the path allows.
+    """
 
     def _unused_keys(self) -> set[str]:
-        unused = {key for key in ("burst", "groups", "regions") if not getattr(self, key)}
+        unused = {key for key in ("burst", "groups", "regions", "tcp") if not getattr(self, key)}
         # Links and graph edges that have a bandwidth inherit this queue.
         if self.bandwidth is None and self.queue == Conditions().queue:
             unused.add("queue")

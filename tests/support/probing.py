@@ -55,3 +55,36 @@ def probe(sends, protocol=Probe, nodes=6, duration=60, **settings):
 def measure_delays(sends, *arguments, **settings):
     """Return the delays (s) of the messages that arrive, in the order in which they are listed."""
     return [delay for _, delay in sorted(probe(sends, *arguments, **settings)[1])]
+
+
+class InTurn(sim.Protocol):
+    """Each even node sends to the next node, with a pause after each message has arrived."""
+
+    has_replica = False
+    size, pauses, senders = 0, (), ()
+
+    @sim.hook
+    def setup(self):
+        if self.me % 2 == 0:
+            self.senders.append(self)
+            self.delays = []
+            self.set_timer(self.pauses[0], self.send_next)
+
+    def begin(self, peers):
+        pass
+
+    def send_next(self):
+        self.send(self.me + 1, (self, self.now), self.size, reliable=True)
+
+    def received(self, peer, message):
+        sender, sent = message
+        sender.delays.append((self.now - sent) / 1e9)
+        if len(sender.delays) < len(self.pauses):
+            sender.set_timer(self.pauses[len(sender.delays)], sender.send_next)
+
+
+def time_messages_in_turn(size, pauses, connections, network):
+    """Return the delay (s) of each message, by connection. `pauses` has one item per message."""
+    InTurn.size, InTurn.pauses, InTurn.senders = size, pauses, []
+    probe([], InTurn, nodes=2 * connections, duration=1000, network=network)
+    return [sender.delays for sender in InTurn.senders]

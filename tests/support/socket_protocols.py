@@ -77,6 +77,32 @@ class Counter(Quiet):
         self.count_event("probes")
 
 
+class Mourner(Quiet):
+    """Node 0 will leave. Nodes 1 and 3 write to it, 4 hears from it, and 2 and 5 do both."""
+
+    @sim.hook
+    def setup(self):
+        self.log = []
+        for peer in {0: [2, 4, 5], 4: []}.get(self.me, [0]):
+            self.send(peer, "withdrawn", 10, reliable=True).cancel()
+            self.send(peer, "hello", 20_000, reliable=True)
+
+    @sim.hook
+    def leaving(self):
+        self.send(5, "bye", 10, reliable=True)
+
+    def received(self, peer, message):
+        self.log.append(message)
+
+    @sim.hook
+    def transfer_progressed(self, peer):
+        self.log.append("part")
+
+    @sim.hook
+    def connection_broken(self, peer):
+        self.count_event(" ".join([f"{self.me} lost {peer}", *self.log]))
+
+
 class SendsItself(Quiet):
     def begin(self, peers):
         self.send(peers[0], ("hello", self), 8)

@@ -38,7 +38,7 @@ def test_other_programs_messages_are_ignored():
         writer.close()
 
     transport, delivered = exchange(act)
-    assert delivered == [(0, 1, b"own")]
+    assert delivered == [(0, 1, b"own", False)]
     assert (transport.datagrams_sent, transport.datagrams_received) == (1, 1)
 
 

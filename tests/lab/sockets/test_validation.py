@@ -99,6 +99,26 @@ def test_failure_of_a_node_ends_the_run_with_its_cause(store, protocol, message)
 
 
 @pytest.mark.verify
+def test_connections_break_and_cancel_as_simulated_ones_do(store):
+    scenario = sim.load(
+        nodes=6,
+        duration=3,
+        gossip={"strategy": protocols.Mourner},
+        network={"tcp": True},
+        faults=[{"kind": "leave", "at": 1, "nodes": "node0"}],
+    )
+    _, live = validation.execute_on_sockets(scenario, store, lambda now: None)
+    assert live["custom_measures"] == sim.run(scenario, quiet=True).custom_measures
+    assert sorted(live["custom_measures"]) == [
+        "1 lost 0",
+        "2 lost 0 part hello",
+        "3 lost 0",
+        "4 lost 0 part hello",
+        "5 lost 0 part hello bye",
+    ]
+
+
+@pytest.mark.verify
 def test_interrupted_run_keeps_its_measures(store):
     def interrupt(now):
         raise KeyboardInterrupt

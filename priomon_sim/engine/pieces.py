@@ -1,0 +1,77 @@
+"""The pieces in which large and reliable messages travel, and the paths that they take.
+
+An event for each packet would be slow, so a message travels in *pieces* of one or more packets.
+Each hop forwards a piece as soon as it has arrived, so sending and receiving overlap. All pieces of
+a message have the same latency.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from priomon_core.config import SECOND
+from priomon_sim.engine.clock import Clock
+from priomon_sim.network.conditions import MTU
+from priomon_sim.network.links import Links, count_packets
+from priomon_sim.network.rng import path_delay
+from priomon_sim.network.routes import Hop
+
+# Each queue after the first adds the time of one piece, which is at most 1/64 of the total.
+PIECES_PER_QUEUE = 64
+MAX_PIECE_NS = 5_000_000  # the longest time for which a piece of several packets occupies a line
+MAX_PIECES = 10_000  # per message; this takes precedence over the other two limits
+
+Deliver = Callable[[int], None]  # called with the time of arrival (ns)
+
+
+class Paths:
+    """The network's paths at the current time."""
+
+    def __init__(self, clock: Clock, links: Links) -> None:
+        self.links = links
+        self._clock = clock
+        self._queue = clock.event_queue
+
+    @property
+    def now(self) -> int:
+        """The time (ns)."""
+        return self._queue.now
+
+    def call_at(self, at: int, step: Callable[..., None], *arguments: object) -> None:
+        """Call `step(*arguments)` at the time `at` (ns)."""
+        self._clock.call_at(at, lambda _: step(*arguments))
+
+    def find_route(self, source: int, target: int) -> list[Hop]:
+        """Return the hops between two nodes, which must have a path."""
+        routes = self.links.routes
+        route = [routes.next_hop(source, target, source)]
+        while route[-1].position != target:
+            route.append(routes.next_hop(source, target, route[-1].position))
+        return route
+
+    def is_open(self, source: int, target: int) -> bool:
+        """Return whether a packet that leaves now has any chance to arrive."""
+        return self.links.reaches(source, target, self.now) and not any(
+            hop.is_cut or hop.model.loss.usual == 1 for hop in self.find_route(source, target)
+        )
+
+
+def choose_piece_size(size: int, route: list[Hop]) -> int:
+    """Return the size of the pieces of a message of `size` bytes. The last may be smaller."""
+    limits = [
+        min(bandwidth * MAX_PIECE_NS // (8 * SECOND), hop.line_model.queue // 2)
+        for hop in route
+        if (bandwidth := hop.line_model.bandwidth)
+    ]
+    if not limits:
+        return size
+    longest = min(size // (PIECES_PER_QUEUE * max(1, len(limits) - 1)), *limits)
+    return MTU * max(longest // MTU, count_packets(size // MAX_PIECES))
+
+
+def draw_latency(state: int, *hops: Hop) -> int:
+    """Return the latency (ns) of some hops, for the message whose random state is `state`."""
+    latency = 0
+    for hop in hops:
+        latency += path_delay(state, hop.count, 0.0, hop.model.latency, hop.index)
+    return latency
