@@ -8,18 +8,25 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from threading import Event
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_node.settings.values import HTTP_PORT, is_loopback, parse_address
+from priomon_sim.shipped import find_scenario_folder, locate_scenario
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
 DEFAULT_PORT = 4000
-DEFAULT_SCENARIOS = Path("scenarios")  # need not exist, unlike a directory that the user names
+
+
+class ScenarioPath(click.Path):
+    """A path that may also name a shipped scenario, from any folder."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return super().convert(locate_scenario(Path(value)), param, ctx)
 
 
 @click.command(
@@ -30,7 +37,7 @@ Examples:
       --token-file http.token"""
 )
 @click.argument(
-    "scenario", type=click.Path(path_type=Path, exists=True, dir_okay=False), required=False
+    "scenario", type=ScenarioPath(path_type=Path, exists=True, dir_okay=False), required=False
 )
 @click.option(
     "--agents",
@@ -73,7 +80,7 @@ Examples:
 @click.option(
     "--scenarios",
     type=click.Path(path_type=Path, exists=True, file_okay=False),
-    help=f"Directory of scenarios to choose from. [default: {DEFAULT_SCENARIOS}]",
+    help="Directory of scenarios to choose from. [default: scenarios, or else the shipped ones]",
 )
 @click.option(
     "--results",
@@ -150,7 +157,7 @@ def orchestrate(
         stop, events = asyncio.Event(), EventSource()
         for signal_number in (signal.SIGINT, signal.SIGTERM):
             asyncio.get_running_loop().add_signal_handler(signal_number, stop.set)
-        folder = scenarios or DEFAULT_SCENARIOS
+        folder = scenarios or find_scenario_folder()
         app = create_app(runs, folder, results, events, Tokens() if no_auth else tokens)
         publisher = asyncio.create_task(publish_progress(runs, events))
 

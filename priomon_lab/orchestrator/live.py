@@ -34,6 +34,7 @@ from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
 from priomon_sim.invariants.check import cluster_info
 from priomon_sim.network import topology
 from priomon_sim.network.conditions import IDEAL_LINK, LinkModel
+from priomon_sim.planning.plan import create_plan
 from priomon_sim.runner.build import ClusterPlan, create_dispatcher
 from priomon_sim.runner.events import fault_rows
 from priomon_sim.runner.experiment import code_version
@@ -106,6 +107,11 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False) -> None:
             f"duration: found {scenario.duration / SECOND:g} s, "
             f"expected at most {MAX_DURATION_NS // SECOND} s with real agents"
         )
+    if is_emulated_underlay and create_plan(scenario).graph.conditions:
+        raise SettingError(
+            "topology: real agents cannot emulate lines with their own conditions; "
+            "use `cluster --network kernel`, or set topology.role to overlay"
+        )
 
 
 def describe_underlay(plan: ClusterPlan) -> Underlay | None:
@@ -174,11 +180,6 @@ class LiveRun:
         self._progress = progress
         self._writer = writer
         self._network = members[0].network
-        if plan.per_cable and self._network is None:
-            raise SettingError(
-                "topology: real agents cannot apply edge attributes to an underlay; use role: "
-                "overlay, or `cluster --network kernel`"
-            )
         degraded = [fault.conditions for fault in scenario.faults if fault.kind == "degrade"]
         is_limited = any(layer.bandwidth for layer in (*scenario.network.links, *degraded))
         if is_limited and plan.network.is_underlay and self._network is None:

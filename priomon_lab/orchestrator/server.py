@@ -42,6 +42,8 @@ from priomon_node.web.responses import accepts_html, static_files
 from priomon_node.web.server import App, build_app, read_body
 from priomon_node.web.streams import EventSource, event_stream
 from priomon_results.files import OutputError
+from priomon_sim.inputs.csv_table import TraceError
+from priomon_sim.network.topology import TopologyError
 from priomon_sim.scenario.errors import ScenarioError
 
 PUBLISH_INTERVAL_SECONDS = 1.0
@@ -61,6 +63,8 @@ ERROR_STATUS: dict[type[Exception], int] = {
     NotFoundError: 404,
     ScenarioError: 400,
     SettingError: 400,
+    TopologyError: 400,
+    TraceError: 400,
     OutputError: 503,
 }
 

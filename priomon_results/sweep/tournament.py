@@ -229,13 +229,18 @@ class Tournament:
         }
 
 
-def rank_strategies(table: SweepTable, goals: Sequence[Goal]) -> Tournament:
-    """Rank a sweep's strategies against `goals`. Raises `SweepError` for fewer than two."""
-    if len(table.levels(STRATEGY_PATH)) < 2:
+def require_rivals(scenario: str, strategy_count: int) -> None:
+    """Raise `SweepError` if there are too few strategies for a tournament."""
+    if strategy_count < 2:
         raise SweepError(
-            f"{table.sweep.scenario}: a tournament needs results for at least two strategies; "
+            f"{scenario}: a tournament needs results for at least two strategies; "
             f"list them in the sweep, such as 'grid: {{{STRATEGY_PATH}: [scuttlebutt, tree]}}'"
         )
+
+
+def rank_strategies(table: SweepTable, goals: Sequence[Goal]) -> Tournament:
+    """Rank a sweep's strategies against `goals`. Raises `SweepError` for fewer than two."""
+    require_rivals(table.sweep.scenario, len(table.levels(STRATEGY_PATH)))
     paths = [path for path in table.dimensions() if path not in (STRATEGY_PATH, FILTER_PATH)]
     # Sort by cluster size last, so that configurations that differ only in size are adjacent.
     paths.sort(key=lambda path: path == "nodes")

@@ -17,6 +17,7 @@ from priomon_sim.cli.options import (
     make_folder,
     parse_overrides,
 )
+from priomon_sim.shipped import locate_scenario
 
 SQLITE_MAGIC = b"SQLite format 3\0"
 
@@ -52,7 +53,7 @@ def play(
     python -m priomon_sim play results/partition/partition.db --open
     python -m priomon_sim play scenarios/partition.yaml --set nodes=300 -o partition.html
     """
-    source = _find_database(run) if run.is_dir() else run
+    source = _find_database(run) if run.is_dir() else locate_scenario(run)
     if _is_database(source):
         if overrides or seed is not None:
             raise SettingError(

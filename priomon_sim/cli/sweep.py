@@ -91,6 +91,11 @@ def sweep(
     if dry_run:
         _dry_run(plan, count_workers(options["on"], options["jobs"]), options["as_json"])
     else:
+        if context.info_name == "tournament":
+            from priomon_results.sweep.tournament import STRATEGY_PATH, require_rivals
+
+            strategies = {point.values.get(STRATEGY_PATH) for point in plan.points}
+            require_rivals(plan.scenario.name, len(strategies))
         _run_and_report(
             context, plan, f"{plan.scenario.name}-sweep.db", only_failed=only_failed, **options
         )

@@ -104,12 +104,17 @@ def _check_topology_size(scenario: Scenario) -> Iterator[Conflict]:
         yield ("topology", name), message
 
 
+def max_fanout(scenario: Scenario) -> int:
+    """Return the largest number of peers that a node can gossip with."""
+    if scenario.topology.role == "overlay":
+        return scenario.topology.max_neighbours(scenario.nodes)
+    return scenario.nodes - 1
+
+
 @check("topology", "nodes", "gossip")
 def _check_fanout(scenario: Scenario) -> Iterator[Conflict]:
     fanout = scenario.gossip.fanout
-    limit = scenario.nodes - 1
-    if scenario.topology.role == "overlay":
-        limit = scenario.topology.max_neighbours(scenario.nodes)
+    limit = max_fanout(scenario)
     if fanout > limit:
         message = f"found {fanout}, expected at most {limit}, the maximum number of neighbours"
         yield ("gossip", "fanout"), message

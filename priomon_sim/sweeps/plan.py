@@ -19,6 +19,7 @@ from priomon_results.measure.catalog import Goal
 from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PROTOTYPE_STRATEGY
 from priomon_sim.runner.build import require_replicas
 from priomon_sim.runner.experiment import BASELINE_SETTINGS, code_version
+from priomon_sim.scenario.consistency import max_fanout
 from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
 from priomon_sim.scenario.sweep import Sweep
@@ -313,7 +314,7 @@ def saving_sweep(scenario: Scenario) -> tuple[str, str]:
 
     The subcommand `saving` runs this sweep. It compares the baseline, the digest strategy and the
     scenario's strategy, the last two with and without the filter. Raises `SettingError` if the
-    scenario uses the baseline's strategy, or has no replicas.
+    scenario uses the baseline's strategy, has a data budget, or has no replicas.
     """
     require_replicas(scenario)
     strategy = scenario.gossip.strategy
@@ -322,6 +323,11 @@ def saving_sweep(scenario: Scenario) -> tuple[str, str]:
             f"{scenario.name}: gossip.strategy is {PROTOTYPE_STRATEGY}, "
             "which is the baseline for savings; choose another strategy"
         )
+    if scenario.data is not None:
+        raise SettingError(
+            f"{scenario.name}: a data budget limits the traffic by itself; "
+            "to measure the saving, remove the setting `data`"
+        )
     unfiltered = {"filter": "none"}
     for name, metric in scenario.metrics.items():
         if metric.filter != scenario.filter:
@@ -329,7 +335,7 @@ def saving_sweep(scenario: Scenario) -> tuple[str, str]:
 
     baseline = {
         "gossip.strategy": PROTOTYPE_STRATEGY,
-        "gossip.fanout": PROTOTYPE_FANOUT,
+        "gossip.fanout": min(PROTOTYPE_FANOUT, max_fanout(scenario)),
         **unfiltered,
     }
     # The baseline protocol has neither failure detection nor queries.

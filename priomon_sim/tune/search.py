@@ -108,6 +108,8 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     produce fewer updates. Measurements in step with the samples would always come equally long
     after a sample, and miss any lag shorter than that.
     """
+    if scenario.level == "array":  # such nodes take no samples
+        return []
     sample_interval = scenario.sample_every or scenario.gossip.period
     probe_interval = scenario.measure.every
     pinned = {"sample_every": sample_interval}

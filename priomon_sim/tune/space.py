@@ -140,7 +140,9 @@ def make_search_space(
 
 def _make_axes(scenario: Scenario, goals: Sequence[Goal]) -> Iterator[Axis]:
     gossip = scenario.gossip
-    yield _gossip_axis("strategy", (gossip.strategy, *STRATEGIES.built_in), gossip.strategy)
+    # The built-in strategies spread metrics, so they cannot replace a protocol with another job.
+    others = STRATEGIES.built_in if scenario.level == "replica" else ()
+    yield _gossip_axis("strategy", (gossip.strategy, *others), gossip.strategy)
 
     period = DURATION.format(gossip.period)
     periods = [

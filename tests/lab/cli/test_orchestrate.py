@@ -57,7 +57,8 @@ def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
         assert [(run.mode, run.status) for run in store.runs()] == [("live", "interrupted")]
 
 
-def test_server_starts_without_a_scenarios_folder(orchestrating, tmp_path):
+def test_server_starts_with_an_empty_scenarios_folder(orchestrating, tmp_path):
+    (tmp_path / "scenarios").mkdir()
     with (
         orchestrating(tmp_path) as process,
         closing(HTTPConnection("127.0.0.1", process.port)) as client,
