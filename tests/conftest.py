@@ -4,9 +4,10 @@ import gc
 import os
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 import pytest
 
@@ -48,19 +49,11 @@ for number in (signal.SIGINT, signal.SIGHUP):
 
 @pytest.fixture(scope="module")
 def empty_pictures() -> Iterator[None]:
-    """Write empty files instead of plots. This is ten times faster where plots do not matter."""
-    from matplotlib.figure import Figure
-    from matplotlib.layout_engine import ConstrainedLayoutEngine
-
-    def write(figure: Figure, file: Path | IO[bytes], **options: Any) -> None:
-        if isinstance(file, Path):
-            file.write_text("<svg/>")
-        else:
-            file.write(b"<svg/>")
-
+    """Write empty PNG and PDF files, which saves most of the time where plots do not matter."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Figure, "savefig", write)
-        patch.setattr(ConstrainedLayoutEngine, "execute", lambda engine, figure: None)
+        patch.setattr(
+            "priomon_results.plots.render._save_with_matplotlib", lambda _, path, **__: path.touch()
+        )
         yield
 
 
@@ -85,6 +78,15 @@ def visitor(screenshots: Path) -> Iterator[Any]:
 
     with visiting(screenshots) as visitor:
         yield visitor
+
+
+@pytest.fixture(scope="session")
+def kernel_network() -> None:
+    """Skip the test if this machine cannot build a kernel network."""
+    script = "from priomon_lab.kernel.namespaces import *; leave_host_network()"
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True)
+    if "KernelError" in result.stderr:
+        pytest.skip(result.stderr.splitlines()[-1])
 
 
 @pytest.fixture

@@ -31,6 +31,7 @@ from priomon_node.web.streams import EventSource
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
+from tests.support.doc_examples import command_lines, examples, write_example_files
 from tools import generate_reference as generator
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
@@ -45,13 +46,11 @@ CLIS: dict[str, click.Group] = {
     "priomon_lab": lab_cli,
 }
 REFERENCE = {"priomon": node_cli, "priomon sim": sim_cli, "priomon lab": lab_cli}
-BLOCK = re.compile(r"^```(console|python|yaml)( run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)")
 SOURCE = re.compile(
     r"`((?:tests|docs|tools|benchmarks|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)"
     r"(?:::(\w+))?`"
 )
-FILE_NAME = re.compile(r"# (\S+\.(?:yaml|py))\n")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 
 
@@ -205,21 +204,8 @@ def test_every_picture_is_used(picture: Path) -> None:
     assert any(f"pictures/{picture.name})" in page.read_text("utf-8") for page in PAGES)
 
 
-def examples(page: Path, language: str, *, only_run: bool = False) -> list[str]:
-    return [
-        text
-        for kind, run, text in BLOCK.findall(page.read_text("utf-8"))
-        if kind == language and (run or not only_run)
-    ]
-
-
 def parse_commands(blocks: list[str]) -> list[list[str]]:
-    return [
-        shlex.split(line[2:], comments=True)
-        for text in blocks
-        for line in text.splitlines()
-        if line.startswith("$ ")
-    ]
+    return [shlex.split(line, comments=True) for line in command_lines(blocks)]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
@@ -249,9 +235,7 @@ def programs(words: list[str]) -> list[int]:
 def prepare_folder(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Fill `folder` with the files that the page's examples need, and change into it."""
     (folder / "scenarios").symlink_to(ROOT / "scenarios")
-    for text in examples(page, "yaml", only_run=True) + examples(page, "python", only_run=True):
-        if name := FILE_NAME.match(text):
-            (folder / name[1]).write_text(text, "utf-8")
+    write_example_files(page, folder)
     monkeypatch.syspath_prepend(folder)  # as `python -m` does
     monkeypatch.chdir(folder)
 

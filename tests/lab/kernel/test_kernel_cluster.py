@@ -16,7 +16,7 @@ from priomon_results.compare import compare_summaries
 from tests.lab.cli.test_cluster import has_live_rows
 from tests.support.waiting import WAIT_SECONDS, until
 
-pytestmark = [pytest.mark.verify, pytest.mark.usefixtures("namespaces")]
+pytestmark = [pytest.mark.verify, pytest.mark.usefixtures("kernel_network")]
 
 # The nodes offer far more than their lines carry, so a busy machine does not change the traffic.
 SCENARIO = """

@@ -34,7 +34,7 @@ def plan(tmp_path):
 
 
 @pytest.fixture
-def build(namespaces):
+def build(kernel_network):
     if os.geteuid():
         pytest.skip("only root can create namespaces in a process that has threads")
 

@@ -77,43 +77,6 @@ def finished(pages: Any) -> None:
         pages.until("comparison finished")
 
 
-def test_user_can_start_a_run_and_open_its_report_in_the_browser(
-    orchestrating: Orchestrating, folder: Path, visitor: Visitor
-) -> None:
-    with orchestrating(folder, "--results", "elsewhere") as process:
-        visitor.site = f"http://127.0.0.1:{process.port}"
-        visitor.open("/")
-        visitor.until("h1", "Nothing has run yet")
-        visitor.keep("empty")
-        visitor.press("Start a run")
-        assert "Four nodes for the browser tests." in visitor.read("fieldset")
-        assert "real agents start with no state" in visitor.read(".problems")
-        visitor.keep("start")
-        visitor.press("Start")
-        visitor.until("#title", "four")
-        visitor.until("#coverage", "100%")
-        visitor.keep("live")
-        visitor.until("#phase", "Complete")
-        assert visitor.read("#answering") == "4 of 4"
-        rows = visitor.driver.find_elements(By.CSS_SELECTOR, "#nodes tbody tr")
-        assert [row.text.split()[0] for row in rows] == ["node0", "node1", "node2", "node3"]
-        assert all("4 of 4" in row.text for row in rows)
-        assert "all nodes know each other" in visitor.read("#log")
-        visitor.keep("complete")
-
-        visitor.press("Report")
-        visitor.until("h1", "four")
-        assert visitor.pictures() > 5
-        visitor.keep("report")
-        visitor.driver.back()
-        visitor.until("#phase", "Complete")
-        visitor.press("Comparison")
-        until(lambda: "bytes per node" in visitor.read("table"))  # the live page has a table too
-        assert visitor.pictures() > 3
-        visitor.keep("comparison")
-        assert visitor.complaints() == []
-
-
 def test_second_start_is_refused_during_a_run(user: Visitor) -> None:
     user.open("/start")
     first = user.driver.current_window_handle

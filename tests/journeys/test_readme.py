@@ -1,0 +1,35 @@
+"""The four uses in the README."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.journeys.reader import ANY_VERDICT, assert_compared, following, read_report, run
+
+pytestmark = pytest.mark.journeys
+
+
+def test_run_validate_and_sweep(clone, kernel_network):
+    with following("README.md") as commands:
+        commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
+
+        summary = run(commands.take("loss20") + " --set nodes=20 --set duration=30s")
+        assert "20% packet loss" in summary
+        assert 0 < float(re.search(r"Convergence time ([\d.]+) s", summary)[1]) < 30
+        assert float(re.search(r"Delivery rate ([\d.]+)%", summary)[1]) > 90
+        assert float(re.search(r"Bandwidth saving ([\d.]+)x", summary)[1]) > 10
+        assert re.search(r"Latency, high [\d.]+ s", summary)
+        assert "report: results/loss20/report.html" in summary
+        assert "play.html" in read_report(summary)
+        assert "complete" in run("priomon sim show results/loss20/loss20.db")
+
+        assert_compared(run(commands.take("live-alarms"), ANY_VERDICT), "live-alarms")
+        comparison = run(commands.take("--network kernel"), ANY_VERDICT)
+        assert_compared(comparison, "live-priorities")
+        assert "The Linux kernel limited, queued and dropped the packets" in comparison
+
+        sweep = commands.take("sweep")
+        assert "runs: 4 completed" in run(sweep)
+        assert "gossip.fanout" in Path("results/fanout-loss/sweep.html").read_text("utf-8")
+        assert "runs: 4 completed, 4 reused" in run(f"{sweep} --set sweep.seeds=2")

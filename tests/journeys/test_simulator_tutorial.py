@@ -1,0 +1,57 @@
+"""The tutorial "Run a simulation", at its full size and outside the checkout."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from priomon_core import ROOT
+from tests.journeys.reader import following, read_report, run
+from tests.support.doc_examples import write_example_files
+
+pytestmark = pytest.mark.journeys
+
+PAGE = "docs/getting-started/simulator.md"
+
+
+def read_traffic(summary):
+    return re.search(r"Traffic ([\d.]+ k?B/s)", summary)[1]
+
+
+def test_tutorial(empty_folder):
+    write_example_files(ROOT / PAGE, empty_folder)
+    with following(PAGE) as commands:
+        summary = run(commands.take("quick.yaml"))
+        assert "50 nodes gossiped for 20 s" in summary
+        assert read_traffic(summary) in read_report(summary)
+        repeated = run("priomon sim results/quick/scenario.yaml")
+        assert read_traffic(repeated) == read_traffic(summary)
+
+        summary = run(commands.take("site.yaml"))
+        assert "alarm" in summary.lower()
+        assert "temperature" in read_report(summary)
+
+        summary = run(commands.take("bad-day.yaml"))
+        assert "Crashes 3 " in summary
+        assert "No running, reachable node was declared dead" in summary
+        assert "node01 is fine" in run(commands.take("why"))
+
+        run(commands.take("--seeds"))
+        run(commands.take("gossip.period=2s"))
+        comparison = run(commands.take("compare"), exit_codes=[1])
+        assert "gossip.period" in comparison
+        assert "outside" in comparison
+        assert Path("results/both/compare/lag.svg").is_file()
+
+        Path("results/quick/play.html").unlink()
+        for source in ("quick.yaml", "quick.db"):
+            replay = Path(run(commands.take(source)).split()[-1])
+            assert "<canvas" in replay.read_text("utf-8")
+
+
+def test_mistakes_in_a_scenario_are_reported_as_the_tutorial_shows(empty_folder):
+    Path("site.yaml").write_text(
+        "nodes: 40\nduration: 60 s\ngossip:\n  fannout: 2\n\nnetwork:\n  loss: 120%\n"
+    )
+    shown = re.findall(r"^ +(site\.yaml:\d.*)", (ROOT / PAGE).read_text("utf-8"), re.MULTILINE)
+    assert run("python -m priomon_sim validate site.yaml", exit_codes=[2]) == " ".join(shown)
