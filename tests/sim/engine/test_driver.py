@@ -103,7 +103,7 @@ def make_driver(
         "metrics": (CPU, MEMORY),
         "settings": GossipSettings(),
         "peers": [[peer for peer in range(nodes) if peer != node] for node in range(nodes)],
-        "links": CountingLinks(nodes, 1, model or LinkModel(constant(MILLISECOND))),
+        "links": Links(nodes, 1, model or LinkModel(constant(MILLISECOND))),
         "series": [SERIES] * nodes,
         "sample_every": SECOND,
         "seed": 1,
