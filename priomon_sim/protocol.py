@@ -554,8 +554,12 @@ class ClusterObserver:
             call_hook(self._protocol, "measure_event", now, None, RunEvent.ENDED)
 
     def _pass_events(self, now: int) -> None:
-        for at, node, event in self._measures.take_events(now):
-            self._measures.backdate(at, call_hook, self._protocol, "measure_event", at, node, event)
+        events, protocol = self._measures.take_events(now), self._protocol
+        subclass: type = type(protocol)
+        if method := find_hook(subclass, "measure_event"):
+            for at, node, event in events:
+                protocol.now = at
+                self._measures.backdate(at, method, protocol, node, event)
 
     def _refuse(self, *arguments: Any, **named: Any) -> None:
         raise SettingError("measure_cluster() runs on no node, so it cannot send or set timers")

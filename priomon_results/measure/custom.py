@@ -8,6 +8,7 @@ values are recorded.
 from __future__ import annotations
 
 import math
+from bisect import bisect_right
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
@@ -151,8 +152,9 @@ class CustomMeasures:
 
     def take_events(self, now: int) -> list[TimedEvent]:
         """Remove and return the events up to `now` (ns), in time order."""
-        due = sorted((each for each in self._events if each[0] <= now), key=itemgetter(0))
-        self._events = [each for each in self._events if each[0] > now]
+        self._events.sort(key=itemgetter(0))
+        count = bisect_right(self._events, now, key=itemgetter(0))
+        due, self._events = self._events[:count], self._events[count:]
         return due
 
     def add(

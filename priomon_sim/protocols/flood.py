@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import Any
 
 import priomon_sim as sim
+from priomon_sim import Protocol, RunEvent
 from priomon_sim.outgoing import OutgoingMessage
 from priomon_sim.protocols.ledger import BroadcastLedger
 
@@ -74,7 +75,7 @@ class Flood(sim.Protocol):
     def on_payload(self, peer: int, number: int, hops: int) -> None:
         """Deliver and forward a message, unless it is a duplicate."""
         # Called on the class, because subclasses may use this name for something else.
-        sim.Protocol.report_event(self, (COPY, number, number in self.seen))
+        Protocol.report_event(self, (COPY, number, number in self.seen))
         age = self.age_of(number)
         if age < self.within:
             self.arrivals.append(number)
@@ -121,13 +122,13 @@ class Flood(sim.Protocol):
         match event:
             case (str(kind), number, is_duplicate) if kind == COPY:
                 ledger.count_copy(node, number, is_duplicate)
-            case sim.RunEvent.NODE_STOPPED:
+            case RunEvent.NODE_STOPPED:
                 ledger.stop_node(node)
-            case sim.RunEvent.NODE_RESTARTED:
+            case RunEvent.NODE_RESTARTED:
                 ledger.restart_node(node)
-            case sim.RunEvent.WARMED_UP:
+            case RunEvent.WARMED_UP:
                 ledger.start_judging()
-            case sim.RunEvent.ENDED:
+            case RunEvent.ENDED:
                 for duplicates in ledger.duplicates_per_delivery():
                     self.record_value("duplicates per delivery", duplicates, headline="mean")
                 self.count_event("unjudged messages", ledger.count_unjudged())

@@ -34,6 +34,7 @@ class BroadcastLedger:
         self._up_since = dict.fromkeys(range(nodes), 0)  # by running node
         self._first: float = math.inf  # the first message after the warm-up
         self._next = 0  # the first message whose deadline has not come
+        self._deadline = self._start + self._within
         self._timely: defaultdict[int, Counter[int]] = defaultdict(Counter)  # by message and node
         self._deliveries: Counter[int] = Counter()  # by message, including the publication
         self._duplicates: Counter[int] = Counter()
@@ -44,11 +45,12 @@ class BroadcastLedger:
     def advance(self, now: int) -> None:
         """Judge the messages whose deadlines have come by `now` (ns)."""
         self._now = now
-        while (published := self._start + self._next * self._interval) + self._within <= now:
+        while self._deadline <= now:
             copies = self._timely.pop(self._next, None)
             if copies and self._next >= self._first:
-                self._judge(self._next, published, copies)
+                self._judge(self._next, self._deadline - self._within, copies)
             self._next += 1
+            self._deadline += self._interval
 
     def _judge(self, number: int, published: int, copies: Counter[int]) -> None:
         audience = {node for node, since in self._up_since.items() if since <= published}
