@@ -24,7 +24,7 @@ from priomon_results.sweep.store import Outcome, Point
 from priomon_sim.runner.forks import Fork
 from priomon_sim.sweeps.inputs import find_classes
 from priomon_sim.sweeps.plan import BaseScenario
-from priomon_sim.sweeps.worker import run_point, values_of
+from priomon_sim.sweeps.worker import fill_caches, run_point, values_of
 from priomon_sim.user_code.imports import find_user_file
 from priomon_sim.user_code.loading import importing_from, portable_sources, unload
 from priomon_sim.user_code.sources import find_sources, modules_without_file
@@ -53,6 +53,7 @@ class IsolatedRunner:
         self._modules = set(self._sources).union(*map(modules_without_file, classes))
         self._fork: Fork[Point, _Report] | None = None
         self._initial_state: object = None  # only set in a fork
+        self._prepared_points: set[int] = set()
         self._seen_modules = set(self._modules)
 
     def __call__(self, point: Point, timeout: float | None = None) -> Outcome:
@@ -94,6 +95,9 @@ class IsolatedRunner:
 
     def _import_classes(self, point: Point) -> None:
         """Import the user's code and build its validators, so that not every fork has to."""
+        if point.number in self._prepared_points:
+            return
+        self._prepared_points.add(point.number)
         with suppress(Exception):  # the run meets the same error, and reports it
             find_classes(self._base.source.data)
             self._base.variant(values_of(point), point.seed)
@@ -101,6 +105,7 @@ class IsolatedRunner:
     def _start_fork(self, point: Point) -> Fork[Point, _Report]:
         with importing_from(self._sources):  # the fork never leaves this block
             self._import_classes(point)
+            fill_caches()
             flush_files(self._modules)
             return Fork(self._run_in_fork)
 

@@ -35,6 +35,12 @@ def values_of(point: Point) -> dict[str, Any]:
     return {path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY}
 
 
+def fill_caches() -> None:
+    """Do the work that only the first run of a process needs, so that its forks can skip it."""
+    for table in CURVE_TABLES:
+        column_types(table)
+
+
 def run_point(base: BaseScenario, point: Point) -> Outcome:
     """Simulate one combination of sweep settings and seed. Errors become a failed `Outcome`."""
     started = time.perf_counter()
