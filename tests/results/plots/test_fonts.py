@@ -14,7 +14,9 @@ def test_other_font_is_added_only_if_needed():
 
 @pytest.mark.verify
 def test_character_without_a_font_gets_a_warning(tmp_path, monkeypatch):
-    monkeypatch.setattr("matplotlib.font_manager.fontManager.get_font_names", list)
+    from matplotlib.font_manager import fontManager
+
+    monkeypatch.setattr(fontManager, "ttflist", [f for f in fontManager.ttflist if f.name == FONT])
     figure = sim.run(nodes=2, duration=2, quiet=True).plot("lag", title="遅")
     with pytest.warns(UserWarning, match="lag.png: no installed font has 遅"):
         figure.save(tmp_path / "lag.png")
