@@ -25,7 +25,7 @@ from priomon_sim.scenario.topology import GeneratedTopology
 NODE_BYTES = {"lean": 1600, "array": 60}
 MESSAGE_BYTES = {"lean": 300, "array": 50}  # per message in flight
 LINK_BYTES = 96  # per link that has been used, unless the network is simple
-VIEW_ENTRY_BYTES = 100
+VIEW_ENTRY_BYTES = 70
 FAULT_BYTES = 300  # per node, while the faults select their nodes
 SPARSE_EDGE_BYTES = 100  # per edge, while the graph is generated
 
