@@ -94,7 +94,7 @@ class TrueClock(typing.Protocol):
     def call_at(self, when: int, callback: Callable[[int], None], /) -> object: ...
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)  # each node has one, and a frozen one takes much longer to create
 class Host:
     """The services that the simulator provides to a protocol.
 

@@ -47,7 +47,6 @@ cdef class LeanNode(Node):
     cpdef fire(self, long long now)
     @cython.locals(peers=list, choice=cython.longlong, state=cython.ulonglong, draws=cython.longlong)
     cdef list choose_peers(self)
-    cdef _find_method(self, str name)
     @cython.locals(payload=cython.longlong)
     cdef deliver(self, Packet packet, long long now)
 

@@ -64,7 +64,11 @@ class LeanNode(Node):
         local = self.local_time(now)
         if local >= self.round_due:  # otherwise, the node's clock has slowed down meanwhile
             self.protocol.now = local
-            self._find_method("begin")(self.choose_peers())
+            peers = self.choose_peers()
+            try:
+                self.protocol.begin(peers)
+            except TypeError as error:
+                self._find_hidden_method("begin", error)(peers)
         while self.round_due <= local:  # skip the rounds that a pause has covered
             self.round_due += self.interval
             self.interval = self.driver.period
@@ -88,7 +92,10 @@ class LeanNode(Node):
     def receive(self, source: int, content: Any, now: int) -> None:
         """Pass a message to the protocol."""
         self.protocol.now = self.local_time(now)
-        self._find_method("received")(source, content)
+        try:
+            self.protocol.received(source, content)
+        except TypeError as error:
+            self._find_hidden_method("received", error)(source, content)
 
     def send(
         self, peer: int, message: Any, size: int, reliable: bool = False
@@ -101,13 +108,18 @@ class LeanNode(Node):
         self.driver.transport.send_datagram(self, peer, message, size)
         return None
 
-    def _find_method(self, name: str) -> Any:
-        member = getattr(self.protocol, name)  # the usual case needs no uncompiled code
-        return member if callable(member) else find_method(self.protocol, name)
-
     def measured(self) -> Mapping[str, float]:
         """Return the node's latest sample, by metric."""
         return self.driver.sample_of(self.index)
+
+    def _find_hidden_method(self, name: str, error: TypeError) -> Any:
+        """Return a method whose call failed because data hides it, or else raise `error`.
+
+        Looking for the method before each call would slow down all protocols.
+        """
+        if callable(getattr(self.protocol, name)):
+            raise error
+        return find_method(self.protocol, name)
 
     # The `Endpoint` interface
 

@@ -6,6 +6,7 @@ from priomon_sim.engine.clock cimport EventQueue, Scheduled
 from priomon_sim.network.links cimport Links
 
 cdef class Transport
+cdef object MAX_MESSAGE_BYTES
 
 cdef class Packet(Scheduled):
     cdef Transport transport

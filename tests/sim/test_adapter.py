@@ -72,6 +72,13 @@ def test_protocol_may_keep_its_own_data_under_the_engines_names(run, base, value
     assert all(getattr(found.state[0], name) is value for name in own)
 
 
+def test_type_error_inside_a_method_is_raised_without_a_second_call(run):
+    calls = []
+    with pytest.raises(TypeError, match="NoneType"):
+        run(Lean, received=lambda self, peer, message: calls.append(peer) + 1)
+    assert len(calls) == 1
+
+
 def test_class_attributes_keep_their_values(run):
     own = dict.fromkeys([*ENGINE_NAMES.split(), "outbox"], 3)
     found = run(Full, **own)
