@@ -76,12 +76,13 @@ class Container:
     """The cgroup limits of this process. The object is false if nothing is limited.
 
     Limits can change at run time, so `cpu` and `memory` read them on every call. Call `refresh` to
-    detect a limit that was added or removed.
+    detect a limit that was added or removed. With `is_whole_guest`, the object describes the
+    topmost visible cgroup instead, which holds all processes of a system container.
     """
 
-    def __init__(self, root: Path = ROOT) -> None:
+    def __init__(self, root: Path = ROOT, is_whole_guest: bool = False) -> None:
         self._root = root
-        groups = _read_own_cgroups(root)
+        groups = {} if is_whole_guest else _read_own_cgroups(root)
         tree = root / "sys/fs/cgroup"
         self._read_cpu: Callable[[Path], CgroupUsage]
         if (tree / "cgroup.controllers").exists():
@@ -211,11 +212,15 @@ class Cpu(Collector):
         self._file = KernelFile(self._root / "proc/stat")
         self._previous: _CpuCounters | None = None
         self._percent = math.nan
+        # lxcfs lists only a guest's cores, but may count the time that other guests spend on them.
+        is_guest = "/proc/stat" in find_virtualised_files(self._root)
+        self._guest = Container(self._root, is_whole_guest=True) if is_guest else None
+        self._next_guest_refresh = 0
 
     def read(self, now: int) -> Mapping[str, Value]:
         cores = 0.0
-        if self._limits is not None and self._limits.limits_cpu:
-            used, cores = self._limits.cpu()
+        if usage := self._read_cgroup(now):
+            used, cores = usage
             times = {"cgroup": used}
         else:
             times = self._read_times()
@@ -243,6 +248,20 @@ class Cpu(Collector):
         is_cgroup_replaced = cores and times["cgroup"] < previous.times["cgroup"]
         self._percent = math.nan if is_cgroup_replaced else min(100 * busy / total, 100.0)
         return {CPU.name: self._percent}
+
+    def _read_cgroup(self, now: int) -> tuple[float, float] | None:
+        """Return the CPU seconds and the cores of a container, or None if /proc/stat applies."""
+        if self._limits is not None and self._limits.limits_cpu:
+            return self._limits.cpu()
+        if self._guest is None:
+            return None
+        if now >= self._next_guest_refresh:  # a running guest can gain or lose cores
+            self._next_guest_refresh = now + SLOW_INTERVAL_NS
+            self._guest.refresh()
+        try:
+            return self._guest.cpu()
+        except OSError:  # the guest sees no cgroup of its own
+            return None
 
     def _read_times(self) -> dict[str, float]:
         """Return the time that all cores have spent in each state, in the system's own unit."""

@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+import pytest
+
 import priomon_node
+from priomon_core.config import SECOND
 from priomon_node.measure.samples import Machine, detect_metrics
-from priomon_node.measure.system import Memory
+from priomon_node.measure.system import Cpu, Memory
 from tests.support.fake_sysfs import WriteFiles
 
 FILES = {
@@ -51,3 +54,30 @@ def test_systemd_unit_bind_mounts_the_proc_files_that_lxcfs_provides() -> None:
         if line.startswith("BindReadOnlyPaths="):
             bound.update(line.partition("=")[2].split())
     assert bound >= {"-/proc/meminfo", "-/proc/stat", "-/proc/diskstats"}
+
+
+@pytest.mark.parametrize("scope", ["auto", "machine"])
+@pytest.mark.parametrize(
+    ("kind", "top", "percent"),
+    [("fuse.lxcfs", ".", 20), ("fuse.lxcfs", "elsewhere", 97), ("proc", ".", 97)],
+    ids=["guest", "guest without a cgroup", "host"],
+)
+def test_cpu_of_a_guest_is_neither_its_neighbours_nor_its_agents(
+    machine, scope, kind, top, percent
+):
+    def write_counters(second):
+        files = {
+            "proc/stat": f"cpu {194 * second} 0 0 {6 * second}\ncpu0 0\ncpu1 0",
+            "proc/self/cgroup": "0::/priomon.service",
+            "sys/fs/cgroup/cgroup.controllers": "cpu",
+        }
+        for group, microseconds in ((top, 400_000), ("priomon.service", 3000)):
+            files[f"sys/fs/cgroup/{group}/cpu.max"] = "max 100000"
+            files[f"sys/fs/cgroup/{group}/cpu.stat"] = f"usage_usec {microseconds * second}"
+        return machine(mounted(kind, "stat") | files)
+
+    collectors = Machine(scope, root=write_counters(1)).scan()
+    (cpu,) = (each for each in collectors if isinstance(each, Cpu))
+    cpu.read(SECOND)
+    write_counters(2)
+    assert cpu.read(2 * SECOND)["cpu"] == pytest.approx(percent)
