@@ -20,6 +20,8 @@ from priomon_monitor.health.inspection.restarts import Restarts, judge_restarts,
 # `docker stop` sends SIGTERM, and SIGKILL if the container ignores that.
 TERMINATED, KILLED = 143, 137
 CLEAN_EXIT_CODES = (0, KILLED, TERMINATED)
+# Podman notes a start only afterwards, so a very short run can seem to end before it began.
+MAX_START_LAG_SECONDS = 5.0
 
 _ACTIVITIES = {
     "running": Activity.RUNNING,
@@ -58,6 +60,7 @@ class Container(NamedTuple):
     always_restarts: bool = False  # after any exit, unless a user has stopped it
     is_stopped_by_user: bool = False  # False if the engine does not show it
     has_used_retries: bool = False  # all that the policy on-failure allows
+    has_unfinished_run: bool = False  # the engine has not seen its last run end
     restarts: Restarts | None = None
     pid: int = 0  # of its main process, or 0 if it is not running
 
@@ -98,6 +101,7 @@ def add_details(
     health = lookup(status, "Health", "Status")  # Podman's list omits health
     policy = lookup(details, "HostConfig", "RestartPolicy")
     retries = lookup(policy, "MaximumRetryCount") or 0
+    always_restarts = lookup(policy, "Name") in ("always", "unless-stopped")
     return container._replace(
         created=created,
         state=status["Status"],
@@ -106,11 +110,26 @@ def add_details(
         is_starting=container.is_starting or health == "starting",
         is_oom_killed=status["OOMKilled"],
         error=str(status.get("Error") or ""),
-        always_restarts=lookup(policy, "Name") in ("always", "unless-stopped"),
+        always_restarts=always_restarts,
+        has_unfinished_run=_has_unfinished_run(details, always_restarts),
         has_used_retries=0 < retries <= details["RestartCount"],
         restarts=track_restarts(previous, details["RestartCount"], started, created),
         pid=status.get("Pid", 0),
     )
+
+
+def _has_unfinished_run(details: Mapping[str, Any], always_restarts: bool) -> bool:
+    """Return whether a container's last start has no matching end.
+
+    That is the only trace of a power cut in Podman, which resets the exit status and the restart
+    count at boot.
+    """
+    start, end = (details["State"].get(key) for key in ("StartedAt", "FinishedAt"))
+    if not (start and end) or details["RestartCount"]:
+        return False
+    lead = datetime.fromisoformat(start) - datetime.fromisoformat(end)
+    # With a restart policy, a very short run would have been followed by a restart.
+    return lead.total_seconds() > (0 if always_restarts else MAX_START_LAG_SECONDS)
 
 
 def judge_container(container: Container, now: float) -> Verdict:
@@ -146,6 +165,8 @@ def judge_container(container: Container, now: float) -> Verdict:
 def _judge_stopped(container: Container, now: float) -> Verdict:
     if container.error:  # the exit code is then left over from an earlier run
         return failing(f"could not be started: {container.error}", "start")
+    if container.has_unfinished_run:
+        return failing("was running when the machine went down, and has not started again", "crash")
     # The engine's flag for lack of memory stays set if the container has survived that.
     if container.is_stopped_by_user or container.exit_code == 0:
         return Verdict(State.OK, "is stopped")

@@ -347,3 +347,23 @@ def test_kubernetes_container_is_one_item_with_the_restart_count_of_its_pod(host
 def test_rootless_engine_of_another_user_is_unknown(host, path, engine):
     host.write(path)
     assert host.inspect()[f"Rootless {engine} of user 4321"][0] == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("policy", "run_seconds", "code", "expected"),
+    [
+        pytest.param("always", None, 0, "failing", id="in its first run"),
+        pytest.param("always", -0.2, 0, "failing", id="in a crash loop"),
+        pytest.param("no", -3600, 0, "failing", id="started again by hand"),
+        pytest.param("always", 10, 1, "ok", id="stopped by hand"),
+        pytest.param("no", -0.2, 0, "ok", id="a very short job"),
+    ],
+)
+def test_podman_container_after_a_power_cut(host, policy, run_seconds, code, expected):
+    serve(host, "exited", socket=PODMAN, code=code, downtime=DAY - (run_seconds or 0))
+    details = host.responses["podman.sock", DETAILS]
+    details["HostConfig"] = {"RestartPolicy": {"Name": policy}}
+    if run_seconds is None:
+        details["State"]["FinishedAt"] = "0001-01-01T00:00:00Z"
+    state, text = host.inspect()["web"]
+    assert (state, "the machine went down" in text) == (expected, expected == "failing")
