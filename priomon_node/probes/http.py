@@ -36,7 +36,12 @@ from priomon_node.probes.connector import (
 from priomon_node.probes.guard import is_own_machine, parse_address
 from priomon_node.probes.lenient import ResponseRecorder
 from priomon_node.probes.result import Cause, Certificate, ProbeError, most_urgent
-from priomon_node.probes.tls import describe_tls_error, read_certificate, tls_context
+from priomon_node.probes.tls import (
+    CertificateDateError,
+    describe_tls_error,
+    read_certificate,
+    tls_context,
+)
 from priomon_node.runtime.charsets import HEAD_BYTES, detect_charset
 from priomon_node.settings.conditions import parse_document
 from priomon_node.settings.http_options import HttpOptions
@@ -80,6 +85,7 @@ class HttpRequest:
         self._has_used_host_header = False
         # The state of the current hop.
         self._peer = str(target)  # the server's name in error messages
+        self._server_name: str | None = None  # for TLS, if it is not the URL's host
         self._proxy: URL | None = None
         self._response: aiohttp.ClientResponse | None = None
         self._recorder: ResponseRecorder | None = None
@@ -101,6 +107,8 @@ class HttpRequest:
         """
         try:
             await self._check_once()
+        except CertificateDateError:
+            raise  # the server knows the name, and visitors get this certificate
         except ProbeError as first:
             has_answered = first.cause in (*_HANDSHAKE_FAILURES, *_RESPONSE_FAILURES)
             if not (self._has_used_host_header and has_answered):
@@ -241,10 +249,10 @@ class HttpRequest:
         if self._proxy is not None:
             self._connector.timeout_reason += " through the proxy"
         uses_tls = url.scheme == "https"
-        server_name = None
+        self._server_name = None
         if uses_tls and self._may_use_host_header:
-            server_name = _find_server_name(url, headers)
-            self._has_used_host_header |= server_name is not None
+            self._server_name = _find_server_name(url, headers)
+            self._has_used_host_header |= self._server_name is not None
         earlier_sockets = len(self._sockets)
         try:
             response = self._response = await session.get(
@@ -253,7 +261,7 @@ class HttpRequest:
                 allow_redirects=False,
                 proxy=self._proxy,
                 ssl=tls_context("http", self._options.verify_tls) if uses_tls else True,
-                server_hostname=server_name,
+                server_hostname=self._server_name,
                 # Some servers compress regardless. An unneeded body must not make the check fail.
                 auto_decompress=self._needs_body,
                 middlewares=(self._send_once,),
@@ -338,7 +346,8 @@ class HttpRequest:
         peer = self._peer
         match error:
             case aiohttp.ClientConnectorCertificateError():
-                return describe_tls_error(peer, error.certificate_error)
+                owner = f"{peer} for the Host header" if self._server_name else peer
+                return describe_tls_error(owner, error.certificate_error)
             case aiohttp.ClientSSLError():
                 return describe_tls_error(peer, error.os_error)
             case aiohttp.ClientProxyConnectionError():

@@ -30,6 +30,14 @@ _CERTIFICATE_PROBLEMS = {
     62: "is for another name",
     64: "is for another address",
 }
+_DATE_PROBLEMS = (9, 10)
+
+
+class CertificateDateError(ProbeError):
+    """A certificate has expired or is not valid yet.
+
+    OpenSSL checks the dates last, so the certificate has a trusted issuer and the right name.
+    """
 
 
 @cache
@@ -139,10 +147,12 @@ def _read_chain(tls: ssl.SSLObject, verify: bool) -> list[Any]:
 def describe_tls_error(peer: str, error: Exception) -> ProbeError:
     """Convert the error from a failed TLS handshake with `peer` into a `ProbeError`."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        problem = _CERTIFICATE_PROBLEMS.get(getattr(error, "verify_code", 0))
+        code = getattr(error, "verify_code", 0)
+        problem = _CERTIFICATE_PROBLEMS.get(code)
         if problem is None:
             problem = f"is invalid: {getattr(error, 'verify_message', 'unknown error')}"
-        return ProbeError(Cause.CERTIFICATE, f"the certificate of {peer} {problem}")
+        kind = CertificateDateError if code in _DATE_PROBLEMS else ProbeError
+        return kind(Cause.CERTIFICATE, f"the certificate of {peer} {problem}")
     detail = "the connection was closed"
     if isinstance(error, ssl.SSLError):
         detail = (getattr(error, "reason", None) or "unknown error").lower().replace("_", " ")

@@ -2,6 +2,7 @@
 
 import asyncio
 import ssl
+from functools import partial
 
 import pytest
 
@@ -21,6 +22,13 @@ HOST_HEADER = (("Host", "app.test:8443"),)
 def probe(url, **options):
     prober = Prober(parse_target(url), WAIT_SECONDS, HttpOptions(**options), False)
     return asyncio.run(prober.probe())
+
+
+def choose_certificate(folder, connection, server_name, _):
+    connection.site = server_name.removesuffix(".test")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(folder / connection.site)
+    connection.context = context
 
 
 @pytest.fixture
@@ -52,19 +60,29 @@ def test_server_name_is_the_host_header_or_else_the_host_of_the_url(
         issuer = authority if name in trusted else None
         expiries[name] = write_certificate(tmp_path / name, days, 90, f"{name}.test", issuer)
 
-    def choose_certificate(connection, server_name, _):
-        connection.site = server_name.removesuffix(".test")
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(tmp_path / connection.site)
-        connection.context = context
-
     site = serve(lambda each: each.reply(statuses.get(each.connection.site, 200)), authority)
-    site.context.sni_callback = choose_certificate
+    site.context.sni_callback = partial(choose_certificate, tmp_path)
     hosts["proxy.test"] = ["127.0.0.1"]
     result = probe(f"https://proxy.test:{site.server_port}/", headers=HOST_HEADER)
     assert result.cause == cause
     assert (result.certificate and result.certificate.not_after) == expiries[watched]
     assert "app.test" not in str(result)  # the values of headers are secrets
+
+
+@pytest.mark.parametrize(
+    ("name", "days_left", "problem"),
+    [("app.test", -1, "has expired"), ("app.test", 91, "is not valid yet"), ("other.test", -1, "")],
+)
+def test_valid_certificate_of_a_proxy_does_not_hide_an_expired_one_of_its_site(
+    serve, hosts, authority, tmp_path, name, days_left, problem
+):
+    write_certificate(tmp_path / "app", days_left, 90, name, authority)
+    write_certificate(tmp_path / "proxy", 60, 90, "proxy.test", authority)
+    site = serve(lambda each: each.reply(200), authority)
+    site.context.sni_callback = partial(choose_certificate, tmp_path)
+    hosts["proxy.test"] = ["127.0.0.1"]
+    result = probe(f"https://proxy.test:{site.server_port}/", headers=HOST_HEADER)
+    assert result.reason.split(" for the Host header ")[-1] == problem
 
 
 @pytest.mark.parametrize(
