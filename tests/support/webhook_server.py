@@ -23,6 +23,12 @@ class WebhookHandler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(b"thanks")
 
+    def do_GET(self):
+        """Answer as Healthchecks does if its only check is /known."""
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b"OK" if self.path == "/known" else b"OK (not found)")
+
     def log_message(self, *_):
         pass
 

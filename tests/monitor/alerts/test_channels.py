@@ -20,7 +20,7 @@ from priomon_monitor.alerts.delivery.channel import SubprocessTransport
 from priomon_monitor.alerts.delivery.message import compose_message, make_test_part
 from priomon_monitor.alerts.delivery.providers.command import command
 from priomon_monitor.alerts.delivery.providers.mail import mail
-from priomon_monitor.alerts.delivery.providers.web import alertmanager, ntfy, webhook
+from priomon_monitor.alerts.delivery.providers.web import alertmanager, ntfy, ping, webhook
 from priomon_node.settings.channels import Channel
 from tests.support.certificates import Authority
 from tests.support.waiting import until
@@ -163,6 +163,13 @@ def test_alertmanager_gets_a_past_outage_of_the_cluster_as_an_active_alert(hook,
     alertmanager(f"http://{hook.address}/", compose_message([part], "lab", "web-1", ""))
     ((alert,),) = hook.bodies
     assert (time_left(alert) > timedelta()) == is_active
+
+
+def test_watchdog_url_that_the_service_does_not_know_is_a_failure(hook):
+    assert ping(f"http://{hook.address}/known", MESSAGE).summary == "200 OK"
+    with pytest.raises(ChannelError) as caught:
+        ping(f"http://{hook.address}/typo", MESSAGE)
+    assert "not found" in caught.value.summary
 
 
 def test_alertmanager_gets_a_test_message_as_a_firing_alert(hook):

@@ -40,6 +40,7 @@ BUSY_STATUSES = (429, 503)  # these may come with a Retry-After header
 # The values of `ChannelError.is_refused`. A firewall answers 403 to some texts, and a receiver that
 # cannot handle a text answers 500, but both statuses usually have other causes.
 REFUSAL_STATUSES = {400: True, 406: True, 413: True, 422: True, 403: None, 500: None}
+UNKNOWN_CHECK_BODY = "OK (not found)"  # Healthchecks sends this with the status 200
 NTFY_URL = "https://ntfy.sh/"
 MAX_NTFY_BYTES = 4000  # ntfy turns a longer message into an attachment
 NTFY_PRIORITIES = {"critical": 5, "warning": 3, "resolved": 2}
@@ -90,7 +91,11 @@ def post(url: str, document: Any) -> Answer:
 
 def ping(url: str, message: Message) -> Answer:
     """Send a GET request, which reveals nothing of the message. Raises the errors of `post`."""
-    return _request(url, None)
+    answer = _request(url, None)
+    if answer.endswith(UNKNOWN_CHECK_BODY):
+        host = urlsplit(url).hostname
+        raise ProviderError(f'{host} answered "not found"; the URL is mistyped or was deleted')
+    return answer
 
 
 def _request(url: str, body: bytes | None) -> Answer:
