@@ -15,7 +15,7 @@ is still booting after a power cut.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from enum import Enum, auto
 
 from priomon_core.cluster.members import MemberRegistry
@@ -145,7 +145,11 @@ class Freshness:
 
     def awaits_member(self, now: int) -> bool:
         """Return whether a known member may still be booting, with newer entries on its disk."""
+        return any(self.awaited_members(now))
+
+    def awaited_members(self, now: int) -> Iterator[str]:
+        """Yield the members that may still be booting."""
         registry = self._registry
-        if registry is None or not self.others_may_be_booting(now):
-            return False
-        return any(not registry.is_missed(member.name, now) for member in registry.absent())
+        if registry is not None and self.others_may_be_booting(now):
+            names = (member.name for member in registry.absent())
+            yield from (name for name in names if not registry.is_missed(name, now))

@@ -25,7 +25,8 @@ are these, each with the kinds of violation that break it:
    reminder)
 10. Quiet hours postpone warnings, which stay due. (ignored quiet hours)
 11. A site or container that was broken only during a silence is never reported. After a clean stop
-    of their host, the site and the job get three minutes. (stale alert, ignored reboot)
+    of their host, the site and the job get three minutes, and they may after a power cut. (stale
+    alert, ignored reboot)
 
 All of these hold while one machine's clock is wrong, which is an incident of its own, and while an
 entry of the configuration cannot be read, which ends no incident.
@@ -95,6 +96,8 @@ class Judge:
         self.violations = []
         self.alerts = Counter()
         """The number of alerts that arrived, by rule."""
+        self.messages = defaultdict(list)
+        """The messages that arrived, by channel."""
         self._time = truth.now
         self._conditions = find_conditions(truth)
         self._tracks = defaultdict(Track)
@@ -224,6 +227,7 @@ class Judge:
         """Judge a message that has arrived on a channel."""
         truth = self.truth
         sender = truth.machines[message["sender"]]
+        self.messages[channel].append(message)
         if channel in truth.removed and truth.has_long_known(sender, truth.removed[channel]):
             self.report("revived configuration", f"{sender.name} sent a message to {channel}")
         for item in message["alerts"]:

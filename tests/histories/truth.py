@@ -140,7 +140,7 @@ class Truth:
         self.host = self.host_fact = None  # the machine on which the site and the job depend
         self.is_host_inferred = False
         self.first_run = None  # the fact that "cron" has run on the host
-        self.reboots = []  # a `Silence` of the site and the job for each clean stop of the host
+        self.reboots = []  # a `Silence` of the site and the job for each reboot of the host
         self.last_trouble_of_dependants = -math.inf
         self.broken = {}  # how each channel fails, and for which machines; none means all
         self.restrictions = {}  # which messages each channel refuses
@@ -341,11 +341,18 @@ class Truth:
         if machine.state != "suspended":
             machine.started = self.now
             machine.has_slept_alone = machine.knows_time = False
+            self._await_host(machine)
         for other in self.machines.values() if machine.state == "suspended" else ():
             if other.departure is not None and 0 <= machine.since - other.since < SPREAD_SECONDS:
                 other.farewell_at = self.now  # the datagram has waited in the socket
         machine.departure = None
         self._set_state(machine, "running")
+
+    def _await_host(self, machine):
+        """Let a machine that starts without seeing the host assume that the host is booting too."""
+        host = self.machines.get(self.host, machine)
+        if host is not machine and not (host.is_running and host.network == machine.network):
+            self.reboots.append(Silence(self.now, self.now + REBOOT_SECONDS, Fact({})))
 
     def _rename(self, machine, name):
         """Leave a removed machine with the old name behind, and start this one with the new."""

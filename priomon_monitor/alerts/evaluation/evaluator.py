@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
 from priomon_core.alerting.episodes import severity_rank
-from priomon_core.alerting.freshness import Freshness
+from priomon_core.alerting.freshness import Freshness, Standing
 from priomon_core.alerting.incidents import DOWN, Incident, Subject
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.recorder import Observations
@@ -28,7 +28,7 @@ from priomon_monitor.alerts.evaluation.lifecycle import Alert, advance_alerts
 from priomon_monitor.alerts.evaluation.metric_rules import MetricRules, filesystem_instrument
 from priomon_monitor.alerts.evaluation.muting import Muting
 from priomon_monitor.alerts.evaluation.observer import Observer
-from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_shutdown
+from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_reboot
 from priomon_monitor.alerts.evaluation.rotation import Rotation
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import AlertSource, Clear, Holds, Observation, View
@@ -146,6 +146,8 @@ class AlertEvaluator:
             return
         now = agent.now_ns()
         view = self._build_view(now)
+        if self.freshness.standing(now) is Standing.CURRENT:
+            self._record_reboots(self.freshness.awaited_members(now), agent.started_ns)
         self.muting.set_mutes(self.silences(), self._find_rebooting(now), now)
         resting = self._rotation.advance(
             (view.has_majority, self.rulebook.changes, self.muting.mutes)
@@ -174,12 +176,15 @@ class AlertEvaluator:
         self._rotation.enqueue(self._writer.write(evaluation, fresh, resting))
 
     def _record_shutdown(self) -> None:
-        name = self._agent.identity.name
-        if self.dependencies.dependants(Subject(name)):
-            record_shutdown(self.ledger.store, name, self._agent.now_ns())
+        self._record_reboots([self._agent.identity.name], self._agent.now_ns())
+
+    def _record_reboots(self, names: Iterable[str], since: int) -> None:
+        for name in names:
+            if self.dependencies.dependants(Subject(name)):
+                record_reboot(self.ledger.store, name, since, self._agent.now_ns())
 
     def _find_rebooting(self, now: int) -> Iterator[Subject]:
-        """Yield the checks and jobs of the machines that have just been shut down."""
+        """Yield the checks and jobs of the machines that are rebooting."""
         for name in rebooting_machines(self.ledger.store, now):
             yield from self.dependencies.dependants(Subject(name))
 

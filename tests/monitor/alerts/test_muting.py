@@ -4,7 +4,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_monitor.alerts.evaluation import causes
-from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_shutdown
+from priomon_monitor.alerts.evaluation.reboots import rebooting_machines, record_reboot
 from priomon_monitor.checks.scheduler import Scheduler
 from priomon_monitor.checks.uptime import availability_of
 from priomon_monitor.heartbeats.pings import PingDetails
@@ -82,7 +82,7 @@ def test_earlier_failure_neither_hastens_nor_escalates_the_alert_about_a_shutdow
 def test_machine_that_keeps_rebooting_does_not_mute_its_sites_for_ever():
     store, is_muted = lone_stores().incidents, []
     for now in range(0, 360 * SECOND, 60 * SECOND):
-        record_shutdown(store, "web", now)
+        record_reboot(store, "web", now, now)
         is_muted.append(rebooting_machines(store, now) == ["web"])
     assert is_muted == [True, True, True, False, False, True]
 
