@@ -255,6 +255,16 @@ class Agent(asyncio.DatagramProtocol):
         clock = self.cluster_clock
         return time.time() if clock is None else (self.now_ns() + clock.offset) / SECOND
 
+    def store_time(self) -> float:
+        """Return `unix_time` for what is stored, which ignores a step that is still in doubt."""
+        clock = self.cluster_clock
+        return self.unix_time() if clock is None else (self.now_ns() + clock.store_offset) / SECOND
+
+    @property
+    def clock_correction_seconds(self) -> int:
+        """The number to add to a time from the system clock to get that of `unix_time`."""
+        return round(self.unix_time() - time.time())
+
     # Configuration
 
     def set_cluster(self, cluster: str) -> None:

@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 from priomon_core.alerting.backlog import ITEMS_PER_SECOND, Backlog
 from priomon_core.alerting.backlog import Notification as Notification
+from priomon_core.alerting.dating import redate_episode, redate_receipt
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.freshness import Freshness, Standing
 from priomon_core.alerting.incidents import CLUSTER
@@ -127,6 +128,16 @@ class Outbox:
     def receipt(self, incident: str) -> Receipt:
         """Return what the channel was last sent about an incident."""
         return self._ledger.receipt(incident, self.channel, self._scope)[0]
+
+    def redate(self, item: Notification, now: int, unix_now: int) -> Notification:
+        """Return a notification with its times on the clock that shows `unix_now`, for display."""
+        stamp = self._ledger.episode_stamp(item.incident)
+        # The entry may have been rewritten since the item was chosen.
+        episode = item.episode._replace(written=self._ledger.episode(item.incident).written)
+        episode = redate_episode(episode, stamp, now, unix_now)
+        _, sent = self._ledger.receipt(item.incident, self.channel, self._scope)
+        receipt = redate_receipt(item.receipt, sent, episode, now, unix_now)
+        return item._replace(episode=episode, receipt=receipt)
 
     def _is_history(self, incident: str, episode: Episode, added_at: int) -> bool:
         """Return whether an incident ended before the channel was added, or was skipped."""

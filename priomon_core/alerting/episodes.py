@@ -13,7 +13,7 @@ changes nothing, so the incidents of a dead machine stay open.
 from __future__ import annotations
 
 import json
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.shared.status import DECODE_ERRORS
@@ -61,6 +61,7 @@ class Episode(NamedTuple):
     problem: str = ""  # the title of its notification
     title: str = ""  # the title of its resolution, once it has ended
     details: str = ""  # the sentences after the current title
+    written: int = 0  # when this version was recorded, or 0 if that is unknown; see dating.py
 
     @property
     def is_firing(self) -> bool:
@@ -69,10 +70,12 @@ class Episode(NamedTuple):
 
     def to_text(self, max_bytes: int) -> str:
         """Return the episode as a JSON array. Long sentences are cut so that it fits."""
-        fields = [int(field) if isinstance(field, bool) else field for field in self[:-3]]
-        sentences = [_printable(sentence) for sentence in self[-3:]]
+        fields = [int(field) if isinstance(field, bool) else field for field in self[:-4]]
+        sentences = [_printable(sentence) for sentence in self[-4:-1]]
+        written = [self.written] if self.written else []
         while True:
-            text = json.dumps([*fields, *sentences], ensure_ascii=False, separators=(",", ":"))
+            values = [*fields, *sentences, *written]
+            text = json.dumps(values, ensure_ascii=False, separators=(",", ":"))
             excess = len(text.encode()) - max_bytes
             longest = max(sentences, key=len)
             if excess <= 0 or len(longest) <= 1:
@@ -88,7 +91,7 @@ class Episode(NamedTuple):
             phase, severity, since, ended, times, is_due, is_own_view, evidence, *texts = (
                 json.loads(text)
             )
-            return cls(
+            episode = cls(
                 int(phase),
                 str(severity),
                 int(since),
@@ -97,8 +100,11 @@ class Episode(NamedTuple):
                 bool(is_due),
                 bool(is_own_view),
                 Evidence(*map(int, evidence)),
-                *map(str, texts[:9]),
             )
+            fields: dict[str, Any] = dict(zip(cls._fields[8:-1], map(str, texts), strict=False))
+            if len(texts) > len(fields) and isinstance(written := texts[len(fields)], int):
+                fields["written"] = written
+            return episode._replace(**fields)
         except DECODE_ERRORS:
             return None
 

@@ -29,6 +29,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import NamedTuple
 
+from priomon_core.alerting.dating import clock_lag
 from priomon_core.alerting.episodes import (
     RESOLVE_DELAY_NS,
     Cleared,
@@ -168,7 +169,10 @@ class Recorder:
         for incident, seen in observations.items():
             if isinstance(seen, Firing):
                 episode = self._ledger.firing.get(incident) or self._ledger.episode(incident)
-                if (advanced := fire(episode, seen, unix_now)) != episode:
+                clock = self._read_clock(incident, episode, now, unix_now)
+                if (advanced := fire(episode, seen, clock)) != episode:
+                    if episode.is_firing:
+                        advanced = advanced._replace(written=episode.written and clock)
                     since = self._firing_since.get(incident, now)
                     changes.append(_Change(incident, advanced, since, seen.needs_majority))
         self._firing_since = {change.incident: change.at for change in changes}
@@ -195,9 +199,15 @@ class Recorder:
             self._clearing[incident] = clearing
             ended = clearing.since if seen.last_held is None else seen.last_held
             at = max(now + RESOLVE_DELAY_NS - clearing.observed, ended + resolve_delay(episode))
-            resolved = resolve(episode, seen, unix_now - (now - clearing.since) // SECOND)
+            clock = self._read_clock(incident, episode, now, unix_now)
+            resolved = resolve(episode, seen, clock - (now - clearing.since) // SECOND)
+            resolved = resolved._replace(written=episode.written and clock)
             changes.append(_Change(incident, resolved, at, seen.needs_majority))
         return changes
+
+    def _read_clock(self, incident: str, episode: Episode, now: int, unix_now: int) -> int:
+        """Return the current time on the clock to which an episode's times refer."""
+        return unix_now - clock_lag(episode, self._ledger.episode_stamp(incident), now, unix_now)
 
     def _confirm(self, rule: str, batch: Sequence[_Change], turn: _Turn, now: int) -> list[_Change]:
         """Return the changes that this node may write now, and send the pings that they need."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -86,14 +85,14 @@ class Alerting:
         """Restore the alerts that were saved before a restart."""
         if saved is not None:
             self.evaluator.alerts = saved.alerts.on_agent_clock(
-                self._agent.now_ns(), self._agent.unix_time()
+                self._agent.now_ns(), self._agent.store_time()
             )
             self.upgrade.backlogs = saved.backlogs
             self.upgrade.end_resolved_episodes()
 
     def _content(self) -> dict[str, Any]:
         alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())
-        return {"unix_seconds": self._agent.unix_time(), "alerts": alerts, "owed": {}}
+        return {"unix_seconds": self._agent.store_time(), "alerts": alerts, "owed": {}}
 
     def _change_mark(self) -> object:
         """Return a value that changes whenever the state file alerts.json needs to be written."""
@@ -102,5 +101,5 @@ class Alerting:
             for incident, alert in self.evaluator.alerts.items()
         }
         has_pending = any(alert.state == "pending" for alert in self.evaluator.alerts.values())
-        period = time.time() // PENDING_SAVE_SECONDS if has_pending else None
+        period = self._agent.store_time() // PENDING_SAVE_SECONDS if has_pending else None
         return states, period

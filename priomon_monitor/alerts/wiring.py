@@ -67,7 +67,7 @@ class AlertsWiring(Wiring[WithAlerts]):
         if program.history is not None:
             from priomon_monitor.history.incidents import IncidentLog
 
-            program.incidents = IncidentLog(alerts.ledger, program.history)
+            program.incidents = IncidentLog(alerts.ledger, program.history, alerts.read_episode)
             alerts.problem_sources.append(program.history.describe_problems)
 
     def _watch_own_problems(self) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import sys
-import time
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -27,6 +26,7 @@ from priomon_monitor.checks.display import (
     render_check,
     render_checks,
 )
+from priomon_monitor.clock import system_time
 from priomon_monitor.configuration.options import field_options
 from priomon_node.cli import examples
 from priomon_node.cli.common import (
@@ -328,7 +328,7 @@ def _format_check(row: Json) -> str:
     """Describe a check in several lines, with one for each machine that probes it."""
     lines = render_check(row, natural_detail_width(row))
     if row["certificate_expires"] is not None:
-        seconds = row["certificate_expires"] - time.time()
+        seconds = row["certificate_expires"] - system_time()
         duration = format_duration(abs(seconds))
         expiry = f"expires in {duration}" if seconds > 0 else f"expired {duration} ago"
         lines.append([(f"{INDENT}the certificate {expiry}", DIM)])

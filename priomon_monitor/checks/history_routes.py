@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
@@ -39,7 +38,7 @@ class CheckHistoryApi:
         name = request.path_params["name"]
         rows = self._program.checks.rows()
         kinds = [subject_kind(row) for row in rows if (row["node"], row["name"]) == (None, name)]
-        period = read_period(request)
+        period = read_period(request, self._program.agent.unix_time())
         for kind in kinds or ("check", "heartbeat"):  # a removed one still has a history
             result = await query_chart(self._program, subject_key(kind, name), request, period)
             if kinds or result["metrics"] or result["events"]:
@@ -69,7 +68,8 @@ class CheckHistoryApi:
     @endpoint("GET /v1/checks/{name}/maxima")
     async def get_check_maxima(self, request: Request) -> Json:
         """Return this machine's highest response times to an agent that draws a check's history."""
-        period = read_period(request, latest=2 * time.time())  # the peer's clock may be ahead
+        now = self._program.agent.unix_time()
+        period = read_period(request, now, latest=2 * now)  # the peer's clock may be ahead
         highest = await maxima.read_maxima(
             require_history(self._program), request.path_params["name"], period
         )

@@ -6,7 +6,6 @@ its target and reason in the status store.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Iterator
 
 from priomon_core.metrics import ABSENT, CHECK_UNIT
@@ -35,11 +34,12 @@ def local_check_rows(agent: Agent, machines: Iterable[Machine]) -> Iterator[Chec
         }
         # A check that has not run yet has no reading, and neither has one on a long dead machine.
         for name in sorted({*described, *readings}):
-            yield _build_row(machine, name, described.get(name, _UNDESCRIBED), readings.get(name))
+            check = described.get(name, _UNDESCRIBED)
+            yield _build_row(machine, name, check, readings.get(name), agent.unix_time())
 
 
 def _build_row(
-    machine: Machine, name: str, check: LocalCheck, reading: Reading | None
+    machine: Machine, name: str, check: LocalCheck, reading: Reading | None, unix_now: float
 ) -> CheckView:
     state, reason = _judge(machine, name, check, reading)
     row = check_view(name, check.kind, check.target, state, reason)
@@ -48,7 +48,7 @@ def _build_row(
     row["failure_rate"] = check.failure_rate
     row["certificate_expires"] = check.certificate_expires
     if state != "unknown" and check.changed_at is not None:
-        row["since_seconds"] = max(0.0, time.time() - check.changed_at)
+        row["since_seconds"] = max(0.0, unix_now - check.changed_at)
     if state in ("up", "warning"):
         row["response_seconds"] = check.response_seconds
     row["results"] = [

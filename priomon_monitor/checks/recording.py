@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -58,7 +57,7 @@ class CheckRecorder:
         self._due_at = now + INTERVAL_NS - SECOND // 2  # calls can be slightly early
         is_current = self._agent.last_round is not None and self._sees_majority()
         rows = self._rows() if is_current else ()
-        self._uptime.record(rows, now / SECOND, time.time())
+        self._uptime.record(rows, now / SECOND, self._agent.unix_time())
         own_times = self._pop_slowest()
         if self._history is not None:
             self._record_history(self._history, rows, own_times)

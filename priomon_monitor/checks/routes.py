@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Container
 from dataclasses import replace
 from itertools import count
@@ -150,7 +149,7 @@ class ChecksApi:
     @endpoint("GET /v1/uptime")
     def export_uptime(self, request: Request) -> Json:
         """Return the uptime records to an agent that fills a gap (checks/uptime_backfill.py)."""
-        return self._service.uptime.export(time.time())
+        return self._service.uptime.export(self._program.agent.unix_time())
 
     @endpoint("GET /v1/check-definitions")
     def export_definitions(self, request: Request) -> Json:

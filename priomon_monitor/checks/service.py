@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
@@ -289,7 +288,7 @@ class CheckService:
             row["in_maintenance"] = evaluator.is_in_maintenance(owner, silences)
             if row["node"] is None and row["state"] == "down":
                 row["in_maintenance"] |= self.awaits_probe(row["name"])
-            self.uptime.fill(row, time.time())
+            self.uptime.fill(row, self._agent.unix_time())
         return rows
 
     def row(self, name: str) -> CheckView:

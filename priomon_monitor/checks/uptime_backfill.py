@@ -7,7 +7,6 @@ were off at overlapping times. Agents with a data budget neither send nor receiv
 
 from __future__ import annotations
 
-import time
 from functools import partial
 
 from priomon_core.config import SECOND
@@ -60,12 +59,12 @@ class UptimeBackfill:
         except Exception as error:  # a bad response from a peer must never stop this task
             self._log.info("no uptime from peer", peer=url, reason=str(error))
         else:
-            self._uptime.merge(records, time.time())
+            self._uptime.merge(records, self._agent.unix_time())
 
     def _fetch(self, url: str) -> dict[CheckKey, Record]:
         """Return the records of a peer. This call blocks."""
         response = self._client.get(url, "/v1/uptime", "checks")
-        if not abs(response["unix_seconds"] - time.time()) <= MAX_CLOCK_SKEW_SECONDS:
+        if not abs(response["unix_seconds"] - self._agent.unix_time()) <= MAX_CLOCK_SKEW_SECONDS:
             raise ValueError(f"the peer's clock differs by more than {MAX_CLOCK_SKEW_SECONDS:g} s")
         return parse_records(response)
 

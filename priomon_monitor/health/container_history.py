@@ -22,7 +22,6 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from statistics import fmean
 from typing import NamedTuple
 
 from priomon_core.shared.status import DECODE_ERRORS, decode_amount
@@ -59,12 +58,16 @@ def combine_points(points: Sequence[Point]) -> Point:
         [point[field] for point in points] for field in range(len(Point._fields))
     )
     return Point(
-        _reduce(fmean, running),
-        _reduce(fmean, cpu, digits=2),
+        _reduce(_mean, running),
+        _reduce(_mean, cpu, digits=2),
         _reduce(max, max_cpu, digits=2),
-        _reduce(fmean, memory),
+        _reduce(_mean, memory),
         _reduce(max, max_memory),
     )
+
+
+def _mean(values: list[float]) -> float:
+    return sum(values) / len(values)
 
 
 def _reduce(

@@ -5,7 +5,7 @@ These details change all the time, so they are not gossiped. Each machine serves
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import NamedTuple
 from urllib.parse import urlencode
@@ -41,11 +41,16 @@ class ContainerList:
     """Keeps this machine's list of containers and its `history`, and fetches those of peers."""
 
     def __init__(
-        self, host: Host, queries: MachineQueries, history: ContainerHistory | None
+        self,
+        host: Host,
+        queries: MachineQueries,
+        history: ContainerHistory | None,
+        clock: Callable[[], float],
     ) -> None:
         self._host = host
         self._queries = queries
         self._history = history
+        self._clock = clock
         self._snapshot: Snapshot | None = None
 
     async def update(self, snapshot: Snapshot) -> None:
@@ -56,7 +61,7 @@ class ContainerList:
             # Running containers come first, in case there are too many.
             known.sort(key=lambda each: each.state is not Activity.RUNNING)
             samples = {each.name: _make_sample(each) for each in known}
-            await self._history.record(samples, self._host.unix_time())
+            await self._history.record(samples, self._clock())
 
     def list_own(self) -> list[ContainerStatus]:
         """Return this machine's containers by name, or none if the last check is too old."""
@@ -121,7 +126,7 @@ class ContainerList:
     async def _describe_own_history(self, container: str, seconds: float) -> Json:
         if self._history is None:
             raise PriomonError("its agent has no state directory, or has `history: off`")
-        points = await self._history.read(container, seconds, self._host.unix_time())
+        points = await self._history.read(container, seconds, self._clock())
         note = ""
         if len(self.list_own()) > MAX_CONTAINERS:
             note = f"This machine keeps the history of only {MAX_CONTAINERS} of its containers."

@@ -12,13 +12,13 @@ import platform
 import re
 import subprocess
 import sys
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
 from priomon_core.shared.facts import Facts
+from priomon_monitor.clock import system_time
 from priomon_node.measure import find_virtualised_files, is_linux, read_or_empty
 
 CLOCK_TICKS_PER_SECOND = 100  # the unit of times in /proc
@@ -148,7 +148,7 @@ def _read_boot_time(root: Path, container: str | None) -> int | None:
             # See proc_pid_stat(5). The name is in parentheses, and may contain spaces.
             fields = read_or_empty(root / "proc/1/stat").rpartition(")")[2].split()
             uptime -= int(fields[19]) / CLOCK_TICKS_PER_SECOND
-        return round(time.time() - uptime) if 0 <= uptime <= time.time() else None
+        return round(system_time() - uptime) if 0 <= uptime <= system_time() else None
     except (LookupError, ValueError):
         return None
 

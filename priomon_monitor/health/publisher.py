@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
@@ -259,7 +258,7 @@ class HealthPublisher:
         The collectors' counters change all the time, so they trigger a write only every
         `READINGS_SAVE_SECONDS`, or when they change the state of an item.
         """
-        period = time.time() // READINGS_SAVE_SECONDS
+        period = self._agent.unix_time() // READINGS_SAVE_SECONDS
         return self._tracker.memory, self.inspector.remembered_states, self.snapshot is None, period
 
 

@@ -56,7 +56,7 @@ class Inventory:
         history = None
         if settings.state_dir is not None and settings.history is not None:
             history = ContainerHistory(settings.state_dir / FOLDER_NAME)
-        self.containers = ContainerList(host, queries, history)
+        self.containers = ContainerList(host, queries, history, agent.unix_time)
         self.health = HealthPublisher(agent, host, saved, self.containers.update)
         self.busiest = BusiestProcesses(agent, host, self.health, evaluator, queries)
         self.configure(settings)
@@ -114,4 +114,6 @@ class Inventory:
         facts = facts._replace(
             cores=self._machine.cores, memory_bytes=None if memory is None else memory.size
         )
+        if (booted := facts.boot_unix_seconds) is not None:
+            facts = facts._replace(boot_unix_seconds=booted + self._agent.clock_correction_seconds)
         publish_facts(self._agent.node.stores.status, facts, self._agent.now_ns())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 
 from priomon_core.alerting.incidents import Incident, Subject
@@ -135,7 +134,7 @@ def _describe_late(heartbeat: Heartbeat, status: JobStatus) -> Statement:
     if -due_in <= heartbeat.grace_seconds:  # the job is late only because a run has not ended
         details = f"Its grace period is {format_exact_duration(heartbeat.grace_seconds)}."
     elif isinstance(schedule, Cron):
-        details = f"It was due at {schedule.format_time(time.time() + due_in)}."
+        details = f"It was due at {schedule.format_time(status.due_at)}."
     else:
         details = f"It should run {schedule}."
     return Statement(heartbeat.name, f"is late: it {status.lateness}", details)

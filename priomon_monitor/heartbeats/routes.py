@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import replace
 from typing import TYPE_CHECKING, Protocol
 
@@ -90,7 +89,9 @@ class HeartbeatsApi:
         """
         fields = await read_json_body(request)
         fields["notify_output"] = fields.get("notify_output") or None  # "" and [] mean false
-        name = parse_heartbeat(fields, time.time()).name  # report mistakes without waiting
+        name = parse_heartbeat(
+            fields, self._program.agent.unix_time()
+        ).name  # report mistakes without waiting
         await self._wait_until_in_sync()
         previous = self._service.heartbeats.get(name)
         if previous is not None and fields.get("paused") is None:
@@ -108,7 +109,10 @@ class HeartbeatsApi:
     def list_runs(self, request: Request) -> Json:
         """Return a heartbeat and its runs, the latest first."""
         heartbeat = self._service.get(request.path_params["name"])
-        runs = [describe_run(run, time.time()) for run in self._service.runs(heartbeat)]
+        runs = [
+            describe_run(run, self._program.agent.unix_time())
+            for run in self._service.runs(heartbeat)
+        ]
         return {"heartbeat": self._describe(request, heartbeat), "runs": runs}
 
     @endpoint("GET /v1/heartbeats/{name}/runs/{run}/output")

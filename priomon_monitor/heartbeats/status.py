@@ -26,6 +26,7 @@ class JobStatus(NamedTuple):
     lateness: str = ""  # why the job is late, such as "last ran 26 h ago"
     failure: str = ""  # how the latest run failed, such as "failed with exit code 3"
     late_in_seconds: float = inf  # how long until a job without a problem is late
+    due_at: float = 0.0  # in Unix seconds, for a job that is late
 
 
 def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus:
@@ -39,11 +40,11 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
     if pings.waiting_seconds is None:
         return JobStatus("unknown", "this machine has not received the job's pings yet")
     try:
-        due_in = heartbeat.schedule.next_due(unix_now - pings.waiting_seconds) - unix_now
+        due_at = heartbeat.schedule.next_due(unix_now - pings.waiting_seconds)
     except SettingError as error:  # such as a time zone that only the other machines know
         return JobStatus("unknown", f"this machine cannot use the schedule: {error}")
 
-    running = pings.running_seconds
+    due_in, running = due_at - unix_now, pings.running_seconds
     if running is not None:
         machines = [run.machine for run in pings.runs if run.is_open]
         place = f" on {machines[-1]}" if machines and machines[-1] else ""
@@ -62,9 +63,9 @@ def job_status(heartbeat: Heartbeat, pings: Pings, unix_now: float) -> JobStatus
         reason = f"the last run {failure}"
         first = first_failure(pings.runs)
         since = max(pings.end_age, 0 if first is None else first.age)
-        return JobStatus("down", reason, since, due_in, lateness, failure)
+        return JobStatus("down", reason, since, due_in, lateness, failure, due_at=due_at)
     if lateness:
-        return JobStatus("down", f"late, {lateness}", late_seconds, due_in, lateness)
+        return JobStatus("down", f"late, {lateness}", late_seconds, due_in, lateness, due_at=due_at)
     if running is not None:
         activity = f"started {_ago(running)}"
     elif pings.end_age is None:

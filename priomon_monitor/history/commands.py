@@ -24,6 +24,7 @@ from priomon_core.formatting import (
     format_quantity,
 )
 from priomon_core.metrics import CHECK_UNIT
+from priomon_monitor.clock import system_time
 from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name, format_columns
 from priomon_node.display.text import render_chart
@@ -60,7 +61,7 @@ def _parse_at_option(_: click.Context, __: click.Parameter, text: str | None) ->
     """Convert the option --at to Unix seconds."""
     if text is None:
         return None
-    now = datetime.now()
+    now = datetime.fromtimestamp(system_time())
     try:
         at = parse_time(text, now).timestamp()
     except ValueError:

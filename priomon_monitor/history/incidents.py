@@ -18,7 +18,7 @@ A second row follows if the incident had a cause, or was silenced throughout.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from priomon_core.alerting.episodes import Episode
@@ -41,9 +41,15 @@ MAX_INCIDENTS_PER_ANSWER = 1000
 
 
 class IncidentLog:
-    """The open incidents of `ledger`, and the past ones in `history`."""
+    """The open incidents of `ledger`, and the past ones in `history`.
 
-    def __init__(self, ledger: Ledger, history: History) -> None:
+    `read_episode` returns an incident's episode with its times on this agent's clock.
+    """
+
+    def __init__(
+        self, ledger: Ledger, history: History, read_episode: Callable[[str], Episode]
+    ) -> None:
+        self._read_episode = read_episode
         self._ledger = ledger
         self._history = history
         self._changed_keys = ledger.store.watch()
@@ -61,7 +67,7 @@ class IncidentLog:
         events = []
         for key in keys:
             incident = key.removeprefix(EPISODE)
-            episode = self._ledger.episode(incident)
+            episode = self._read_episode(incident)
             if episode.ended and not episode.is_firing:
                 events += [encode_episode(incident, episode), *encode_context(incident, episode)]
         if events and not await self._history.add_incidents(events):
@@ -75,7 +81,8 @@ class IncidentLog:
         """
         await self.save()
         found: dict[tuple[str, int], Json] = {}
-        for key, episode in self._ledger.firing.items():
+        for key in list(self._ledger.firing):
+            episode = self._read_episode(key)
             found[key, episode.since] = _describe(key, episode)
         for key, episode in _decode_events(await self._history.read_incidents(since)):
             # Agents that ended an episode at the same moment may disagree on the second.

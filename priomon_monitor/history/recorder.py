@@ -11,7 +11,6 @@ corrected, the open tracks are shifted to the correct time.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping, Sequence
 
 from priomon_core.config import SECOND
@@ -45,7 +44,7 @@ class Recorder:
     `clock` returns Unix time in ns.
     """
 
-    def __init__(self, agent: Agent, clock: Callable[[], int] = time.time_ns) -> None:
+    def __init__(self, agent: Agent, clock: Callable[[], int]) -> None:
         self._agent = agent
         self._clock = clock
         # The tracks of the current span, by node. Only a node's last track is still written.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from math import ceil
 from typing import TYPE_CHECKING, NamedTuple, Protocol
@@ -53,7 +52,10 @@ class HistoryApi:
     async def get_node_history(self, request: Request) -> Json:
         """Return a node's history: ?seconds=3600&until=UNIX&points=300&metric=cpu."""
         result = await query_chart(
-            self._program, request.path_params["name"], request, read_period(request)
+            self._program,
+            request.path_params["name"],
+            request,
+            read_period(request, require_history(self._program).now()),
         )
         # A removed machine still has a history, so the name is checked only if nothing was found.
         if not result["metrics"] and not result["events"]:
@@ -63,7 +65,8 @@ class HistoryApi:
     @endpoint("GET /v1/happened")
     async def list_past_events(self, request: Request) -> Json:
         """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
-        return await require_history(self._program).events(*period_parameters(request, DAY_SECONDS))
+        history = require_history(self._program)
+        return await history.events(*period_parameters(request, DAY_SECONDS, history.now()))
 
     @endpoint("GET /v1/history")
     async def export_history(self, request: Request) -> Json:
@@ -72,7 +75,7 @@ class HistoryApi:
         tier = tiers.get(request.query_params.get("tier", ""))
         if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
-        now = time.time()
+        now = require_history(self._program).now()
         before = number_parameter(request, "before", now, 2 * now)
         return await require_history(self._program).export_span(tier, before)
 
@@ -94,9 +97,8 @@ async def query_chart(
     return await require_history(program).query_node(key, until - seconds, until, points, metric)
 
 
-def read_period(request: Request, latest: float | None = None) -> Period:
+def read_period(request: Request, now: float, latest: float | None = None) -> Period:
     """Return the period in a request for history, which may end at `latest`, by default now."""
-    now = time.time()
     return Period(
         number_parameter(request, "seconds", 3600, MAX_PERIOD_SECONDS),
         number_parameter(request, "until", now, latest or now),

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -70,11 +69,11 @@ SubjectValues = Mapping[tuple[str, str], Sequence[float | None]]  # by kind and 
 class History:
     """An agent's history of all nodes, stored in `folder` and limited to `megabytes`.
 
-    Call `start` before any other method. `clock` returns Unix time in ns.
+    Call `start` before any other method. `clock` returns Unix time in ns, by default the agent's.
     """
 
     def __init__(
-        self, folder: Path, megabytes: float, log: Log, clock: Callable[[], int] = time.time_ns
+        self, folder: Path, megabytes: float, log: Log, clock: Callable[[], int] | None = None
     ) -> None:
         self.problem: str | None = None
         """The current error of the history file, or the reason why it was just repaired."""
@@ -93,7 +92,7 @@ class History:
         self._last_run: LastRun | None = None
         self._has_read_last_run = False
         self._log = log
-        self._clock = clock
+        self._clock = clock or (lambda: round(self._agent.unix_time() * SECOND))
         self._worker = DiskWorker(DISK_TIMEOUT_SECONDS)
         self._save_lock = asyncio.Lock()
         # These events have times on the agent's monotonic clock, because the wall clock may jump.

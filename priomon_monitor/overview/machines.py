@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import lru_cache
@@ -95,7 +94,7 @@ class OverviewTracker:
         overview = {
             "cluster": agent.cluster,
             "self": agent.identity.name,
-            "unix_seconds": time.time(),
+            "unix_seconds": agent.unix_time(),
             "headline": _headline(agent, self._machines.values(), [*severities.values()], notices),
             "nodes": _rows(agent, changed, metrics),
         }

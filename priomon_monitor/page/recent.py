@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from math import ceil
 from typing import TYPE_CHECKING, Protocol
 
@@ -42,7 +41,9 @@ class RecentApi:
     @endpoint("GET /v1/recent-uptime")
     def list_recent_uptime(self, request: Request) -> Json:
         """Return the uptime of each check in each two minutes of the last hour."""
-        until = ceil((time.time() - SETTLING_SECONDS) / STEP_SECONDS) * STEP_SECONDS
+        until = (
+            ceil((self._program.agent.unix_time() - SETTLING_SECONDS) / STEP_SECONDS) * STEP_SECONDS
+        )
         starts = range(until - STEPS * STEP_SECONDS, until, STEP_SECONDS)
         checks = [
             {"name": name, "node": node or None, "uptime": uptimes}
@@ -53,7 +54,7 @@ class RecentApi:
     @endpoint("GET /v1/recent-runs")
     def list_recent_runs(self, request: Request) -> Json:
         """Return the last runs of each job, and the time at which the next one is due."""
-        service, now = self._program.heartbeats, time.time()
+        service, now = self._program.heartbeats, self._program.agent.unix_time()
         jobs = []
         for name, heartbeat in service.heartbeats.items():
             due_in = service.status(heartbeat).due_in_seconds
@@ -68,7 +69,7 @@ class RecentApi:
         if self._program.incidents is None:
             advice = "set `state_dir`, and set `history` to a size"
             raise HTTPException(409, f"this agent keeps no history; {advice}")
-        since, until = period_parameters(request, DAY_SECONDS)
+        since, until = period_parameters(request, DAY_SECONDS, self._program.agent.unix_time())
         about = request.query_params.get("about")
         try:
             return await self._program.incidents.query(since, until, about)

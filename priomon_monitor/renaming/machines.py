@@ -8,7 +8,6 @@ an admin decides with `priomon rename`.
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 
 from priomon_core.cluster import acceptances, renames
@@ -69,8 +68,8 @@ class Renamer:
             self._seen_changes = config.changes
             for old, new, _ in renames.list_renames(config, now):
                 if old not in agent.registry.members:
-                    self._components.checks.uptime.rename_machine(old, new, time.time())
-            check_renaming.move_uptime(self._components, time.time())
+                    self._components.checks.uptime.rename_machine(old, new, self._agent.unix_time())
+            check_renaming.move_uptime(self._components, self._agent.unix_time())
 
     def rename(self, old: str, new: str, dry_run: bool = False) -> Renamed:
         """Rename a machine, check or heartbeat. Raises `PriomonError`.
@@ -79,7 +78,9 @@ class Renamer:
         """
         is_check = check_renaming.is_check_or_heartbeat(self._components, old)
         if is_check and new not in self._agent.registry.members:
-            return check_renaming.rename_check(self._components, old, new, time.time(), dry_run)
+            return check_renaming.rename_check(
+                self._components, old, new, self._agent.unix_time(), dry_run
+            )
         return self._rename_machine(old, new, dry_run)
 
     def _rename_machine(self, old: str, new: str, dry_run: bool = False) -> Renamed:
@@ -111,7 +112,7 @@ class Renamer:
         for _, item in accepted:
             acceptances.accept(config, new, item, now)
         acceptances.revoke(config, accepted, now)
-        renames.record_rename(config, renames.Rename(old, new, int(time.time())), now)
+        renames.record_rename(config, renames.Rename(old, new, int(self._agent.unix_time())), now)
         if old in registry.members:
             registry.remove(old, now)
         agent.flush()

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import re
-import time
 from concurrent.futures import Future
 from functools import partial
 
@@ -73,7 +72,7 @@ class StatusPageMiddleware:
     async def _documents(self) -> dict[str, Document]:
         now = self._program.agent.now_ns()
         if self._expires_at is None or now >= self._expires_at:
-            report = build_report(self._program, time.time())
+            report = build_report(self._program, self._program.agent.unix_time())
             render = partial(render_documents, report)
             self._rendering = self._worker.submit(render) if report.services else None
             self._expires_at = now + CACHE_SECONDS * SECOND

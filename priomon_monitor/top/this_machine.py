@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_monitor.clock import system_time
 from priomon_monitor.top.sources import Details, RecentHistory
 from priomon_node.cluster.views import describe_capacity
 from priomon_node.measure import SLOW_INTERVAL_NS
@@ -76,7 +77,7 @@ class ThisMachine:
         }
         return {
             "self": self._name,
-            "unix_seconds": time.time(),
+            "unix_seconds": system_time(),
             "headline": "This machine needs attention" if notices else "This machine is fine",
             "advice": ADVICE,
             "notices": notices,

@@ -6,7 +6,6 @@ machines that have died. docs/reference/health.md documents the keys.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Mapping
 
 from priomon_core.cluster.acceptances import is_accepted
@@ -39,7 +38,7 @@ PREEXISTING_NOTE = "It has been like this since PrioMon first checked it, so it 
 ALERT_NOTE = "Recorded during this machine's CPU or memory alert."
 
 
-def describe_status(stores: Stores, machine: str, is_live: bool, now: int) -> Json:
+def describe_status(stores: Stores, machine: str, is_live: bool, now: int, unix_now: float) -> Json:
     """Return the keys `facts`, `health` and `busiest` of a machine. Each may be None."""
     facts = read_facts(stores.status, machine)
     health = read_health(stores.status, machine)
@@ -49,7 +48,7 @@ def describe_status(stores: Stores, machine: str, is_live: bool, now: int) -> Js
         return is_accepted(stores.config, machine, item, now)
 
     return {
-        "facts": None if facts is None else describe_facts(facts, is_live, time.time()),
+        "facts": None if facts is None else describe_facts(facts, is_live, unix_now),
         "health": None if health is None else describe_health(health, accepted),
         "busiest": describe_busiest(busiest, ALERT_NOTE) if busiest else None,
     }

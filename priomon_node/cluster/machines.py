@@ -12,6 +12,7 @@ from functools import lru_cache
 from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
+from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.checks import read_check_failures
 from priomon_core.shared.filesystems import FileSystem, get_filesystems
@@ -22,6 +23,8 @@ from priomon_node.cluster.readings import Reading
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
+
+MAX_JITTER_NS = 5 * SECOND
 
 
 class Machine(NamedTuple):
@@ -77,19 +80,21 @@ def collect_machines(
     for member in absent_members:
         if member.name in present_names:  # the member came back after the last registry update
             continue
+        last_seen = agent.registry.last_seen(member)
         machine = Machine(
             member.name,
             member.generation,
             member.parsed_address,
             tags={name: value for name, _, value in (tag.partition("=") for tag in member.tags)},
             state=agent.registry.state(member, now),
-            state_since_ns=agent.registry.last_seen(member),
+            state_since_ns=last_seen,
             host_responds=agent.is_port_closed(member.address),
             filesystems=get_filesystems(agent.node.stores.status, member.name),
         )
         # The registry stores whole seconds, so `state_since_ns` jitters. Ignore that difference.
         previous = before.get(member.name, machine)
         is_unchanged = previous._replace(state_since_ns=machine.state_since_ns) == machine
+        is_unchanged &= abs((previous.state_since_ns or 0) - last_seen) <= MAX_JITTER_NS
         machines[member.name] = previous if is_unchanged else machine
     return machines
 

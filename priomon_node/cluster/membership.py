@@ -43,7 +43,7 @@ class MemberUpdater:
         agent = self._get_agent()
         if agent.last_round is None:
             return  # a stopped agent receives no messages, so its view of the cluster is stale
-        agent.registry.update(agent.now_ns(), int(agent.unix_time()), self._sees_majority())
+        agent.registry.update(agent.now_ns(), int(agent.store_time()), self._sees_majority())
         remove_previous_name(agent, self._name)
         self._name = agent.identity.name
         if agent.node.outbox:

@@ -53,20 +53,12 @@ class ClockStepMonitor:
             self._state.invalidate()
 
 
-def _store_time(agent: Agent) -> float:
-    """Return the Unix time to which the ages of the stores' entries refer."""
-    timekeeper = agent.node.stores.timekeeper
-    if timekeeper is None:
-        return time.time()
-    return (agent.now_ns() + timekeeper.clock.store_offset) / SECOND
-
-
 def agent_files(agent: Agent) -> list[SavedFile]:
     """Return the state files for an agent's generation, peers, stores and members."""
     registry = agent.registry
 
     def members_content() -> dict[str, object]:
-        return {"name": agent.identity.name, "members": registry.snapshot(int(agent.unix_time()))}
+        return {"name": agent.identity.name, "members": registry.snapshot(int(agent.store_time()))}
 
     def members_marker() -> object:
         return dict(registry.members), time.time() // MEMBERS_REFRESH_SECONDS
@@ -90,7 +82,7 @@ def store_file(agent: Agent, store: Store) -> SavedFile:
         entries: Iterable[Entry] = read(agent.now_ns())
         if store is stores.pings:
             entries = list(filter(_is_current_ping, entries))
-        return {"unix_seconds": _store_time(agent), "entries": entries}
+        return {"unix_seconds": agent.store_time(), "entries": entries}
 
     def marker() -> object:
         return store.changes, time.time() // STORE_REFRESH_SECONDS
@@ -108,7 +100,7 @@ def runs_file(agent: Agent) -> SavedFile:
 
     def content() -> dict[str, object]:
         return {
-            "unix_seconds": _store_time(agent),
+            "unix_seconds": agent.store_time(),
             "entries": store.find(CLOSED_RUN, agent.now_ns()),
         }
 
@@ -147,7 +139,7 @@ async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonito
         if stores.timekeeper is None:  # the system clock is first checked against all files
             files.append((store, file))
             return
-        downtime = max(0, int(_store_time(agent) - file.unix_seconds))
+        downtime = max(0, int(agent.store_time() - file.unix_seconds))
         is_dated = file.unix_seconds * SECOND >= EPOCH_NS
         stores.restore({store.name: file.entries}, agent.now_ns(), downtime if is_dated else None)
 
@@ -167,5 +159,5 @@ def restore_members(agent: Agent, saved: SavedMembers | None) -> None:
     """Load the saved members. If this machine has been renamed since, remove its old name."""
     if saved is not None:
         agent.registry.members |= {member.name: member for member in saved.members}
-        agent.registry.update(agent.now_ns(), int(agent.unix_time()))
+        agent.registry.update(agent.now_ns(), int(agent.store_time()))
         remove_previous_name(agent, saved.name)

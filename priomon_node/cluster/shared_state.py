@@ -8,7 +8,7 @@ from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import STORAGE
-from priomon_core.shared.checks import publish_check_failures, publish_local_checks
+from priomon_core.shared.checks import LocalCheck, publish_check_failures, publish_local_checks
 from priomon_core.shared.filesystems import (
     FileSystem,
     publish_filesystem_errors,
@@ -119,7 +119,13 @@ class SharedState:
         status, now = self._stores.status, self._agent.now_ns()
         reasons = {name: check.failure for name, check in checks.items() if check.failure}
         publish_check_failures(status, reasons, now)
-        publish_local_checks(status, {name: check.summary for name, check in checks.items()}, now)
+        summaries = {name: self._redate(check.summary) for name, check in checks.items()}
+        publish_local_checks(status, summaries, now)
+
+    def _redate(self, check: LocalCheck) -> LocalCheck:
+        if check.changed_at is None:
+            return check
+        return check._replace(changed_at=check.changed_at + self._agent.clock_correction_seconds)
 
     def counters(self) -> dict[str, int]:
         """Return the numbers of state files and configuration entries that cannot be read."""

@@ -51,7 +51,9 @@ def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
         }
         node["filesystems"] = [_describe_filesystem(each) for each in machine.filesystems]
         node["status_dropped"] = agent.node.stores.status.dropped(machine.name)
-        node |= describe_status(agent.node.stores, machine.name, machine.is_live, now)
+        node |= describe_status(
+            agent.node.stores, machine.name, machine.is_live, now, agent.unix_time()
+        )
         yield node
 
 

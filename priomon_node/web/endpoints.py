@@ -6,7 +6,6 @@ Each feature has a class whose methods are marked with `endpoint`. `api.create_a
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -93,9 +92,8 @@ async def read_unvalidated_json(request: Request, max_bytes: int) -> Json:
     return document
 
 
-def period_parameters(request: Request, default_seconds: float) -> tuple[float, float]:
+def period_parameters(request: Request, default_seconds: float, now: float) -> tuple[float, float]:
     """Return the start and end (Unix seconds) that ?until= and ?since= or ?seconds= select."""
-    now = time.time()
     until = number_parameter(request, "until", now, now)
     if "since" in request.query_params:
         return number_parameter(request, "since", until, until), until

@@ -66,11 +66,11 @@ MAX_CLOCK_ERROR_SECONDS = 2.0
 DISK_BLOCKS = 25_000_000
 ADMIN_TOKEN = "histories-admin-token-0123456789abcdef"
 SHOP_ADDRESS = "10.9.9.1"  # no socket is ever opened to it
-SHOP = {"target": "https://shop.invalid/", "every": "10s", "timeout": "5s"}
+SHOP = {"target": "https://shop.invalid/", "every": "10s", "timeout": "5s", "public": "Shop"}
 DISK_FULL = {"rule": "disk_full", "above": 60, "for": f"{RULE_WAIT_SECONDS}s"}
 CRON = {"every": f"{CRON_INTERVAL_SECONDS}s", "grace": f"{CRON_GRACE_SECONDS}s"}
 # Housekeeping that has no bearing on alerts, and is left out to save CPU time.
-UNRELATED_CHECKS = ("slow lines", "data budget", "uptime", "own address", "health checks")
+UNRELATED_CHECKS = ("slow lines", "data budget", "own address", "health checks")
 
 current_host = contextvars.ContextVar("current_host", default=None)
 
@@ -475,6 +475,11 @@ class Host:
             *[each["name"] for each in self.expect("GET", "/v1/checks")["checks"]],
             *[each["reason"] for each in self.expect("GET", "/v1/silences")["maintenance"]],
         }
+
+    def read_status_page(self):
+        """Return the public status page, or None if the agent has no public check."""
+        status, html = self._run(call_app(self._app, "GET", "/status", parse=bytes.decode))
+        return None if status == 404 else html
 
     def list_warnings(self):
         """Return the problems of the agent itself that its page shows."""

@@ -27,6 +27,8 @@ are these, each with the kinds of violation that break it:
 11. A site or container that was broken only during a silence is never reported. After a clean stop
     of their host, the site and the job get three minutes, and they may after a power cut. (stale
     alert, ignored reboot)
+12. Durations in messages are possible. So are all times in messages and on the status page, unless
+    the agent has a wrong clock and no peer to tell it so. (wrong time)
 
 All of these hold while one machine's clock is wrong, which is an incident of its own, and while an
 entry of the configuration cannot be read, which ends no incident.
@@ -37,6 +39,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from tests.histories import times
 from tests.histories.conditions import (
     UNREACHABLE,
     Incident,
@@ -266,6 +269,25 @@ class Judge:
         if is_firing and self._is_sure_of_reboot(sender, incident):
             return "ignored reboot"
         return self._deliveries.find_fault(channel, sender, incident, item)
+
+    # Times, in a history from `start` to `now` (Unix seconds)
+
+    def check_message_times(self, message, start, now):
+        """Judge the times and durations in a message."""
+        problems = list(times.find_wrong_durations(message["text"], now - start))
+        if self._knows_time(self.truth.machines[message["sender"]]):
+            problems += times.find_wrong_message_times(message, start, now)
+        for problem in problems:
+            self.report("wrong time", f"from {message['sender']}: {problem}")
+
+    def check_page_times(self, machine, html, start, now):
+        """Judge the times and durations on a machine's status page."""
+        if self._knows_time(machine):
+            for problem in times.find_wrong_page_times(html, start, now):
+                self.report("wrong time", f"on {machine.name}: {problem}")
+
+    def _knows_time(self, machine):
+        return self.truth.now - machine.last_lost_in_time > times.MAX_SKEW_SECONDS
 
     # Configuration
 

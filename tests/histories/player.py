@@ -1,7 +1,7 @@
 """Takes real agents through a history, keeps the truth up to date, and asks the judge."""
 
 from tests.histories.conditions import CLOCK_ERROR_SECONDS, CRON_INTERVAL_SECONDS
-from tests.histories.harness import simulated_cluster
+from tests.histories.harness import START_TIME, simulated_cluster
 from tests.histories.judge import Judge
 from tests.histories.truth import SYNC_SECONDS, Truth
 
@@ -50,6 +50,11 @@ class Player:
     def now(self):
         return 0.0 if self._origin is None else self.cluster.loop.now - self._origin
 
+    @property
+    def _period(self):
+        """The true Unix times of the cluster's first start, and of this moment."""
+        return START_TIME, START_TIME + self.cluster.loop.now
+
     def set_up(self):
         self.cluster.set_up()
         self._origin = self.cluster.loop.now
@@ -71,6 +76,7 @@ class Player:
             self.log(f"MESSAGE {message['sender']} -> {channel} [{details}] {item['text']}")
         self._observe()
         self.judge.receive(channel, message)
+        self.judge.check_message_times(message, *self._period)
         self._last_sender = message["sender"]
 
     # Steps
@@ -242,6 +248,8 @@ class Player:
         for machine in self.truth.running:
             host = self.cluster.hosts[machine.name]
             self.judge.inspect(machine, host.list_configuration(), host.list_warnings())
+            if page := host.read_status_page():
+                self.judge.check_page_times(machine, page, *self._period)
 
     def _sleep(self, seconds):
         names = [machine.name for machine in self.truth.running]

@@ -62,6 +62,7 @@ class Machine:
     """Whether it has been in sync with another machine since its start, to check its clock."""
     unchecked_since: float = math.inf
     """Since when it has run with a wrong clock, without being sure to know the time."""
+    last_lost_in_time: float = LONG_AGO
     farewell_at: float = LONG_AGO
     """When the last machine may have received the news of its clean stop."""
     departure: "Fact | None" = None
@@ -394,6 +395,7 @@ class Truth:
             is_on = machine.state in ("running", "suspended")
             if is_on and machine.clock != "right" and not machine.knows_time:
                 machine.unchecked_since = min(machine.unchecked_since, self.now)
+                machine.last_lost_in_time = self.now
             else:
                 machine.unchecked_since = math.inf
         for machine in running:

@@ -14,9 +14,9 @@ from priomon_node.web.streams import EventSource
 
 
 async def call_app(
-    app: App, method: str, path: str, body=None, token=None, headers=None
+    app: App, method: str, path: str, body=None, token=None, headers=None, parse=json.loads
 ) -> tuple[int, Any]:
-    """Send one request to an ASGI app. Return the status and the parsed JSON body."""
+    """Send one request to an ASGI app. Return the status and the parsed body."""
     path, _, query = path.partition("?")
     headers = {"host": "localhost"} | (headers or {})
     if token is not None:
@@ -40,7 +40,7 @@ async def call_app(
         sent.append(message)
 
     await app(scope, receive, send)
-    return sent[0]["status"], json.loads(sent[1]["body"])
+    return sent[0]["status"], parse(sent[1]["body"])
 
 
 def get(app: App, path: str, query: str) -> tuple[int, Any]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Container, Mapping
 from dataclasses import replace
 from typing import NamedTuple
@@ -20,6 +19,7 @@ from priomon_monitor.alerts.delivery.message import describe
 from priomon_monitor.alerts.evaluation.lifecycle import Alert, advance_alerts
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation
 from priomon_monitor.alerts.wording import Reason, Statement
+from priomon_monitor.clock import system_time
 from priomon_node.settings.rules import Rule
 
 WILDCARD = re.compile(r"[*?\[]")
@@ -85,7 +85,7 @@ def describe_incident(
     `first_sent` has the severity and start time of the first notification.
     """
     name, subject = Incident.parse(incident)
-    unix_now = int(time.time())
+    unix_now = int(system_time())
     episode = Episode(1 if firing else 2, "warning", unix_now)
     rule = Rule(name)
     if alert := alerts.get(incident):

@@ -46,7 +46,8 @@ class Upgrade:
             record, episode = find_resolution(ledger.store, key, now), ledger.firing[key]
             if record is not None and record.counter > ledger.episode_stamp(key).counter:
                 cleared = Cleared(Reason.RECOVERED.value, evidence=episode.evidence)
-                ended[key] = resolve(episode, cleared, int(self._agent.unix_time()) - record.age)
+                resolved = resolve(episode, cleared, int(self._agent.unix_time()) - record.age)
+                ended[key] = resolved._replace(written=0)
         ledger.put_episodes(ended, now)
 
     def poll(self) -> None:

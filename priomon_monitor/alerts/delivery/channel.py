@@ -71,6 +71,7 @@ class Message(TypedDict):
     sender: str
     url: str
     alerts: list[Part]
+    unix_seconds: NotRequired[float]  # when it was composed, by the cluster's clock
 
 
 class Transport(Protocol):

@@ -106,7 +106,7 @@ class Dispatcher:
         for sender in unused.values():
             owed = sender.outbox.owed(self._agent.now_ns())
             if owed and sender.outbox.failures and sender.channel not in self.senders:
-                sender.log_lost(self._describe(owed))
+                sender.log_lost(self._describe(owed, sender.outbox))
             self.failures.clear(sender)
             sender.outbox.close()
 
@@ -227,7 +227,7 @@ class Dispatcher:
             await self.before_send()
         items = sorted(items, key=_most_urgent_first)
         is_repeat = items[0].kind == Kind.REMINDER and _is_repeating(sender.channel)
-        parts = self._describe([_as_repeat(item) for item in items] if is_repeat else items)
+        parts = self._describe([*map(_as_repeat, items)] if is_repeat else items, sender.outbox)
         attempt = Attempt(sender, self._is_current, is_repeat)
         deadline = agent.now_ns() + MAX_ATTEMPT_NS
         async with aclosing(attempt.deliver(list(zip(items, parts, strict=True)))) as messages:
@@ -247,9 +247,10 @@ class Dispatcher:
             (item.incident in ledger.firing) == item.episode.is_firing for item in items
         )
 
-    def _describe(self, items: Sequence[Notification]) -> list[Part]:
+    def _describe(self, items: Sequence[Notification], outbox: Outbox) -> list[Part]:
         """Return the parts of a message. An alert that this agent sees has its current values."""
         evaluator = self._evaluator
+        now, unix_now = self._agent.now_ns(), self._agent.unix_time()
         parts = []
         for item in items:
             alert = evaluator.alerts.get(item.incident)
@@ -260,7 +261,7 @@ class Dispatcher:
             if item.episode.is_firing and (age := evaluator.muting.describe_age(item.incident)):
                 details = f"{item.episode.details} {age}".lstrip()
                 item = item._replace(episode=item.episode._replace(details=details))
-            parts.append(describe(item, self._agent.unix_time()))
+            parts.append(describe(outbox.redate(item, now, int(unix_now)), unix_now))
         return parts
 
     def _describe_failures(self) -> Iterator[str]:
@@ -309,7 +310,7 @@ class Dispatcher:
 
     async def send_test(self, channels: Sequence[Channel]) -> None:
         """Send a test message through the given channels. `status` returns the results."""
-        parts = [make_test_part(self._agent.identity.name)]
+        parts = [make_test_part(self._agent.identity.name, self._agent.unix_time())]
 
         async def send(sender: ChannelSender) -> None:
             await sender.send(parts)
@@ -320,7 +321,8 @@ class Dispatcher:
 
     def _compose(self, parts: Sequence[Part], has_links: bool) -> Message:
         url = self._page_url() if has_links else ""
-        return compose_message(parts, self._agent.cluster, self._agent.identity.name, url)
+        message = compose_message(parts, self._agent.cluster, self._agent.identity.name, url)
+        return {**message, "unix_seconds": round(self._agent.unix_time(), 3)}
 
 
 def _allows_in_quiet_hours(

@@ -17,6 +17,7 @@ from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.delivery.channel import Message, Part
 from priomon_monitor.alerts.notices import subject_json
 from priomon_monitor.alerts.wording import Reason
+from priomon_monitor.clock import system_time
 from priomon_node.settings.rules import CLUSTER_DOWN, Rule, severity_rank
 
 MAX_LINES = 20  # the most alerts that the text of a message lists
@@ -134,7 +135,7 @@ def _headline(part: Part) -> str:
     return title[:start] + title[start:].partition(": ")[0]
 
 
-def make_test_part(sender: str) -> Part:
+def make_test_part(sender: str, unix_now: float | None = None) -> Part:
     """Return the placeholder alert that a test notification contains."""
     title = f"Test notification from {sender}"
     return {
@@ -145,7 +146,7 @@ def make_test_part(sender: str) -> Part:
         "state": "firing",
         "title": title,
         "text": f"{title}. This channel works.",
-        "since_unix_seconds": time.time(),
+        "since_unix_seconds": system_time() if unix_now is None else unix_now,
     }
 
 

@@ -85,7 +85,7 @@ class EpisodeWriter:
                 verdicts[cause] = self._as_firing(cause, seen, evaluation, effects)
         self.verdicts = {key: self.verdicts[key] for key in resting} | verdicts
         try:
-            self._recorder.update(verdicts, view.now, int(self._agent.unix_time()))
+            self._recorder.update(verdicts, view.now, int(self._agent.store_time()))
             self.error = ""
         except SettingError as error:
             self.error = f"New alerts are not sent: {error}."
@@ -112,11 +112,12 @@ class EpisodeWriter:
         is_own_view = needs_majority and not view.has_majority
         # What a machine without a majority believed is no news once it is back.
         is_summarized = incident.rule != CUT_OFF and not is_own_view
+        unix_now = self._agent.store_time()
         episode = Episode(
             severity=max(
                 (alert.rule.severity, *(each.severity for each in effects)), key=severity_rank
             ),
-            since=max(0, int(self._agent.unix_time() - (view.now - alert.observed_since) / SECOND)),
+            since=max(0, int(unix_now - (view.now - alert.observed_since) / SECOND)),
             is_due=is_summarized and not evaluation.is_held_back(key),
             is_own_view=is_own_view,
             evidence=seen.evidence,
@@ -128,6 +129,8 @@ class EpisodeWriter:
             reason=alert.reason.value,
             problem=alert.title,
             details=self._texts.details(key, alert),
+            # A start before this agent's own comes from its files, and not from the current clock.
+            written=int(unix_now) if alert.observed_since >= self._agent.started_ns else 0,
         )
         opened = self._ledger.firing.get(key, episode)
         adopts_rule = self._rulebook.takes_over(incident, opened, view.members)

@@ -11,9 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
-from priomon_core.alerting.episodes import severity_rank
+from priomon_core.alerting.dating import redate_episode
+from priomon_core.alerting.episodes import Episode, severity_rank
 from priomon_core.alerting.freshness import Freshness, Standing
-from priomon_core.alerting.incidents import DOWN, Incident, Subject
+from priomon_core.alerting.incidents import DOWN, Incident, Subject, rule_of
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.alerting.recorder import Observations
 from priomon_core.config import NEVER
@@ -94,6 +95,7 @@ class AlertEvaluator:
         self._writer = EpisodeWriter(
             agent, self.ledger, self.outages, self.rulebook, self.causes, self.texts
         )
+        self._clock_corrections = 0
         self._rotation = Rotation(self.ledger.firing)
         self._machines_by_key: Machines = {}
         self._observations: dict[str, Observation] = {}  # of the last evaluation
@@ -145,6 +147,7 @@ class AlertEvaluator:
             self._stop_recording()
             return
         now = agent.now_ns()
+        self._follow_clock()
         view = self._build_view(now)
         if self.freshness.standing(now) is Standing.CURRENT:
             self._record_reboots(self.freshness.awaited_members(now), agent.started_ns)
@@ -174,6 +177,17 @@ class AlertEvaluator:
             return
         evaluation = Evaluation(view, self._observations, self.alerts, self.muting.holds_back)
         self._rotation.enqueue(self._writer.write(evaluation, fresh, resting))
+
+    def _follow_clock(self) -> None:
+        """After a clock step, forget pending absences, whose starts may rest on the old time."""
+        timekeeper = self._agent.node.stores.timekeeper
+        if timekeeper is not None and timekeeper.corrections != self._clock_corrections:
+            self._clock_corrections = timekeeper.corrections
+            self.alerts = {
+                key: alert
+                for key, alert in self.alerts.items()
+                if alert.state != "pending" or rule_of(key) != DOWN
+            }
 
     def _record_shutdown(self) -> None:
         self._record_reboots([self._agent.identity.name], self._agent.now_ns())
@@ -254,6 +268,13 @@ class AlertEvaluator:
         """Return whether an incident's condition held at the last evaluation."""
         return isinstance(self._observations.get(key), Holds)
 
+    def read_episode(self, key: str) -> Episode:
+        """Return an incident's current episode with its times on this agent's clock."""
+        now = self._agent.now_ns()
+        self.ledger.refresh(now)
+        episode, stamp = self.ledger.episode(key), self.ledger.episode_stamp(key)
+        return redate_episode(episode, stamp, now, int(self._agent.store_time()))
+
     def permanent_machines(self) -> list[Machine]:
         """Return the members that count towards the majority."""
         transient, machines = self.outages.transient, self.machines.values()
@@ -332,7 +353,7 @@ class AlertEvaluator:
         """Keep the forecasts up to date."""
         while self._metric_rules.forecasts is not None:
             await sleep_until_tick(FORECAST_INTERVAL_SECONDS)
-            await self._metric_rules.refresh_forecasts(self.machines)
+            await self._metric_rules.refresh_forecasts(self.machines, self._agent.unix_time())
 
 
 def _is_new_or_worse(alert: Alert, previous: Alert | None) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
@@ -53,12 +52,12 @@ class MetricRules:
         self._rule_changes = 0
         self._watched_metrics: set[str] = set()
 
-    async def refresh_forecasts(self, machines: Mapping[str, Machine]) -> None:
+    async def refresh_forecasts(self, machines: Mapping[str, Machine], unix_now: float) -> None:
         """Read the history of the machines whose forecasts are due."""
         if self.forecasts is not None:
             old_trends = dict(self.forecasts.trends)
             live = [machine for machine in machines.values() if machine.is_live]
-            await self.forecasts.refresh(self._rulebook.by_name, live, time.time())
+            await self.forecasts.refresh(self._rulebook.by_name, live, unix_now)
             self._with_trends = {}
             for incident in map(Incident.parse, self.forecasts.trends):
                 self._with_trends.setdefault(incident.subject.node, []).append(incident)

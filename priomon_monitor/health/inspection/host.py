@@ -75,7 +75,7 @@ class Host:
 
     def unix_time(self) -> float:
         """Return the current Unix time in seconds."""
-        return time.time()
+        return time.time()  # noqa: TID251 (systemd and the engines use this clock too)
 
     def monotonic_time(self) -> float:
         """Return the seconds since boot, on the clock that systemd uses."""

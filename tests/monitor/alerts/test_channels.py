@@ -172,6 +172,12 @@ def test_watchdog_url_that_the_service_does_not_know_is_a_failure(hook):
     assert "not found" in caught.value.summary
 
 
+def test_alertmanager_gets_the_time_of_the_message_and_not_that_of_the_system(hook):
+    alertmanager(f"http://{hook.address}/", MESSAGE | {"unix_seconds": 1.7e9 + 60})
+    ((alert,),) = hook.bodies
+    assert alert["endsAt"] == "2023-11-14T22:19:20+00:00"
+
+
 def test_alertmanager_gets_a_test_message_as_a_firing_alert(hook):
     message = compose_message([make_test_part("web-1")], "lab", "web-1", "")
     alertmanager(f"http://{hook.address}/", message)

@@ -37,7 +37,7 @@ def host(tmp_path):
 
 
 def inspected(host, items, unread=(), history=None):
-    containers = ContainerList(host, AskedByPeer(), history)
+    containers = ContainerList(host, AskedByPeer(), history, host.unix_time)
     usage = [Usage("container", "web", 12.5, 2_000_000)]
     snapshot = Snapshot(host.monotonic_time(), items, frozenset(unread), [], {}, False, usage)
     asyncio.run(containers.update(snapshot))

@@ -40,7 +40,7 @@ class Site:
         log = SimpleNamespace(info=self._ignore, warning=self._ignore, listeners=[])
         self.history = History(folder, 10, log, lambda: NOW * SECOND)
         self.history.start(agent)
-        self.log = IncidentLog(self.ledger, self.history)
+        self.log = IncidentLog(self.ledger, self.history, self.ledger.episode)
 
     def _ignore(self, *_, **__):
         pass

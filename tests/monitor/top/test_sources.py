@@ -62,7 +62,7 @@ def test_chart_caption_shows_the_peak_and_not_the_highest_mean(
 def test_screen_keeps_updating_while_the_busiest_processes_are_fetched(make_overview) -> None:
     agent = FakeAgent()
     publish_status(agent, "web-1")
-    status = describe_status(agent.stores, "web-1", is_live=True, now=agent.now)
+    status = describe_status(agent.stores, "web-1", True, agent.now, agent.unix_time())
     responds = Event()
 
     class SlowClient(HistoryOnlyClient):

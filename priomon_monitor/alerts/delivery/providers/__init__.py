@@ -8,8 +8,14 @@ therefore return an `Answer` with a warning.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from priomon_monitor.alerts import ChannelError
+from priomon_monitor.clock import system_time
 from priomon_node.platform.processes import wait_until_stdin_closes
+
+if TYPE_CHECKING:
+    from priomon_monitor.alerts.delivery.channel import Message
 
 TIMEOUT_SECONDS = 20.0
 # A mail server may scan a message for minutes before it confirms (RFC 5321, section 4.5.3.2.6).
@@ -22,6 +28,11 @@ abort_wait_seconds: float | None = None
 
 class ProviderError(ChannelError, OSError):
     """The failure of a built-in channel. Programs that call a channel can catch `OSError`."""
+
+
+def time_of(message: Message) -> float:
+    """Return the Unix time of a message. One that no current agent has composed has none."""
+    return message.get("unix_seconds") or system_time()
 
 
 def abort_if_outdated() -> None:

@@ -24,6 +24,7 @@ from priomon_monitor.alerts.delivery.providers import (
     TIMEOUT_SECONDS,
     ProviderError,
     abort_if_outdated,
+    time_of,
 )
 from priomon_monitor.alerts.delivery.webhooks import text_below_title
 from priomon_node.platform.trust import create_verifying_context
@@ -164,7 +165,7 @@ def _compose_email(message: Message, sender: str, recipients: list[str]) -> Emai
     email["Subject"] = escape_mail_header(TERMINAL_CODES.sub("", message["title"]))
     email["From"] = sender
     email["To"] = ", ".join(recipients)
-    email["Date"] = formatdate()
+    email["Date"] = formatdate(time_of(message))
     email["Message-ID"] = _message_id(message, recipients)
     email["Auto-Submitted"] = "auto-generated"
     body = "\n\n".join(filter(None, [text_below_title(message), message["url"]]))

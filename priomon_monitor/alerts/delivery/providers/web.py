@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 from base64 import b64encode
 from datetime import UTC, datetime, timedelta
 from email.utils import parsedate_to_datetime
@@ -21,6 +20,7 @@ from priomon_monitor.alerts.delivery.providers import (
     TIMEOUT_SECONDS,
     ProviderError,
     abort_if_outdated,
+    time_of,
 )
 from priomon_monitor.alerts.delivery.webhooks import (
     body_for,
@@ -29,6 +29,7 @@ from priomon_monitor.alerts.delivery.webhooks import (
     message_urgency,
     text_below_title,
 )
+from priomon_monitor.clock import system_time
 from priomon_node.platform.trust import create_verifying_context
 from priomon_node.runtime.redaction import redact
 
@@ -145,7 +146,9 @@ def _convert_http_error(error: HTTPError, url: str) -> ProviderError:
         reason += f"; the URL has moved to {redact(error.headers['Location'])}"
     seconds = 0.0
     if error.code in BUSY_STATUSES:
-        seconds = _parse_retry_after(error.headers.get("Retry-After", ""))
+        seconds = _parse_retry_after(
+            error.headers.get("Retry-After", ""), error.headers.get("Date")
+        )
     pause = f"; the server asks for a pause of {format_duration(seconds)}" if seconds else ""
     is_refused = REFUSAL_STATUSES.get(error.code, False)
     return ProviderError(reason + pause, seconds, summary=summary + pause, is_refused=is_refused)
@@ -173,12 +176,13 @@ def webhook(url: str, message: Message) -> Answer:
     return post(confirming_url(url), body_for(url, message))
 
 
-def _parse_retry_after(header: str) -> float:
+def _parse_retry_after(header: str, server_date: str | None) -> float:
     """Return the seconds in a Retry-After header, which may be a date, or 0 if it is invalid."""
     if header.strip().isdecimal():
         return float(header)
     try:
-        return max(parsedate_to_datetime(header).timestamp() - time.time(), 0.0)
+        now = parsedate_to_datetime(server_date).timestamp() if server_date else system_time()
+        return max(parsedate_to_datetime(header).timestamp() - now, 0.0)
     except ValueError:
         return 0.0
 
@@ -213,7 +217,7 @@ def alertmanager(target: str, message: Message) -> Answer:
     """
     from priomon_node.settings.rules import CLUSTER_DOWN  # which would slow down other channels
 
-    now = datetime.now(UTC)
+    now = datetime.fromtimestamp(time_of(message), UTC)
     alerts = []
     for part in message["alerts"]:
         starts_at = min(datetime.fromtimestamp(part["since_unix_seconds"], UTC), now)
