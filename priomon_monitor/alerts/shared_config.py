@@ -138,7 +138,8 @@ class SharedConfig(SharedStore):
 
         `entry` has the keys of a settings file, plus the rule's name as `rule`. Fields that it
         leaves out keep their values, and None resets a field. Return a warning for each likely
-        typo in `nodes` or `subjects`. Raises `SettingError` or `SettingsError`.
+        typo in `nodes` or `subjects`, and about older agents. Raises `SettingError` or
+        `SettingsError`.
         """
         self.apply()
         name = str(entry["rule"])
@@ -164,7 +165,7 @@ class SharedConfig(SharedStore):
         if "advice" in entry and (problem := describe_long_advice(rule)):
             raise FieldError("advice", problem)
         self._configuration.change("rules", [rule])
-        return typos
+        return [*typos, *self.describe_ignored_keys(rule)]
 
     def remove_rule(
         self, name: str, nodes: str | Sequence[str], subjects: str | Sequence[str] = ()

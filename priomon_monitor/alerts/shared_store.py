@@ -21,6 +21,7 @@ from hashlib import blake2b
 
 from priomon_core.alerting.incidents import CLUSTER
 from priomon_core.errors import FieldError, SettingError
+from priomon_monitor.alerts.compat.older_evaluators import describe_older_evaluators
 from priomon_monitor.alerts.compat.older_senders import describe_older_senders
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
@@ -158,6 +159,10 @@ class SharedStore:
         """Yield a warning for each way in which older agents send more than they should."""
         labelled = {self.label(each): each for each in self.channels.values()}
         return describe_older_senders(labelled, self._evaluator.machines.values())
+
+    def describe_ignored_keys(self, rule: Rule) -> Iterator[str]:
+        """Yield a warning if older agents ignore a part of a rule."""
+        return describe_older_evaluators(rule, self._evaluator.machines.values())
 
     def validate_rule(self, rule: Rule) -> None:
         """Raise `SettingError` if a rule is too long for `store_rules`."""

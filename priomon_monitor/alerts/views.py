@@ -92,6 +92,7 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
             "above": rule.above,
             "below": rule.below,
             "within_seconds": rule.within,
+            "average": rule.average,
             "advice": rule.advice,
             "keys": rule.applicable_keys,
             "shared": any(rule is shared_rule for shared_rule in shared.rules.values()),

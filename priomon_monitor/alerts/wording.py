@@ -10,7 +10,12 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from priomon_core.alerting.incidents import CUT_OFF, DOWN, MACHINE, Subject
-from priomon_core.formatting import format_duration, format_names, format_quantity
+from priomon_core.formatting import (
+    format_duration,
+    format_exact_duration,
+    format_names,
+    format_quantity,
+)
 from priomon_core.metrics import ABSENT, CHECK_UNIT, CPU, LOAD, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.shared.busiest import Busiest
 from priomon_core.shared.filesystems import FileSystem
@@ -150,6 +155,13 @@ def describe_threshold(metric: Metric, current: float, threshold: float) -> Stat
         return Statement("", f"has {current:.3g} {name}", f"The threshold is {threshold:.3g}.")
     limit = format_quantity(threshold, metric.unit).strip()
     return Statement(name, f"is {value}", f"The threshold is {limit}.")
+
+
+def describe_average(metric: Metric, mean: float, threshold: float, seconds: float) -> Statement:
+    """Return the alert text for a metric whose mean over some time has reached a threshold."""
+    value, limit = (format_quantity(each, metric.unit).strip() for each in (mean, threshold))
+    predicate = f"averages {value} over {format_exact_duration(seconds)}"
+    return Statement(metric.name.replace("_", " "), predicate, f"The threshold is {limit}.")
 
 
 def describe_full_filesystem(filesystem: FileSystem) -> Statement:

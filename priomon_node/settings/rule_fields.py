@@ -6,6 +6,7 @@ from typing import Literal, get_args
 
 from priomon_node.settings.fields import (
     DURATION,
+    FLAG,
     NUMBER,
     PATTERNS,
     TEXT,
@@ -37,6 +38,7 @@ RULE_FIELDS = FieldTable(
     Field("below", NUMBER, "Fire at or below this threshold."),
     Field("within", DURATION, "Fire if the value will reach `above` this soon, such as 12h."),
     Field("for", DURATION, "How long the condition must hold, such as 10m.", attribute="wait"),
+    Field("average", FLAG, "Compare the average over the `for` period, not every value."),
     Field(
         "severity",
         ValueType(read_severity, str, {"enum": list(get_args(Severity))}, "SEVERITY"),

@@ -71,6 +71,8 @@ class Rule:
     condition is that the metric will reach `above` in that many seconds at its current rate.
     Without a threshold, the `alarm` value that each node declares for the metric applies. A rule
     without a metric is built in, and its name determines what it watches.
+
+    With `average`, the rule fires once the mean of the last `wait` seconds reaches the threshold.
     """
 
     name: str
@@ -85,6 +87,7 @@ class Rule:
     subjects: tuple[str, ...] = ()  # patterns of mount points or other names; empty means all
     # The keys that the user set. All other fields have their defaults.
     explicit_keys: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
+    average: bool = False
 
     def __str__(self) -> str:
         return f"{self.name} ({', '.join([self.severity, *self.nodes, *self.subjects])})"
@@ -114,6 +117,8 @@ class Rule:
             return ["for", "severity"]
         keys = ["metric", "above", "below", "within"] if self.metric else []
         keys += ["for", "severity", "advice"]
+        if self.metric and not self.within and not self.is_per_filesystem:
+            keys.append("average")
         if not (self.has_source and any(self.name == each.name for each in CLUSTER_RULES)):
             keys.append("nodes")
         if self.has_source or self.is_per_filesystem:
@@ -153,7 +158,7 @@ class Rule:
         if self.within:
             horizon = format_exact_duration(self.within)
             return f"{self.metric} will be {limits[0]} within {horizon} at its current rate"
-        return f"{self.metric} is {', or '.join(limits)}"
+        return f"{self.metric} {'averages' if self.average else 'is'} {', or '.join(limits)}"
 
     @property
     def has_threshold(self) -> bool:
@@ -389,6 +394,12 @@ def read_rule(name: str, entry: RawValue) -> Rule:
         )
     if rule.nodes and rule.has_source and "nodes" not in rule.applicable_keys:
         raise FieldError("nodes", "this rule is not about machines; use `subjects` to limit it")
+    if rule.average and "average" not in rule.applicable_keys:
+        raise FieldError(
+            "average", "this needs a threshold on a metric other than storage, and no `within`"
+        )
+    if rule.average and not rule.wait:
+        raise FieldError("for", "an average needs a period, such as 5m")
     if name == REMINDER and not rule.metric and (rule.nodes or rule.wait < MINUTE):
         problem = "reminders cover all machines, and `for` must be at least 1 min"
         raise FieldError("nodes" if rule.nodes else "for", problem)

@@ -45,6 +45,7 @@ LISTED_KEYS = {
     "below": "below",
     "within": "within_seconds",
     "for": "for_seconds",
+    "average": "average",
     "advice": "advice",
 }
 NO_CHANNEL_ADVICE = """\
@@ -168,6 +169,7 @@ def notify(
         "priomon alerts rule down off --nodes 'laptop-*'",
         "priomon alerts rule disk_full off --nodes media --subjects /srv/films",
         "priomon alerts rule long_queue critical --metric queue --above 100",
+        "priomon alerts rule busy --metric cpu --above 90 --for 5m --average",
         "priomon alerts rule long_queue --remove",
     ),
 )
@@ -176,7 +178,7 @@ def notify(
 @field_options(RULE_FIELDS)
 @click.option("--remove", is_flag=True, help="Remove the rule with this name, nodes and subjects.")
 @agent_options
-def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | None) -> None:
+def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | bool | None) -> None:
     """Add, change or remove an alert rule for the cluster.
 
     NAME is a built-in rule (see `priomon alerts rules`) or a new name. The rule takes precedence
@@ -240,7 +242,8 @@ def _describe_dropped(
                 value = format_duration(value)
             elif isinstance(value, float):
                 value = f"{value:g}"
-            dropped.append(value if option == "severity" else f"--{option} {value}")
+            argument = "" if value is True else f" {value}"
+            dropped.append(value if option == "severity" else f"--{option}{argument}")
     return dropped
 
 

@@ -28,6 +28,7 @@ from priomon_core.metrics import (
 from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.description import abbreviate_metric
 from priomon_monitor.alerts import wording
+from priomon_monitor.alerts.evaluation.averages import MovingAverage
 from priomon_monitor.alerts.evaluation.forecasts import Trend
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown
 from priomon_monitor.alerts.wording import Reason
@@ -43,6 +44,7 @@ OPTIONAL_METRICS = {
 # The default swap alarm fires only above this memory usage. Below it, full swap is harmless: idle
 # pages fill a small swap file over time.
 SWAP_ALARM_MEMORY_PERCENT = 80.0
+INCOMPLETE_AVERAGE = Unknown("this agent has not seen the whole period yet")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +58,7 @@ class Conditions:
     now: int  # ns
     # Returns why a machine's storage metrics have no value, by the metric's name.
     storage_errors: Callable[[str], Mapping[str, str]] = lambda machine: {}
+    find_average: Callable[[Rule, Machine], MovingAverage | None] = lambda rule, machine: None
 
     def observe_machine(self, rule: Rule, incident: str, machine: Machine) -> Observation:
         """Return whether a rule's condition holds for a machine as a whole."""
@@ -113,6 +116,8 @@ class Conditions:
         metric = reading.metric
         if not rule.has_threshold and metric.alarm is None:
             return Clear(Reason.RULE_OFF)
+        if rule.average:
+            return self._observe_average(rule, incident, machine, metric)
         value = finite_value(metric, reading.level)
         if trend := self._urgent_trend(rule, incident):
             limit = rule.above or 0.0
@@ -125,6 +130,23 @@ class Conditions:
             if reason := dict(machine.check_failures).get(metric.name):
                 statement = statement.with_detail(f"Reason: {reason}.")
         return Holds(statement, is_check=metric.unit == CHECK_UNIT)
+
+    def _observe_average(
+        self, rule: Rule, incident: str, machine: Machine, metric: Metric
+    ) -> Observation:
+        """Observe an average. One of less than the rule's period can only confirm an alert."""
+        average = self.find_average(rule, machine)
+        if average is None or not average.covered:
+            return INCOMPLETE_AVERAGE
+        mean = average.value
+        threshold = self._reached_threshold(rule, incident, metric, metric.level(mean))
+        if threshold is None or not (average.is_complete or incident in self.holding):
+            return Clear(Reason.RECOVERED) if average.is_complete else INCOMPLETE_AVERAGE
+        seconds = min(average.covered // SECOND, rule.wait)
+        statement = wording.describe_average(metric, mean, threshold, seconds)
+        # The period has passed already, so the alert does not wait for it again.
+        since = self.now - average.covered
+        return Holds(statement, since=since, is_check=metric.unit == CHECK_UNIT)
 
     def _recovery(self, rule: Rule, incident: str) -> Clear | Unknown:
         if rule.within and incident not in self.predicted:

@@ -12,6 +12,7 @@ from priomon_core.config import SECOND
 from priomon_core.metrics import ABSENT
 from priomon_core.shared import filesystems
 from priomon_core.shared.status import StatusStore
+from priomon_monitor.alerts.evaluation.averages import Averages
 from priomon_monitor.alerts.evaluation.conditions import Conditions
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
 from priomon_monitor.alerts.evaluation.forecasts import Forecasts, SeriesReader
@@ -51,6 +52,8 @@ class MetricRules:
         self._with_trends: dict[str, list[Incident]] = {}  # by machine
         self._rule_changes = 0
         self._watched_metrics: set[str] = set()
+        self._averages = Averages(rulebook)
+        self._needs_averages = False
 
     async def refresh_forecasts(self, machines: Mapping[str, Machine], unix_now: float) -> None:
         """Read the history of the machines whose forecasts are due."""
@@ -73,7 +76,7 @@ class MetricRules:
         predicted = () if self.forecasts is None else self.forecasts.computed
         errors = partial(filesystems.read_filesystem_errors, self._status)
         self._conditions = Conditions(
-            trends, predicted, view.active, view.machines, view.now, errors
+            trends, predicted, view.active, view.machines, view.now, errors, self._averages.get
         )
         self._unmeasured_since = {
             key: since
@@ -85,13 +88,20 @@ class MetricRules:
             self._rule_changes, self._searched = self._rulebook.changes, {}
             rules = self._rulebook.by_name.values()
             self._watched_metrics = {rule.metric for each in rules for rule in each}
+            self._needs_averages = any(rule.average for each in rules for rule in each)
         searched, self._searched = self._searched, view.machines
-        return [
+        incidents = [
             incident
             for name, machine in view.machines.items()
             # A name conflict depends on the state of another machine.
             if (before := searched.get(name)) is not machine or "@" in name
             for incident in self._changed_incidents(before, machine)
+        ]
+        if self._needs_averages:  # an average also changes while its machine publishes nothing
+            incidents += self._averages.update(view.machines.values(), view.now)
+        return [
+            incident
+            for incident in incidents
             if incident.key not in view.active and isinstance(self.observe(incident, view), Holds)
         ]
 

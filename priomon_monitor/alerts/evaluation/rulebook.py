@@ -226,6 +226,8 @@ def _versions(rules: Iterable[Rule]) -> dict[str, str]:
     conditions: dict[str, dict[str, None]] = {}
     for rule in rules:
         limits = [each and float(each) for each in (rule.above, rule.below, rule.within)]
+        if rule.average:  # all other rules have the same hash as in earlier releases
+            limits.append(float(rule.wait))
         condition = repr((rule.scope, rule.metric, limits, rule.severity == "off"))
         conditions.setdefault(rule.name, {})[condition] = None
     return {

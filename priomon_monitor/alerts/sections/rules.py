@@ -76,6 +76,7 @@ class RuleSection(Section[Rule]):
             yield f"{self.key}.{item.name}.{problem}"
         if problem := describe_long_advice(item):
             yield f"{self.key}.{item.name}.advice: {problem}"
+        yield from self._store.describe_ignored_keys(item)
         try:
             self._store.check_metric(item)
         except SettingError as error:

@@ -33,6 +33,8 @@ rules:
     for: 0s
     severity: critical
     advice: Call the team.
+  memory_full:
+    average: true
 
 checks:
   api:

@@ -22,7 +22,7 @@ const NEW_RULE = {
   severity: "warning",
   nodes: [],
   subjects: [],
-  keys: ["metric", "above", "below", "within", "for", "severity", "nodes", "advice"],
+  keys: ["metric", "above", "below", "within", "for", "average", "severity", "nodes", "advice"],
 };
 
 /** @param {Json} rule A row of /v1/alerts. */
@@ -37,6 +37,7 @@ function toValues(rule) {
     below: String(rule.below ?? ""),
     within: duration(rule.within_seconds),
     for: duration(rule.for_seconds),
+    average: Boolean(rule.average),
     nodes: rule.nodes.join(", "),
     subjects: rule.subjects.join(", "),
     advice: rule.advice ?? "",
@@ -50,11 +51,13 @@ function toValues(rule) {
  * @param {boolean} isSameRule
  */
 function toBody(form, isSameRule) {
+  const read = (/** @type {string} */ key) =>
+    key === "average" ? form.values.average || null : form.text(key);
   const keys = Object.keys(form.values).filter((key) => {
     if (IDENTITY_KEYS.includes(key)) return form.text(key);
-    return form.isChanged(key) || (form.text(key) && !isSameRule);
+    return form.isChanged(key) || (read(key) && !isSameRule);
   });
-  return Object.fromEntries(keys.map((key) => [key, form.text(key)])); // null resets a key
+  return Object.fromEntries(keys.map((key) => [key, read(key)])); // null resets a key
 }
 
 /** @param {{ form: Form }} props */
@@ -136,6 +139,7 @@ export function RuleDialog({ rule }) {
         <${Field} label="Severity" options=${SEVERITIES} ...${form.field("severity")} />
         <${Field} label=${isReminder ? "Every" : "For at least"} placeholder=${rule ? "default" : "0s"} ...${form.field("for")} />
       </div>
+      ${keys.includes("average") && html`<${Field} label="Compare the average over that time" ...${form.field("average")} />`}
       <${ScopeFields} form=${form} keys=${keys} />
       ${keys.includes("advice") && html`<${Field} label="Advice in the notification" ...${form.field("advice")} />`}
       ${rule && !isSameRule && html`<p class="note">This adds a rule, and keeps the one that you opened. Of two rules with one name, the more specific one applies.</p>`}

@@ -1,0 +1,89 @@
+"""Tests the rules that judge the average over their period."""
+
+from random import Random
+from statistics import fmean
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.errors import FieldError
+from priomon_core.state.identity import Address
+from priomon_monitor.alerts.compat.older_evaluators import describe_older_evaluators
+from priomon_monitor.alerts.evaluation.averages import BUCKETS, MovingAverage
+from priomon_monitor.alerts.shared_store import parse_rule
+from priomon_node.cluster.machines import Machine
+from tests.histories.harness import simulated_cluster
+from tests.histories.truth import Truth
+
+RULE = {"rule": "busy", "metric": "memory", "above": 60, "for": "1m", "average": True}
+
+
+@pytest.mark.parametrize("period", [1, 45, 300])
+def test_moving_average_is_the_mean_of_about_the_last_period(period):
+    random, average, values = Random(period), MovingAverage(period * SECOND, 0), []
+    for second in range(1, 700):
+        values.append(random.uniform(0, 100))
+        average.add(values[-1], second * SECOND)
+        covered = average.covered // SECOND
+        assert min(second, period) <= covered <= period + period / BUCKETS
+        assert average.is_complete == (second >= period)
+        assert average.value == pytest.approx(fmean(values[-covered:]))
+
+
+def test_gap_does_not_count_towards_the_period():
+    average = MovingAverage(60 * SECOND, 0)
+    average.add(100, 120 * SECOND)
+    assert not average.is_complete
+
+
+@pytest.mark.parametrize(
+    ("change", "field"),
+    [({"for": "0s"}, "for"), ({"within": "1h"}, "average"), ({"metric": "storage"}, "average")],
+)
+def test_average_that_would_have_no_effect_is_refused(change, field):
+    with pytest.raises(FieldError) as caught:
+        parse_rule(RULE | change)
+    assert caught.value.field == field
+
+
+def test_warning_names_the_agents_that_do_not_average():
+    machines = [
+        Machine(name, 1, Address("127.0.0.1", 1), release=release, version=1)
+        for name, release in {"a": "0.3.0", "b": "0.5.0", "c": "0.6.0"}.items()
+    ]
+    (warning,) = describe_older_evaluators(parse_rule(RULE), machines)
+    assert warning.endswith("upgrade a and b")
+    assert not list(describe_older_evaluators(parse_rule(RULE | {"average": False}), machines))
+
+
+@pytest.mark.verify
+def test_only_an_average_fires_despite_dips_and_it_survives_a_restart():
+    truth, received = Truth(["a1"]), []
+
+    def receive(channel, message):
+        if channel == "chat":
+            received.extend((each["rule"], each["state"]) for each in message["alerts"])
+
+    with simulated_cluster(truth, receive, pytest.fail, print) as cluster:
+
+        def use_memory(*phases):
+            for percent, seconds in phases:
+                truth.machines["a1"].values["memory"] = percent
+                host.refresh()
+                cluster.wait(seconds)
+
+        cluster.set_up()
+        host = cluster.hosts["a1"]
+        host.expect("DELETE", "/v1/checks/cron")
+        host.expect("POST", "/v1/alerts/rules", RULE)
+        host.expect("POST", "/v1/alerts/rules", RULE | {"rule": "plain", "average": False})
+        use_memory((75, 20), (40, 50))
+        assert received == []
+        use_memory((75, 26), (40, 4), (75, 26), (40, 4))
+        assert received == [("busy", "firing")]
+        host.stop()
+        host.start()
+        use_memory(*[(40, 4), (75, 26)] * 3)
+        assert received == [("busy", "firing")]
+        use_memory((40, 110))
+        assert received == [("busy", "firing"), ("busy", "resolved")]
