@@ -86,7 +86,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "large-runs": table_from("large_runs"),
         "plain-python": table_from("plain_python"),
         "agent-size": table_from("agent_size"),
-        "forwarding": table_from("forwarding_cost", PRIOMON_PURE="1"),
+        "large-agent": table_from("large_agent"),
         "open-alerts": table_from("open_alerts"),
         "checks": table_from("shared_checks"),
     },

@@ -116,6 +116,12 @@ class StatusTable(Store):
         """For each topic, the number of entries of each machine that has any."""
         self.parsed: dict[tuple[str, str], dict[object, Any]] = {}
         """A cache for readers, by machine and topic. A change clears only its own topic."""
+        self._watchers: list[set[str]] = []
+
+    def watch_machines(self) -> set[str]:
+        """Return a set to which the table adds every machine whose status changes from now on."""
+        self._watchers.append(set())
+        return self._watchers[-1]
 
     def can_evict(self, entry: Entry) -> bool:
         """Only tombstones are evicted."""
@@ -164,6 +170,8 @@ class StatusTable(Store):
             return
         machine, topic = _split_key(entry.key)
         self.parsed.pop((machine, topic), None)
+        for changed in self._watchers:
+            changed.add(machine)
         counts = self.publishers.setdefault(topic, Counter())
         counts[machine] += change
         if not counts[machine]:

@@ -132,6 +132,8 @@ class OutageReporter:
     def _settle(self, now: int) -> bool:
         """Record an outage if that is due. Return whether there is nothing left to find out."""
         self._give_up_at = min(self._give_up_at, now + SEARCH_NS)
+        if (self._downtime.seconds or 0) * SECOND < MIN_OUTAGE_NS:
+            return now >= self._give_up_at  # the outage is no longer than this agent's gap
         machines = self._evaluator.permanent_machines()
         # A member that has not been heard from counts as live for a while.
         present = [each for each in machines if each.is_live and each.version]
@@ -144,7 +146,7 @@ class OutageReporter:
         outage = _intersect(list(filter(None, gaps.values())))
         absent = sorted(each.name for each in machines if each.name not in gaps)
         may_be_booting = absent and now - outage.end < RETURN_TIMEOUT_SECONDS * SECOND
-        if outage.duration < MIN_OUTAGE_NS or may_be_booting or self._downtime.seconds is None:
+        if outage.duration < MIN_OUTAGE_NS or may_be_booting:
             return now >= self._give_up_at
         node = self._agent.node
         self._report_at = min(self._report_at, now + TOLERANCE_NS + turn_delay(node, rank_of(node)))

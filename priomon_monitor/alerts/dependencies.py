@@ -44,6 +44,8 @@ class Dependencies:
         """Rebuild the graph if it has changed. `machines` are the names of the members."""
         self._machines = machines
         declared = self._declarations()
+        if not declared and not self._direct:
+            return
         self.inferred = self._infer(declared, now)
         declared = {**self._find_unreadable(declared), **declared, **self.inferred}
         others = {each.name: each for each in declared}

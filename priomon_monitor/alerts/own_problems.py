@@ -56,9 +56,9 @@ class OwnProblems:
 
         def find() -> Statement | None:
             details = " ".join(warnings())
-            problem = Statement("PrioMon", f"has a problem with its {name}", details)
-            return problem if details else None
+            return problem.with_detail(details) if details else None
 
+        problem = Statement("PrioMon", f"has a problem with its {name}")
         recovery = Statement("PrioMon", f"no longer has a problem with its {name}")
         self.watch(STATE_FAILING, name, find, recovery)
 

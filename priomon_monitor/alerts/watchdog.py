@@ -24,6 +24,7 @@ from priomon_node.settings.channels import Channel
 INTERVAL_NS = 120 * SECOND
 RETRY_NS = 30 * SECOND
 MAX_STALL_NS = 30 * SECOND  # evaluation and delivery run once a second
+IDLE_SECONDS = 5.0  # between two looks at the setting while it is empty
 LEASE_KEY = "watchdog"
 TRYING, CONFIRMED = "trying", "confirmed"  # the texts of the lease
 PING_FUNCTION = "priomon_monitor.alerts.delivery.providers.web:ping"
@@ -46,8 +47,9 @@ class Watchdog:
 
     async def run(self) -> None:
         """Ping whenever it is this agent's turn."""
+        url = ""
         while True:
-            await sleep_until_tick(1.0)
+            await sleep_until_tick(1.0 if url else IDLE_SECONDS)
             url = self._shared.settings.secret("watchdog")
             if not url:
                 self._error = ""

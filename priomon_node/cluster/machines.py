@@ -64,29 +64,37 @@ class Machine(NamedTuple):
 # A node's key, or the name of a member that has not been heard from since this agent started.
 MachineKey = int | str
 Machines = Mapping[MachineKey, Machine]
+Liveness = tuple[State, int | None, int, bool]  # the fields from `state` to `host_responds`
+NEVER_SUSPECTED: Liveness = State.ALIVE, None, 0, False
 
 
 def collect_machines(
     agent: Agent, before: Machines = MappingProxyType({})
 ) -> dict[MachineKey, Machine]:
     """Return all members of the cluster. Records that are unchanged since `before` are reused."""
-    machines: dict[MachineKey, Machine] = dict(_gossiped_machines(agent, before))
-    absent_members = agent.registry.absent()
-    if not absent_members:
-        return machines
-
-    now = agent.now_ns()
+    now, replica = agent.now_ns(), agent.replica
+    machines: dict[MachineKey, Machine] = {}
+    for slot, key in enumerate(replica.values.keys):
+        is_known = replica.versions[slot] or slot == replica.own
+        if is_known and (machine := read_machine(agent, slot, before.get(key), now)):
+            machines[key] = machine
     present_names = {machine.name for machine in machines.values()}
-    for member in absent_members:
-        if member.name in present_names:  # the member came back after the last registry update
-            continue
+    for machine in absent_machines(agent, before):
+        if machine.name not in present_names:  # or it came back after the last registry update
+            machines[machine.name] = machine
+    return machines
+
+
+def absent_machines(agent: Agent, before: Machines) -> Iterator[Machine]:
+    """Yield the members that the protocol has forgotten, or has not seen since the start."""
+    for member in agent.registry.absent():
         last_seen = agent.registry.last_seen(member)
         machine = Machine(
             member.name,
             member.generation,
             member.parsed_address,
             tags={name: value for name, _, value in (tag.partition("=") for tag in member.tags)},
-            state=agent.registry.state(member, now),
+            state=agent.registry.state(member, agent.now_ns()),
             state_since_ns=last_seen,
             host_responds=agent.is_port_closed(member.address),
             filesystems=get_filesystems(agent.node.stores.status, member.name),
@@ -95,8 +103,7 @@ def collect_machines(
         previous = before.get(member.name, machine)
         is_unchanged = previous._replace(state_since_ns=machine.state_since_ns) == machine
         is_unchanged &= abs((previous.state_since_ns or 0) - last_seen) <= MAX_JITTER_NS
-        machines[member.name] = previous if is_unchanged else machine
-    return machines
+        yield previous if is_unchanged else machine
 
 
 def list_machines(agent: Agent) -> list[Machine]:
@@ -115,56 +122,57 @@ def last_sample_time(agent: Agent, machine: Machine, now: int) -> int:
     return max(machine.sampled_at_ns, now - agent.sample_every)
 
 
-def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[MachineKey, Machine]]:
-    """Yield this machine and those whose updates the agent has received, with their keys."""
-    now = agent.now_ns()
-    values = agent.replica.latest
-    peer_states = {} if agent.watch is None else agent.watch.membership.peer_states
-    for slot, version in enumerate(agent.replica.versions):
-        if not version and slot != agent.replica.own:
-            continue
-        key = values.keys[slot]
-        identity = values.identity(slot)
-        peer = peer_states.get(key)
-        state = State.ALIVE if peer is None else peer.state
-        state_since_ns = None if peer is None else peer.since
-        accuser_count = 0
-        host_responds = False
-        if peer is not None and state >= State.DEAD:
-            if agent.registry.is_removed(identity.name, now):
-                continue
-            accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
-            host_responds = agent.is_port_closed(str(identity.address))
-        filesystems = get_filesystems(agent.node.stores.status, identity.name)
-        check_failures = read_check_failures(agent.node.stores.status, identity.name)
+def read_liveness(agent: Agent, slot: int, now: int) -> Liveness | None:
+    """Return the state of the machine in a slot of the replica, or None if it was removed."""
+    values, detection = agent.replica.values, agent.watch
+    peer = None if detection is None else detection.membership.peer_states.get(values.keys[slot])
+    if peer is None:
+        return NEVER_SUSPECTED
+    if peer.state < State.DEAD:
+        return peer.state, peer.since, 0, False
+    identity = values.identity(slot)
+    if agent.registry.is_removed(identity.name, now):
+        return None
+    accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
+    return peer.state, peer.since, accuser_count, agent.is_port_closed(str(identity.address))
 
-        # These are the last fields of `Machine`. Its other fields change only with the version.
-        status = (state, state_since_ns, accuser_count, host_responds, filesystems, check_failures)
-        previous = before.get(key)
-        if previous and previous.version == version and previous[-len(status) :] == status:
-            yield key, previous
-            continue
 
-        description = parse_description(identity.about)
-        sample_times = values.sampled(slot, version)
-        readings = {}
-        for index, level in values.changes(slot, 0, version):
-            metric = description.metrics[index]
-            readings[metric.name] = Reading(
-                metric, level, sample_times[index], identity.about, values.moved_at(slot, index)
-            )
-        machine = Machine(
-            identity.name,
-            identity.generation,
-            identity.address,
-            description.tags,
-            description.release.version or None,
-            version,
-            now - values.age(slot, version, now),
-            readings,
-            *status,
+def read_machine(agent: Agent, slot: int, previous: Machine | None, now: int) -> Machine | None:
+    """Return the machine in a slot of the replica, or None if it was removed.
+
+    The record `previous` is returned if it is still accurate.
+    """
+    liveness = read_liveness(agent, slot, now)
+    if liveness is None:
+        return None
+    values, version = agent.replica.latest, agent.replica.versions[slot]
+    identity = values.identity(slot)
+    filesystems = get_filesystems(agent.node.stores.status, identity.name)
+    check_failures = read_check_failures(agent.node.stores.status, identity.name)
+
+    # These are the last fields of `Machine`. Its other fields change only with the version.
+    status = (*liveness, filesystems, check_failures)
+    if previous and previous.version == version and previous[-len(status) :] == status:
+        return previous
+    description = parse_description(identity.about)
+    sample_times = values.sampled(slot, version)
+    readings = {}
+    for index, level in values.changes(slot, 0, version):
+        metric = description.metrics[index]
+        readings[metric.name] = Reading(
+            metric, level, sample_times[index], identity.about, values.moved_at(slot, index)
         )
-        yield key, machine
+    return Machine(
+        identity.name,
+        identity.generation,
+        identity.address,
+        description.tags,
+        description.release.version or None,
+        version,
+        now - values.age(slot, version, now),
+        readings,
+        *status,
+    )
 
 
 def cluster_metrics(agent: Agent) -> tuple[Metric, ...]:

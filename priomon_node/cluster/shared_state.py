@@ -144,7 +144,9 @@ class SharedState:
     def describe_unreadable(self) -> Iterator[str]:
         """Yield a warning for each kind of entry that this agent cannot read."""
         for entries in self.encrypted:
-            for why, count in Counter(entries.unreadable().values()).items():
+            if not (unreadable := entries.unreadable()):
+                continue
+            for why, count in Counter(unreadable.values()).items():
                 yield (
                     f"This agent cannot read {count} of the cluster's {entries.description}, "
                     f"because {why.reason}. {why.advice}, or remove such entries from all "

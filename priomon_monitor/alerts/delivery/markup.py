@@ -6,7 +6,6 @@ be able to choose.
 
 from __future__ import annotations
 
-import html
 import re
 
 ZERO_WIDTH_SPACE = "\u200b"
@@ -22,6 +21,8 @@ LOOKALIKE_BRACKETS = str.maketrans("<>", "\u2039\u203a")
 
 def escape_slack(text: str) -> str:
     """Escape the control characters of Slack, whose links and mentions are in angle brackets."""
+    import html  # only the sending process needs its large table of entities
+
     return html.escape(text, quote=False)
 
 

@@ -5,6 +5,9 @@ episode that is open in the cluster, so an incident is resolved even if no runni
 begin or end. The observations advance this agent's alerts (lifecycle.py), which the page shows, and
 the cluster's episodes (episode_writer.py), from which notifications follow. If many
 incidents are open, those that do not change take turns (rotation.py).
+
+A machine is read again, and searched for new incidents, only if something that a rule needs has
+changed.
 """
 
 from __future__ import annotations
@@ -38,7 +41,8 @@ from priomon_monitor.alerts.maintenance import count_unreadable_plans, silences_
 from priomon_monitor.alerts.notices import agent_notices, alert_notice, notice_order
 from priomon_monitor.alerts.silences import Silence
 from priomon_node.agent import Agent
-from priomon_node.cluster.machines import Machine, Machines, cluster_metrics, collect_machines
+from priomon_node.cluster.machine_tracker import MachineTracker
+from priomon_node.cluster.machines import Machine, cluster_metrics
 from priomon_node.runtime.concurrency import sleep_until_tick
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import ALARM, STATE_FAILING, Rule, alarm_name
@@ -64,7 +68,7 @@ class AlertEvaluator:
         self.alerts: dict[str, Alert] = {}
         """The pending, firing and resolved alerts, by incident."""
         self.machines: Mapping[str, Machine] = {}
-        """The members at the last evaluation, by name."""
+        """The members at the last evaluation, by name. Values that no rule reads may be old."""
         self.exempt: Collection[str] = ()
         """The machines that are offline but trigger no alert, such as a sleeping laptop."""
         self.problem_sources: list[Callable[[], Iterable[str]]] = [self._problems]
@@ -96,8 +100,10 @@ class AlertEvaluator:
             agent, self.ledger, self.outages, self.rulebook, self.causes, self.texts
         )
         self._clock_corrections = 0
+        self._is_calm = False
         self._rotation = Rotation(self.ledger.firing)
-        self._machines_by_key: Machines = {}
+        self._tracker = MachineTracker(agent)
+        self._rule_inputs: object = None
         self._observations: dict[str, Observation] = {}  # of the last evaluation
 
     @property
@@ -161,6 +167,10 @@ class AlertEvaluator:
             key for key in previous.keys() - self.ledger.firing.keys() if key in view.active
         )
         fresh = self.observer.observe_all(known, resting, previous, view)
+        was_calm = self._is_calm
+        self._is_calm = not (fresh or resting or previous or self.muting.mutes)
+        if was_calm and self._is_calm:
+            return  # there is no incident, and the last evaluation has cleared up
         self._observations = {key: self._observations[key] for key in resting} | fresh
         self.causes.update(self._observations, fresh, view)
         self.alerts = advance_alerts(previous, fresh, view.reported, now)
@@ -206,20 +216,34 @@ class AlertEvaluator:
         self._writer.reset()
         self._rotation.reset()
 
+    def _follow_members(self, now: int) -> None:
+        """Update the machines, and what depends on their membership and their rules."""
+        agent, tracker, rulebook = self._agent, self._tracker, self.rulebook
+        member_changes = tracker.member_changes
+        # Episodes record the version of their machine's data, so that must be the latest one.
+        with_alerts = {alert.node for alert in self.alerts.values()}
+        tracker.update(rulebook.unused_metrics, with_alerts, now)
+        self.machines = tracker.by_name
+        if tracker.member_changes != member_changes:
+            rulebook.set_metrics(cluster_metrics(agent))
+            running = {
+                name for name, each in self.machines.items() if each.is_live and each.release
+            }
+            self.freshness.set_running_peers(running - {agent.identity.name}, now)
+        status = agent.node.stores.status
+        inputs = tracker.member_changes, rulebook.changes, status.changes, agent.publisher
+        if inputs != self._rule_inputs:
+            rulebook.publish(now)
+            agent.publisher.allow_delay(rulebook.unwatched(self.machines))
+            self._rule_inputs = inputs
+
     def _build_view(self, now: int) -> View:
-        agent = self._agent
-        self._machines_by_key = collect_machines(agent, self._machines_by_key)
-        self.machines = {machine.name: machine for machine in self._machines_by_key.values()}
-        self.rulebook.set_metrics(cluster_metrics(agent))
-        self.rulebook.publish(now)
-        agent.publisher.allow_delay(self.rulebook.unwatched(self.machines))
+        self._follow_members(now)
         self.ledger.refresh(now)
         self.dependencies.update(self.machines, now)
-        self._absences.update(self._machines_by_key, now)
+        self._absences.update(self._tracker.by_key, now)
         has_majority = self._absences.is_cut_off is False
-        own_name = agent.identity.name
-        running = [name for name, each in self.machines.items() if each.is_live and each.release]
-        self.freshness.set_running_peers(set(running) - {own_name}, now)
+        own_name = self._agent.identity.name
         current = {
             name: machine
             for name, machine in self.machines.items()

@@ -74,6 +74,8 @@ class Muting:
         """Replace the current mutes, and measure again what those that have ended covered."""
         current: list[Mute] = [each._replace(seconds=0, reason="") for each in silences]
         current += rebooting
+        if not current and not self._ends:
+            return
         ended = [mute for mute, end in self._ends.items() if end == NEVER and mute not in current]
         recent = {mute: end for mute, end in self._ends.items() if now - end < 2 * MAX_RECHECK_NS}
         self._ends = recent | dict.fromkeys(ended, now) | dict.fromkeys(current, NEVER)

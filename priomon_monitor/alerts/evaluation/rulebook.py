@@ -9,7 +9,7 @@ machines publish the versions of the rules that they have changed.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import replace
 from hashlib import blake2b
 
@@ -18,6 +18,7 @@ from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import DOWN, Incident
 from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
+from priomon_core.state.description import STORAGE_PREFIX
 from priomon_monitor.alerts.compat.split_rules import add_inherited_rules
 from priomon_monitor.alerts.evaluation.threshold import Threshold
 from priomon_node.cluster.machines import Machine
@@ -56,6 +57,8 @@ class Rulebook:
         """All rules, in order of precedence."""
         self.by_name: Mapping[str, Sequence[Rule]] = {}
         """The rules about machines whose metrics exist; see `group_rules`."""
+        self.unused_metrics: Set[str] = frozenset()
+        """The metrics whose values no rule reads."""
         self.is_complete = True
         """False if this agent cannot read all rules. Any episode may then belong to such a rule."""
         self._status = status
@@ -86,6 +89,9 @@ class Rulebook:
         self.changes += 1
         self.rules = tuple(add_inherited_rules((*self._shared, *self._local)))
         self.by_name = group_rules(self.rules, self._metrics)
+        used = {rule.metric for rules in self.by_name.values() for rule in rules}
+        names = (metric.name for metric in self._metrics if metric.unit != CHECK_UNIT)
+        self.unused_metrics = {name for name in names if not name.startswith(STORAGE_PREFIX)} - used
         self._by_labels = {}
         built_in = _versions(BUILT_IN_RULES)
         self._versions = {
@@ -132,7 +138,9 @@ class Rulebook:
         If a member has a rule that this machine does not know, that rule may watch any metric.
         """
         knows_all_rules = not any(map(runs_older_release, members.values())) and all(
-            self._status.get(name, TOPIC).items() <= self._versions.items() for name in members
+            self._status.get(name, TOPIC).items() <= self._versions.items()
+            for name in self._status.machines_with(TOPIC)
+            if name in members
         )
         return lambda metric: knows_all_rules and not is_watched(metric, self.rules)
 
