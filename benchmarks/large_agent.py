@@ -27,7 +27,7 @@ from priomon_node import run
 
 ROOT = Path(__file__).parents[1]
 FILESYSTEMS = 3
-WARM_UP_SECONDS = 15
+WARM_UP_SECONDS = 60  # the first forecasts read the history of every machine
 HEADINGS = ("Machines", "A leaf of the tree", "With seven children", "Of which alerts", "Memory")
 # The shares of the updates that change CPU, memory and network. The default rules watch memory.
 METRIC_WEIGHTS = (0.6, 0.05, 0.35)

@@ -73,6 +73,8 @@ class FakeAgent:
 
     cluster_clock = Agent.cluster_clock
     unix_time = Agent.unix_time
+    store_time = Agent.store_time
+    clock_correction_seconds = Agent.clock_correction_seconds
 
     def flush(self) -> None:
         pass

@@ -144,6 +144,34 @@ def test_alert_fires_after_its_pending_period_and_resolves_with_hysteresis(
     assert observer.state("disk_full db-1") == state
 
 
+def test_update_that_no_rule_needs_is_skipped_until_one_does(observer: Observer) -> None:
+    observer.publish("db-1", cpu=10, memory=10)
+    observer.wait(0.5)
+    before = observer.alerts.machines["db-1"]
+    observer.publish("db-1", cpu=99)
+    observer.alerts.evaluate()
+    assert observer.alerts.machines["db-1"] is before
+    observer.alerts.set_shared_rules([Rule("busy", metric="cpu", above=90)])
+    observer.alerts.evaluate()
+    assert observer.state("busy db-1") == "firing"
+
+
+@pytest.mark.parametrize(
+    ("values", "rule"),
+    [
+        ({"memory": 99}, "memory_full"),
+        ({"queue": 200}, "queue_alarm"),
+        ({"cpu": None}, "not_measured"),
+    ],
+)
+def test_alert_begins_in_the_first_evaluation_after_its_update(observer, values, rule):
+    observer.publish("db-1", cpu=10, memory=10, queue=10)
+    observer.wait(0.5)
+    observer.publish("db-1", **values)
+    observer.alerts.evaluate()
+    assert observer.state(f"{rule} db-1") == "pending"
+
+
 def test_pending_period_restarts_after_a_long_pause(observer: Observer) -> None:
     observer.publish("db-1", storage=96)
     observer.wait(4.5)
