@@ -21,6 +21,7 @@ from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
     from priomon_monitor.history.service import History
+    from priomon_node.agent import Agent
 
 
 DAY_SECONDS = 86_400.0
@@ -38,6 +39,7 @@ class Period(NamedTuple):
 class HistoryComponents(Protocol):
     """The parts of a running agent that these endpoints use."""
 
+    agent: Agent
     history: History | None
 
 
@@ -55,7 +57,7 @@ class HistoryApi:
             self._program,
             request.path_params["name"],
             request,
-            read_period(request, require_history(self._program).now()),
+            read_period(request, self._program.agent.unix_time()),
         )
         # A removed machine still has a history, so the name is checked only if nothing was found.
         if not result["metrics"] and not result["events"]:
@@ -65,8 +67,8 @@ class HistoryApi:
     @endpoint("GET /v1/happened")
     async def list_past_events(self, request: Request) -> Json:
         """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
-        history = require_history(self._program)
-        return await history.events(*period_parameters(request, DAY_SECONDS, history.now()))
+        period = period_parameters(request, DAY_SECONDS, self._program.agent.unix_time())
+        return await require_history(self._program).events(*period)
 
     @endpoint("GET /v1/history")
     async def export_history(self, request: Request) -> Json:
@@ -75,7 +77,7 @@ class HistoryApi:
         tier = tiers.get(request.query_params.get("tier", ""))
         if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
-        now = require_history(self._program).now()
+        now = self._program.agent.unix_time()
         before = number_parameter(request, "before", now, 2 * now)
         return await require_history(self._program).export_span(tier, before)
 

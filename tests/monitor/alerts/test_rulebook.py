@@ -133,7 +133,7 @@ def test_episode_has_the_strictest_threshold_while_its_version_is_in_use(
     [("0.4.0", {}, ["load"]), ("0.4.0", {"busy": "0badcafe"}, []), ("0.3.0", {}, [])],
 )
 def test_metric_may_wait_only_if_no_member_can_have_a_rule_for_it(release, their_rules, expected):
-    status = SimpleNamespace(get=lambda name, topic: their_rules)
+    status = SimpleNamespace(get=lambda name, topic: their_rules, machines_with=lambda _: ["other"])
     rulebook = make_rulebook(Rule("too_hot", metric="temperature", above=80), status=status)
     rulebook.set_shared([Rule("flat", metric="battery", below=10)])
     may_wait = rulebook.unwatched({"other": SimpleNamespace(version=1, release=release)})

@@ -369,6 +369,13 @@ def test_rule_form_has_the_fields_of_its_rule_and_sends_only_changes(admin, clus
     fill(admin, above="99.5", severity="off")
     admin.press("Add rule")
     until_listed(admin, "#rules", "cpu is 99.5% or above")
+    until_closed(admin)
+
+    press_labelled(admin, "Edit busy")
+    control(admin, "average").click()
+    inspect(admin, "rule-average")
+    fill(admin, **{"for": "5m\n"})
+    until_listed(admin, "#rules", "cpu averages 99.5% or above, for 5 min")
 
 
 def test_silence_is_ended_and_a_plan_is_moved(admin, cluster):
