@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from priomon_monitor.checks.service import CheckService
     from priomon_monitor.heartbeats.service import HeartbeatService
     from priomon_monitor.history.incidents import IncidentLog
+    from priomon_node.agent import Agent
 
 STEP_SECONDS = 120
 STEPS = 30
@@ -27,6 +28,7 @@ MAX_RUNS = 20  # of each job
 class Components(Protocol):
     """The parts of a running agent that these endpoints use."""
 
+    agent: Agent
     checks: CheckService
     heartbeats: HeartbeatService
     incidents: IncidentLog | None
