@@ -83,7 +83,7 @@ def test_any_wording_fits_in_an_entry(sentences):
     ledger.put_episodes(
         {"x" * 240: OPEN._replace(problem=problem, title=title, details=details)}, 0
     )
-    assert ledger.episode("x" * 240)[:-3] == OPEN[:-3]
+    assert ledger.episode("x" * 240)[:-4] == OPEN[:-4]
 
 
 def test_receipt_that_arrives_before_its_episode_advances_the_phase(ledger):
