@@ -30,3 +30,7 @@
   - simulations: [tune.agent.detector]
     reason: The simulator's default kept real agents from noticing dead machines.
     changelog: no longer turns the agents' failure detection off
+
+  - agents: [GET /v1/alerts.rules.*.keys]
+    reason: The keys that a rule on a metric accepts now include `average`.
+    changelog: with `--average`
