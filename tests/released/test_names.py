@@ -179,7 +179,7 @@ def observed(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Ite
 
 # The observed agent lacks these keys: it does not inspect the test machine's processes, and this
 # counter appears only if a peer's address had to be validated.
-UNOBSERVED_KEYS = ("busiest.cpu[].", "counters.path_validation_datagrams")
+UNOBSERVED_KEYS = ("busiest.cpu[].", "nodes[].busiest.", "counters.path_validation_datagrams")
 
 
 @pytest.mark.verify
