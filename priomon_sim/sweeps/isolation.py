@@ -32,23 +32,31 @@ from priomon_sim.user_code.state import copied_variables, flush_files, take_fing
 
 HAS_FORK = hasattr(os, "fork")
 _import_lock = RLock()  # a Dask worker's threads share their modules
+CHANGED_STATE_NOTE = (
+    "note: a run changed global variables or class attributes, which neither your program nor "
+    "other runs will see; to collect results, use `record_value` or `sim.run`"
+)
 
 
 class _Report(NamedTuple):
     outcome: Outcome
-    has_left_state: bool
+    has_changed_state: bool
     new_modules: dict[str, Path | None]  # with the file, if it is one of the user's
 
 
 class IsolatedRunner:
-    """Computes runs with the user's code as it is now. It can be pickled until its first run."""
+    """Computes runs with the user's code as it is now. It can be pickled until its first run.
+
+    With `warn`, it prints one note if runs change the state of that code.
+    """
 
     _latest_guest: ClassVar[IsolatedRunner | None] = None  # see `run_as_guest`
 
-    def __init__(self, base: BaseScenario) -> None:
+    def __init__(self, base: BaseScenario, warn: bool = False) -> None:
         classes = find_classes(base.source.data).values()
         self._id = uuid4()
         self._base = base
+        self._warn = warn
         self._sources = find_sources(classes)
         self._modules = set(self._sources).union(*map(modules_without_file, classes))
         self._fork: Fork[Point, _Report] | None = None
@@ -68,8 +76,11 @@ class IsolatedRunner:
         except BaseException:
             self.close()
             raise
-        if report.has_left_state:
+        if report.has_changed_state or report.new_modules:
             self.close()
+        if report.has_changed_state and self._warn:
+            self._warn = False
+            print(CHANGED_STATE_NOTE, file=sys.stderr)
         self._adopt_imports(report.new_modules)
         return report.outcome
 
@@ -115,9 +126,9 @@ class IsolatedRunner:
         outcome = self._run_seeded(point)
         flush_files(self._modules)
         new_modules = [name for name in sys.modules if name not in loaded]
-        has_left_state = bool(new_modules) or take_fingerprint(self._modules) != self._initial_state
+        has_changed_state = take_fingerprint(self._modules) != self._initial_state
         files = {name: find_user_file(name) for name in new_modules}
-        return _Report(outcome, has_left_state, files)
+        return _Report(outcome, has_changed_state, files)
 
     def _run_on_copies(self, point: Point) -> Outcome:
         with importing_from(self._sources), ExitStack() as stack:

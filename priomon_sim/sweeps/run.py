@@ -82,7 +82,8 @@ def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
     `on` is `serial`, `processes`, `dask` or `dask://host:port`, and `jobs` is the number of local
     workers. Raises `ClusterError` and `CodeMismatchError`.
     """
-    work = IsolatedRunner(base)
+    # A caller may expect serial runs to share its variables.
+    work = IsolatedRunner(base, warn=on == "serial")
     timeout = None if base.time_limit is None else base.time_limit / 1e9 + GRACE_SECONDS
     if on == "serial":
         return Pool(work)

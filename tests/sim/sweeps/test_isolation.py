@@ -236,3 +236,10 @@ def meet():
             futures = [pool.submit(POINT) for _ in range(min(pool.slots, 8))]
             cluster.scale(2)
             assert len({answer_of(future.result(120)) for future in futures}) == 2
+
+
+@pytest.mark.parametrize(("statement", "notes"), [("RESULTS.append(1)", 1), ("len(RESULTS)", 0)])
+def test_caller_learns_that_runs_cannot_change_its_variables(user_folder, capsys, statement, notes):
+    user_folder.write_protocol(1, "RESULTS = []", statement)
+    sweep(grid={"nodes": [2, 3]})
+    assert capsys.readouterr().err.count("to collect results") == notes
