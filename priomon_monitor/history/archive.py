@@ -24,6 +24,7 @@ from __future__ import annotations
 import math
 import sqlite3
 import time
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress
 from itertools import chain, pairwise
@@ -266,7 +267,9 @@ class Archive:
             self._update_usage(database)
             self._open_file_id = _file_id(self.file)
             on_error.pop_all()
-            return database
+        # Close the file if the archive is dropped, but not at exit, when a thread may be using it.
+        weakref.finalize(self, database.close).atexit = False
+        return database
 
     def _update_usage(self, database: sqlite3.Connection) -> None:
         self.size = _used_bytes(database)

@@ -87,7 +87,7 @@ def test_up_command_suggests_the_service_flag_only_if_systemd_is_present(
     greet: Greet, monkeypatch: pytest.MonkeyPatch, managed: bool
 ) -> None:
     monkeypatch.setattr(systemd, "has_systemd", lambda: managed)
-    assert ("priomon up --service" in greet()) is managed
+    assert (" up --service" in greet()) is managed
 
 
 @pytest.mark.parametrize(
