@@ -61,6 +61,7 @@ def test_restarted_node_is_a_new_origin(
     assert {member.replica.latest.current("n0") for member in network.living()} == {restarted}
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("gossip", [TIGHT, replace(TIGHT, burst=3), GossipSettings()])
 def test_large_cluster_converges_with_small_datagrams(gossip: GossipSettings) -> None:
     network = LossyNetwork(60, Scuttlebutt, gossip, seed=3)

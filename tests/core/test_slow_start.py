@@ -8,6 +8,7 @@ from priomon_core.events import Died
 from tests.support.slow_network import SlowNetwork
 
 
+@pytest.mark.verify
 def test_all_nodes_join_through_overloaded_seeds():
     network = SlowNetwork(size=20, rate=1000, seed=3)
     network.run_until(90)

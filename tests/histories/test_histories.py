@@ -17,7 +17,7 @@ from tests.histories.history import History, generate
 from tests.histories.player import play
 
 SEEDS = range(100, 130)
-QUICK_SEEDS = (107, 114, 116, 120, 121)  # short histories of small clusters
+QUICK_SEEDS = (114, 116)  # short histories of small clusters
 
 
 @pytest.mark.parametrize(

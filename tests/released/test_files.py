@@ -54,6 +54,7 @@ def priomon_sim(*words: str | Path) -> str:
     return done.stdout
 
 
+@pytest.mark.verify
 @pytest.mark.usefixtures("empty_pictures")
 @pytest.mark.parametrize("kind", READING)
 def test_results_database_reads_the_same_before_and_after_migration(
@@ -169,6 +170,7 @@ class AgentClient:
             return False
 
 
+@pytest.mark.verify
 def test_agent_resumes_from_a_released_state_directory(release: Path, tmp_path: Path) -> None:
     made = facts(release)["made"]
     shutil.copytree(release / "state", state := tmp_path / "db-1")
@@ -196,6 +198,7 @@ def test_agent_resumes_from_a_released_state_directory(release: Path, tmp_path: 
     assert [name for name in left if re.search("damaged|aside", name)] == []
 
 
+@pytest.mark.verify
 def test_datagrams_of_earlier_releases_are_accepted_or_reported_as_too_old(
     release: Path, tmp_path: Path
 ) -> None:

@@ -32,10 +32,13 @@ SETUP = ConfigParser()
 SETUP.read(ROOT / "setup.cfg")
 
 
+def read_names(release: Path) -> offer.Json:
+    return yaml.load((release / "names.yaml").read_text("utf-8"), yaml.CSafeLoader)
+
+
 @pytest.fixture(scope="module", params=RELEASES, ids=[folder.name for folder in RELEASES])
 def names(request: pytest.FixtureRequest) -> offer.Json:
-    found: offer.Json = yaml.safe_load((request.param / "names.yaml").read_text("utf-8"))
-    return found
+    return read_names(request.param)
 
 
 @pytest.fixture(scope="module")
@@ -91,7 +94,7 @@ def test_released_measure_names_resolve(names: offer.Json, today: offer.Json) ->
 
 
 def test_names_documented_in_the_last_release_import_without_a_warning() -> None:
-    documented = yaml.safe_load((RELEASES[-1] / "names.yaml").read_text("utf-8"))["python"]
+    documented = read_names(RELEASES[-1])["python"]
     assert all(imported(name) is not None for name in documented)
 
 
@@ -118,7 +121,7 @@ def test_every_documented_python_name_can_be_imported(names: offer.Json) -> None
 IMPORT_ALL = """
 import sys, yaml
 removed = yaml.safe_load(sys.stdin)
-for module, names in yaml.safe_load(open(sys.argv[1])).items():
+for module, names in yaml.load(open(sys.argv[1]), yaml.CSafeLoader).items():
     gone = removed.get(module, ())
     statements = [f"from {module} import {name}" for name in names if name not in gone]
     if module not in removed:
@@ -131,6 +134,7 @@ for module, names in yaml.safe_load(open(sys.argv[1])).items():
 """
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(
     "listing", sorted(HERE.glob("*/public.yaml")), ids=lambda listing: listing.parent.name
 )
@@ -169,11 +173,7 @@ def observed(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Ite
     # Without its saved alerts, the agent logs each alert as a new event.
     shutil.copytree(newest / "state", folder / "db-1", ignore=shutil.ignore_patterns("alerts.json"))
     late = int(time.time()) - facts(newest)["made"]
-    asked = {
-        path
-        for release in RELEASES
-        for path in yaml.safe_load((release / "names.yaml").read_text())["answers"]
-    }
+    asked = {path for release in RELEASES for path in read_names(release)["answers"]}
     yield observe_agents(Here(newest, folder), free_ports(6), today["verbs"], asked, late)
 
 
@@ -196,6 +196,7 @@ def test_api_responses_keep_their_released_keys(names: offer.Json, observed: off
     assert lacking(names["events"], observed["events"]) == []
 
 
+@pytest.mark.verify
 def test_prometheus_series_keep_their_released_labels(
     names: offer.Json, observed: offer.Json
 ) -> None:

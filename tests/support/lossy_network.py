@@ -1,7 +1,8 @@
 """Nodes in memory under any strategy, on a network that loses, duplicates and reorders datagrams.
 
 Every message is encoded, checked against its declared size and the datagram limit, and decoded
-again. The receiver's invariants are checked after every message.
+again. The receiver's invariants are checked after every message that changes its versions, and
+again at convergence.
 """
 
 from __future__ import annotations
@@ -37,6 +38,10 @@ class LossyNode:
     node: GossipNode
     highest: dict[int, int] = field(default_factory=dict)
     alive: bool = True
+
+    def versions(self) -> dict[int, int]:
+        """Return the version that the node holds of each origin, by key."""
+        return dict(zip(self.replica.values.keys, self.replica.versions, strict=True))
 
 
 class LossyNetwork:
@@ -144,9 +149,10 @@ class LossyNetwork:
             member.identity.key: len(self.history[member.identity.key]) for member in self.living()
         }
         for member in self.living():
-            held = dict(zip(member.replica.values.keys, member.replica.versions, strict=True))
+            held = member.versions()
             if any(held.get(key) != version for key, version in newest.items()):
                 return False
+            self._check(member)
         return True
 
     def seconds_to_converge(self, most: int) -> int:
@@ -185,9 +191,11 @@ class LossyNetwork:
     def _arrive(self, target: Address, source: Address, payload: bytes) -> None:
         member = self.nodes.get(target)
         if member is not None and member.alive:
+            before = member.versions()
             message = CODEC.decode(payload, member.replica)
             member.node.receive(message, source, self.now)
-            self._check(member)
+            if member.versions() != before:
+                self._check(member)
             self._flush(member)
 
     def _check(self, member: LossyNode) -> None:

@@ -1,6 +1,7 @@
 """A protocol that sends a list of messages through a scenario's network, and logs the arrivals."""
 
 from typing import NamedTuple
+from unittest.mock import patch
 
 import priomon_sim as sim
 
@@ -37,6 +38,8 @@ class ReplicaProbe(Probe):
     has_replica = True
 
 
+# The snapshots for a replay would take far longer than the messages.
+@patch("priomon_sim.runner.replay.snapshot_interval", lambda duration, *_: duration)
 def probe(sends, protocol=Probe, nodes=6, duration=60, **settings):
     """Return the run, and the number and the delay (s) of each message in the order of arrival."""
     Probe.sends, Probe.arrivals = sends, []

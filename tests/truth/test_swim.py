@@ -146,6 +146,7 @@ def test_mean_time_to_first_probe_is_one_period_when_timers_are_unsynchronized(
     assert wait == pytest.approx(1 - 1 / nodes, rel=0.03)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("together", [True, False])
 def test_crash_is_suspected_one_period_after_the_next_probe(together: bool) -> None:
     """With synchronous rounds and a crash just before one, this gives SWIM's detection time."""
@@ -315,7 +316,8 @@ def model(nodes: int, seed: int) -> list[float]:
     return [times[np.searchsorted(counts, share * nodes)] for share in (0.1, 0.5, 0.9)]
 
 
-@pytest.mark.parametrize(("nodes", "runs"), [(50, 40), long(200, 20), long(1000, 8)])
+@pytest.mark.verify
+@pytest.mark.parametrize(("nodes", "runs"), [(50, 40), (200, 20), (1000, 8)])
 def test_membership_changes_spread_as_fast_as_the_swim_paper_predicts(
     nodes: int, runs: int
 ) -> None:

@@ -344,6 +344,7 @@ def test_nodes_that_start_together_converge_within_half_a_second() -> None:
     assert network.converged()
 
 
+@pytest.mark.verify
 def test_new_node_requests_the_next_batch_as_soon_as_one_arrives() -> None:
     """A round trip fetches 16 of 70 origins, so one request per round would take five rounds."""
     network = LossyNetwork(70, Tree, GossipSettings(burst=1))

@@ -338,6 +338,7 @@ def test_resolution_waits_for_the_only_agent_that_has_a_channel(site):
     assert site.titles == [FULL, FREED, "Missed: n0 is down"]
 
 
+@pytest.mark.verify
 def test_resolution_waits_for_a_channel_that_fails_for_days(site):
     (phone,) = site.channels
     report_and_clear_through_n0_only(site)

@@ -148,6 +148,7 @@ def test_non_interactive_output_lists_all_machines_with_full_names(make_overview
     )
 
 
+@pytest.mark.verify
 @settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     st.integers(1, 250),

@@ -74,6 +74,7 @@ def test_fuzz_without_failures_writes_nothing(tmp_path: Path) -> None:
     assert (document["seeds"], document["failures"]) == (2, [])
 
 
+@pytest.mark.verify
 def test_fuzz_writes_scenarios_that_reproduce_failures(
     tmp_path: Path, in_plain_python: InPlainPython
 ) -> None:

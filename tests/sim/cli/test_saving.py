@@ -197,6 +197,7 @@ def limit(place, bandwidth):
     }[place]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("place", ["every node", "a site", "the last third"])
 def test_saving_is_given_on_a_fast_line_but_not_on_a_choked_one(place):
     fast, slow = (sim.run(**RESTLESS, **limit(place, rate)) for rate in ("1 Mbit/s", "400 bit/s"))

@@ -40,6 +40,7 @@ def test_second_run_has_the_same_faults_and_no_limit():
         assert len(sim.load(**unlimited).faults) == len(scenario["faults"])
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("has_sites", "kilobits"), [(False, 8), (True, 32)])
 def test_updates_of_the_largest_cluster_need_under_a_tenth_of_the_slowest_line(has_sites, kilobits):
     scenarios = map(random_network, range(500))
@@ -50,6 +51,7 @@ def test_updates_of_the_largest_cluster_need_under_a_tenth_of_the_slowest_line(h
     assert 8 * run.every_update_once_bytes_per_node_per_second < 100 * kilobits
 
 
+@pytest.mark.verify
 def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_path):
     monkeypatch.setattr(bandwidth, "NODE_KILOBITS", (0.5,))
     monkeypatch.setattr(

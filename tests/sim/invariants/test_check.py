@@ -112,6 +112,7 @@ def check_with_bug(path: Path, bug: str, *settings: str) -> Violation | None:
         return check_scenario(load(path, overrides)).finding
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("checker", [name for name in BUGS if name != "claims"])
 def test_invariant_checkers_find_an_injected_bug(
     small: Path, in_plain_python: Callable[..., Violation | None], checker: str

@@ -47,6 +47,7 @@ def test_seed_always_gives_the_same_scenario(scenarios: dict[int, dict[str, Any]
     assert len({str(data) for data in scenarios.values()}) == len(scenarios)
 
 
+@pytest.mark.verify
 def test_scenarios_can_be_written_and_read_again(
     scenarios: dict[int, dict[str, Any]], tmp_path: Path
 ) -> None:
@@ -134,6 +135,7 @@ def first_failure(seeds: list[int]) -> tuple[SeedResult, Violation | None]:
         return outcome, check_scenario(parse_scenario(outcome.smallest[0])).finding
 
 
+@pytest.mark.verify
 def test_failing_scenario_is_shrunk_and_still_fails(
     scenarios: dict[int, dict[str, Any]], in_plain_python: Callable[..., Any]
 ) -> None:
