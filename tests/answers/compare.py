@@ -86,7 +86,7 @@ def find_differences(old: Any, new: Any, path: tuple[str, ...] = ()) -> Iterator
 
 def _is_same(old: Any, new: Any) -> bool:
     if isinstance(old, float) and isinstance(new, float):  # the order of a sum may change
-        return math.isclose(old, new) or (math.isnan(old) and math.isnan(new))
+        return math.isclose(old, new, abs_tol=1e-12) or (math.isnan(old) and math.isnan(new))
     return bool(old == new)
 
 

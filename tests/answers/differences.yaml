@@ -34,3 +34,19 @@
   - agents: [GET /v1/alerts.rules.*.keys]
     reason: The keys that a rule on a metric accepts now include `average`.
     changelog: with `--average`
+
+  - simulations: [slow clocks.*]
+    reason: Each node without a replica had one round too many when its clock slowed down.
+    changelog: no longer has an extra round
+
+  - simulations: [transfers on a narrow line.*]
+    reason: Each connection now has its own window, which changes how transfers share a line.
+    changelog: a slow or dead peer does not hold up the others
+
+  - simulations: [transfers and a crash.*]
+    reason: A transfer ends when one of its ends stops, as a real connection does.
+    changelog: A reliable message is lost if its receiver stops during the transfer
+
+  - simulations: [rumour and a crash.custom_measures.informed.*]
+    reason: A node that is down cannot be informed, so the share could never reach 100%.
+    changelog: Rumours no longer count nodes that are down

@@ -37,7 +37,7 @@ INCIDENTAL = {
     *("age", "age_seconds", "since_seconds", "state_seconds", "unix_seconds", "seconds"),
     *("uptime", "days", "observed_seconds", "due_in_seconds", "response_seconds"),
     *("address", "target", "generation", "version", "release", "facts", "summaries"),
-    *("cost", "filesystems", "text", "reason"),
+    *("cost", "filesystems", "text", "reason", "headline"),
 }
 
 

@@ -14,8 +14,11 @@ import priomon_sim as sim
 # These describe the computer, the code or the engine's work, or are sentences for people.
 INCIDENTAL = {"wall_seconds", "code_version", "events", "trace_hash", "notes"}
 SLOW = {"latency": "200 ms"}
+NARROW = {"bandwidth": "25 kB/s"}
 LINKS = {"from": "node1", "to": "*"}
 DEGRADE = {"kind": "degrade", "at": 2, "nodes": "all"}
+CRASH = {"kind": "crash", "at": 3, "nodes": 2}
+SKEW = {"kind": "skew", "at": 2, "nodes": "all", "rate": 0.6}
 CHURN = {"kind": "churn", "at": 1, "nodes": "50%", "per_minute": 30, "down": 2}
 NETWORKS = {
     "default": {},
@@ -26,7 +29,7 @@ NETWORKS = {
     "sites": {"topology": {"kind": "sites", "remote": [{"nodes": 3, **SLOW}]}},
     "two link rules": {"network": {"links": [LINKS | {"loss": "50%"}, LINKS | SLOW]}},
     "degrade": {"network": SLOW, "faults": [DEGRADE | {"conditions": {"loss": "10%"}}]},
-    "crash": {"faults": [{"kind": "crash", "at": 3, "nodes": 2}]},
+    "crash": {"faults": [CRASH]},
     "partition": {"faults": [{"kind": "partition", "at": 2, "lasts": 4, "nodes": "50%"}]},
     "churn": {"faults": [CHURN]},
 }
@@ -101,6 +104,10 @@ for name in LIBRARY:
     ask(f"library {name}", summarize, f"priomon_sim.protocols:{name}", nodes=12, duration="25 s")
 for name in ("tree", "scuttlebutt", "rumor"):
     ask(f"strategy {name}", summarize, name, network={"loss": "5%"})
+ask("slow clocks", summarize, own.Ping, faults=[SKEW])
+ask("transfers and a crash", summarize, own.Transfer, network=NARROW, faults=[CRASH])
+ask("transfers on a narrow line", summarize, own.Transfer, network=NARROW)
+ask("rumour and a crash", summarize, "priomon_sim.protocols:Push", faults=[CRASH | {"at": 1}])
 ask("own filter", summarize, "tree", filter=own.Coarse)
 ask("low priority", count_low_priority_updates)
 ask("defaults", lambda: sim.load(nodes=4, duration="5 s").dump())
