@@ -34,8 +34,8 @@ export function InviteDialog() {
         autocomplete="current-password"
       />
       ${result && html`<${Command} text="${result.invitation.line} --service --inspect" />`}
-      ${result && html`<p class="note">${OPTIONS_NOTE}</p>`}
       ${result && html`<p class="note">It works once, within an hour. Keep it secret until then.</p>`}
+      ${result && html`<p class="note">${OPTIONS_NOTE}</p>`}
       <${ErrorLine} error=${error} />
       <div class="actions">
         <${Button} kind="primary" type="submit">${result ? "Create another" : "Create invitation"}<//>
