@@ -248,7 +248,7 @@ def _run(simulation: Simulation, monitor: InvariantMonitor) -> None:
         monitor.check_message(SentMessage(now, index, message.size, encoded))
 
     driver.on_send = on_send
-    faults = FaultState(plan.timeline.actions, driver.generations, plan.nat_groups)
+    faults = FaultState(plan.timeline.actions, driver.generations, plan.nat_groups, plan.hops)
     watch_time = PERIODS_AFTER_CONVERGENCE * plan.gossip.period
     while (
         not driver.clock.is_stopped and driver.now < scenario.duration and monitor.violation is None

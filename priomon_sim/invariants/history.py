@@ -8,7 +8,7 @@ injected faults, during which some invariants need not hold.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -167,7 +167,8 @@ class FaultState:
     The public attributes have the same meaning as the `Snapshot` fields of the same names.
 
     `nat_groups` gives each node's NAT group, or 0 for a public node. Nodes in different groups
-    reach each other only through public nodes.
+    reach each other only through public nodes. In an underlay, `hops` returns the length of the
+    path between two nodes.
     """
 
     def __init__(
@@ -175,8 +176,12 @@ class FaultState:
         actions: Sequence[TimedAction],
         generations: Generations,
         nat_groups: Sequence[int] | None = None,
+        hops: Callable[[int, int], int] | None = None,
     ) -> None:
         count = len(generations.slots)
+        self._hops: NDArray[np.int64] | None = None
+        if hops is not None:
+            self._hops = np.array([[hops(a, b) for b in range(count)] for a in range(count)])
         group = np.array(nat_groups or [0] * count)
         self._is_public = group == 0
         self._needs_relay = (group[:, None] != group) & (group[:, None] > 0) & (group > 0)
@@ -254,6 +259,9 @@ class FaultState:
         for nodes in (self._paused, *(change.nodes for change in self._degradations.values())):
             down[list(nodes)] = True
         pairs = down[:, None] | down
+        if self._hops is not None:  # a node's edges also carry the traffic that it only forwards
+            for node in {node for change in self._degradations.values() for node in change.nodes}:
+                pairs |= self._hops[:, node, None] + self._hops[node] == self._hops
         for cut in self._cuts.values():
             pairs[np.ix_(list(cut.sources), list(cut.targets))] = True
         if pairs[self._is_public].any():

@@ -57,6 +57,13 @@ def test_generation_that_ran_only_between_two_snapshots_counts_as_started() -> N
     assert faults.started[GENERATIONS.slots[1]].all()
 
 
+def test_degraded_node_in_an_underlay_affects_the_paths_through_it() -> None:
+    actions = [(SECOND, DegradeLinks(1, frozenset({1}), MODEL)), (2 * SECOND, RestoreLinks(1))]
+    chain = FaultState(actions, Generations.of([1] * 4), hops=lambda a, b: abs(a - b))
+    chain.advance_to(3 * SECOND)
+    assert healthy_seconds(chain) == [[0, 2, 2, 2], [2, 2, 2, 2], [2, 2, 0, 0], [2, 2, 0, 0]]
+
+
 def test_partition_and_pause_last_until_they_end() -> None:
     one_way = CutLinks(7, frozenset({0}), frozenset({1}))
     faults = fault_state((1, one_way), (2, PauseNode(2)), (4, ResumeNode(2)), (5, HealLinks(7)))
