@@ -10,7 +10,7 @@ from priomon_core.state.table cimport hash_version, varint_size, zero_row
 from priomon_core.state.update_log cimport Entries, PeerGroup, new_entries
 
 cdef int PUSH_HEADER_BYTES, MAX_OUT_OF_ORDER, PARENT_TIMEOUT_PERIODS, NEW_ROOT_PERIODS
-cdef int MAX_ADDED_HOPS, SLACK_DIVISOR, MAX_SLACK_DIVISOR
+cdef int MAX_ADDED_HOPS, SLACK_DIVISOR, MAX_SLACK_DIVISOR, PHASE_STEP_DIVISOR
 cdef int _MAX_MISSING, _IDLE_PULSE_PERIODS, _ROOT_TIMEOUT_PERIODS, _NO_FREE_LINK_HOPS
 cdef long long LOSS_MEMORY_NS
 cdef Entries _NO_ENTRIES
@@ -75,7 +75,7 @@ cdef class PulseTracker:
     cdef readonly bint declines
     cdef public bint adds_hops
     cdef Replica _replica
-    cdef long long _gossip_period, _number, _root_since, _lead, _slack
+    cdef long long _gossip_period, _number, _root_since, _phase_at, _phase_step, _lead, _slack
     cdef bint _had_updates
     cdef dict _expired
     cpdef bint is_root(self) except -1
@@ -85,6 +85,8 @@ cdef class PulseTracker:
     cpdef bint beat(self, bint has_updates, long long now) except -1
     @cython.locals(margin=cython.longlong, hops=int)
     cpdef follow(self, Pulse pulse, long long round_trip, long long now)
+    @cython.locals(is_regular=bint, periods=cython.longlong)
+    cdef _track_phase(self, Pulse pulse, long long now)
     cdef int _next_child_lead(self) except -1
     @cython.locals(late=cython.longlong, max_slack=cython.longlong)
     cpdef note_child_update(self, long long now)

@@ -49,6 +49,7 @@ PARENT_TIMEOUT_PERIODS = 2  # a node looks for a new parent once a pulse is this
 ROOT_TIMEOUT_PERIODS = 6  # a node gives up on the root once a pulse is this late
 SLACK_DIVISOR = 32  # updates should reach the parent at least 1/32 of a period early
 MAX_SLACK_DIVISOR = 8  # late updates make children push earlier by at most 1/8 of a period
+PHASE_STEP_DIVISOR = 256  # one late pulse delays a node's schedule by at most 1/256 of a period
 NEW_ROOT_PERIODS = 60  # for this long, a new root with a data budget sends pulses more often
 NO_FREE_LINK_HOPS = 127  # the hop count that a node reports when it accepts no more links
 MAX_ADDED_HOPS = 32  # several times the depth of a subtree; see sites.py
@@ -450,6 +451,8 @@ class PulseTracker:
         self._had_updates = False  # whether there were updates when that pulse was sent
         self._root_since = 0
         self._expired: dict[int, int] = {}  # the last pulse number of each root that timed out
+        self._phase_at = 0  # when the newest pulse would have arrived without loss or jitter
+        self._phase_step = 0  # the most that the next pulse can delay the phase
         self._lead = 0  # how long before a pulse this node pushes to its parent
         self._slack = 0  # extra lead time for the children, to allow for varying delays
 
@@ -509,14 +512,14 @@ class PulseTracker:
         self._number += 1
         is_busy = has_updates and self._had_updates
         self.pulse = Pulse(self._replica.key, self._number, 0, is_busy, self._next_child_lead())
-        self.pulse_at = now
+        self.pulse_at = self._phase_at = now
         self._had_updates = has_updates
         return True
 
     def follow(self, pulse: Pulse, round_trip: int, now: int) -> None:
         """Adopt the root's heartbeat (pulse) from the parent, which is `round_trip` ns away."""
-        margin = round_trip + min(round_trip, self._gossip_period // 4)  # with room for jitter
-        margin = max(margin, self._gossip_period // SLACK_DIVISOR)
+        self._track_phase(pulse, now)
+        margin = round_trip + self._gossip_period // SLACK_DIVISOR
         # If the way up takes more than a period, the push travels with a later pulse.
         self._lead = (decode_age(pulse.lead) + margin) % self.period
         hops = pulse.hops + 1
@@ -525,6 +528,22 @@ class PulseTracker:
         hops = min(hops, _NO_FREE_LINK_HOPS - 1)
         self.pulse = Pulse(pulse.root, pulse.number, hops, pulse.busy, self._next_child_lead())
         self.pulse_at = now
+
+    def _track_phase(self, pulse: Pulse, now: int) -> None:
+        """Estimate the root's schedule from the arrival of a new pulse.
+
+        A pulse can be late but never early, so the phase follows the earliest ones. Each late pulse
+        in a row delays it twice as much as the last, in case the path or the schedule has changed.
+        """
+        is_regular = pulse.root == self.pulse.root and self.pulse.busy and not self._is_metered()
+        periods = pulse.number - self.pulse.number
+        if is_regular and periods <= _ROOT_TIMEOUT_PERIODS:
+            self._phase_at += periods * self.period + self._phase_step
+            if self._phase_at < now:
+                self._phase_step *= 2
+                return
+        self._phase_at = now
+        self._phase_step = self.period // PHASE_STEP_DIVISOR
 
     def _next_child_lead(self) -> int:
         """Return how long before a heartbeat the children must send, encoded by `encode_age`.
@@ -590,5 +609,5 @@ class PulseTracker:
         That is shortly before the root's next heartbeat is due, and earlier for nodes that are
         further from the root.
         """
-        first = self.pulse_at - self._lead
+        first = self._phase_at - self._lead
         return first + ((after - first) // self.period + 1) * self.period

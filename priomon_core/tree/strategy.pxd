@@ -16,7 +16,7 @@ from priomon_core.tree.shape cimport Shape
 from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
 from priomon_core.state.update_log cimport has_alarm
 
-cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_ALARM_SENDS, MAX_TRICKLE_ORIGINS, _LOW, _CRITICAL
+cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_ALARM_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, _LOW, _CRITICAL
 cdef long long NEVER
 
 cdef class Tree(Strategy):
@@ -63,3 +63,5 @@ cdef class Tree(Strategy):
     cdef _receive_begin(self, Push push, Link link)
     @cython.locals(is_complete=bint)
     cdef _forward(self, Push push, Link link, bint is_latest, long long now)
+    @cython.locals(parent=Link)
+    cdef _forward_up(self, long long now)

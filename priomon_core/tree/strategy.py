@@ -3,7 +3,8 @@
 A pulse travels down with all new updates, and each node forwards it immediately. If that takes
 several datagrams, the last one carries the pulse, and nodes wait for it. Shortly before the next
 pulse, each node pushes the updates of its subtree to its parent. Nodes far from the root go first,
-so that everything arrives in time and each link carries as few datagrams as possible.
+so that everything arrives in time and each link carries as few datagrams as possible. An update
+that misses a node's turn follows at once.
 
 Critical updates are sent immediately, and so are alarms (`MAX_ALARM_SENDS`). A node forwards new
 origins at most twice per round trip.
@@ -31,6 +32,7 @@ MAX_EARLY_SENDS = 32  # extra sends per round to announce new nodes or to find a
 MAX_SLOW_EARLY_SENDS = 2  # the same with a data budget, or near a slow network link
 MAX_ALARM_SENDS = 8  # extra sends per round to forward alarms
 MAX_TRICKLE_ORIGINS = 8  # more new origins in one message mean that the cluster is starting
+MAX_WAIT_DIVISOR = 8  # a child's updates wait at most 1/8 of a period for the push to the parent
 SLOW_REPAIR_FACTOR = 4  # near a slow network link, anti-entropy runs this many times less often
 
 # strategy.pxd declares these as C integers.
@@ -331,11 +333,23 @@ class Tree(Strategy):
 
     def _forward(self, push: Push, link: Link, is_latest: bool, now: int) -> None:
         """Forward the updates of a `Push` that brought no new heartbeat from the root."""
-        if link is not self._neighbours.parent:  # updates from below wait for the next push up
+        if link is not self._neighbours.parent:
             if link.group is None and self._repair.is_stable():
-                self._pulses.note_child_update(now)
+                self._forward_up(now)
             return
         # The last push of a batch carries the pulse. A retransmission may close the last gap.
         is_complete = push.pulse is not None if is_latest else not link.has_gap
         if is_complete:
             self._senders.push_to_children(_LOW, False, now)
+
+    def _forward_up(self, now: int) -> None:
+        """Push a child's updates to the parent at once if they have missed this node's turn.
+
+        At the root, that would cost a datagram on every link of the tree. The root and the nodes
+        near a slow line therefore ask their children to push earlier instead.
+        """
+        parent = self._neighbours.parent
+        if parent is None or parent.group is not None or self._is_near_slow_line:
+            self._pulses.note_child_update(now)
+        elif self._pulses.next_turn(now) - now > self._period // MAX_WAIT_DIVISOR:
+            self._senders.push_to_parent(_LOW, now)

@@ -93,7 +93,7 @@ def test_node_that_declines_follows_any_root_but_not_its_own_old_pulse(pulses):
 
 @pytest.mark.parametrize(
     ("parents_lead", "round_trip", "lead"),
-    [(1, 1, 32), (1, 100, 201), (1, 400, 651), (495, 100, 695), (495, 400, 145)],
+    [(1, 1, 33), (1, 100, 132), (1, 400, 432), (495, 100, 626), (495, 600, 126)],
 )
 def test_push_leaves_early_enough_to_travel_with_the_next_pulse(
     pulses, parents_lead, round_trip, lead
@@ -103,6 +103,18 @@ def test_push_leaves_early_enough_to_travel_with_the_next_pulse(
     assert (START + SECOND - turn) / MS == pytest.approx(lead, abs=1)
     assert pulses.next_turn(turn) == turn + SECOND
     assert decode_age(pulses.pulse.lead) / MS == pytest.approx(lead, rel=0.05)
+
+
+@pytest.mark.parametrize(
+    ("delays", "shift"),
+    [([0, 300], 4), ([0, 300, 700], 12), ([0, 300, 0], 0), ([300, 0], 0), ([0] + [300] * 7, 300)],
+)
+def test_turn_follows_the_earliest_pulses_unless_they_stay_late(pulses, delays, shift):
+    for number, delay in enumerate(delays):
+        now = START + number * SECOND + delay * MS
+        pulses.follow(Pulse(ROOT, number + 1, 0, True), 0, now)
+    lead = decode_age(0) + SECOND // 32
+    assert (pulses.next_turn(now) + lead) % SECOND / MS == pytest.approx(shift, abs=1)
 
 
 @pytest.mark.parametrize(("late", "earlier"), [([50], 50), ([100, 100], 125), ([125], 0)])

@@ -408,3 +408,15 @@ def test_tree_links_are_rebalanced_after_two_trees_merge() -> None:
 def links_of(member: LossyNode) -> dict[Address, Link]:
     links: dict[Address, Link] = member.node.strategy.links  # type: ignore[attr-defined]
     return links
+
+
+def test_update_that_misses_its_turn_reaches_the_root_without_waiting_for_the_next() -> None:
+    network = LossyNetwork(8, Tree, GossipSettings())
+    network.run(20)
+    root, *others = sorted(network.living(), key=lambda member: member.identity.key)
+    for member in 2 * others:  # at different times of the round
+        network.publish(member, [0])
+        member.node.strategy.flush(network.now)
+        network._flush(member)
+        network.run(0.3)
+        assert root.highest[member.identity.key] == len(network.history[member.identity.key])
