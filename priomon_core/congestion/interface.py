@@ -46,8 +46,8 @@ class Congestion(Activity, ControllerAttributes):
         self.controller.note_reply(key, round_trip, now)
 
     def note_slow_suspect(self, key: int, since: int, now: int) -> None:
-        """Report that a node still sends, but has not refuted a suspicion from the time `since`."""
-        since = max(since, now - LONG_DELAY_NS)  # the node may also be unable to receive
+        """Report that a suspect has answered a request from before the time `since`."""
+        since = max(since, now - LONG_DELAY_NS)  # the answer was not timed
         self.controller.note_overdue(key, since, now)
         timeouts.note_slow_suspect(self.controller, key, now)
 

@@ -6,7 +6,7 @@ gossip on `Echo` messages (see echoes/). Other nodes then send less to that node
 for its answers. A cluster without slow links has no reports and spends no bandwidth on them.
 
 *Hearsay* is a report that one node makes about another: a guess that a suspect is only slow,
-because it still sends. The subject replaces the guess with its real rate limit, or denies it.
+because it answers late. The subject replaces the guess with its real rate limit, or denies it.
 """
 
 from __future__ import annotations

@@ -81,7 +81,7 @@ def suspicion_factor(controller: Controller, key: int, period: int, now: int) ->
 
 
 def note_slow_suspect(controller: Controller, key: int, now: int) -> None:
-    """Assume that a suspect has a slow link, because it still sends but has not refuted.
+    """Assume that a suspect has a slow link, because it answers but has not refuted yet.
 
     Its queues may be so long that it cannot report its own rate limit in time.
     """

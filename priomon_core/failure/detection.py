@@ -27,6 +27,7 @@ from priomon_core.config import DETECTORS, NEVER, SECOND, DetectionSettings, Gos
 from priomon_core.data_budget import CONTACT_BURST, TokenBucket
 from priomon_core.errors import SettingError
 from priomon_core.events import Event, Joined, Stalled
+from priomon_core.failure.answers import is_answer, is_unasked
 from priomon_core.failure.liveness import SELF_DOUBT_PERIODS, Membership
 from priomon_core.failure.swim import Awareness, Detector, Swim
 from priomon_core.relays import Directory, Relays
@@ -54,8 +55,8 @@ CATCH_UP_PERIODS = 10  # interval between requests for the final updates of depa
 GREET_PERIODS = 3  # between digests to unknown senders, each of which may answer with all it knows
 CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the suspicion
 MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
-START_ROUNDS = 10  # that many suspects this soon after the start suggest a queue
-FEW_NODES = 12  # these send too little for that, so their suspects have more likely crashed
+START_ROUNDS = 10  # this soon after the start, no answer may have crossed a queue yet
+FEW_NODES = 12  # these cannot fill a queue then, so their suspects have more likely crashed
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -426,9 +427,7 @@ class FailureDetection(Receiver):
             self._buffered += 1
             if self._buffered == _CONTACT_BUFFER:
                 self._flush_buffer()
-        if self._swim is not None:
-            self._swim.heard(sender, now)
-        else:
+        if self._swim is None:  # `Swim` needs an answer; see `after_receive`
             self._detector_heard(sender, now)
         if membership.is_active:
             membership.readmit(sender)
@@ -471,6 +470,9 @@ class FailureDetection(Receiver):
         """Finish handling any message: ack an unanswered probe, and apply the claims."""
         membership = self.membership
         replica = self.replica
+        is_probing = self._swim is not None and self._swim.deadline != NEVER
+        if is_probing and self._counts_as_ack(message, now):
+            self._detector_heard(message.sender, now)
         if message.probe and not self.outbox:
             self.outbox.append((source, self._ack))
         if not (membership.is_active or replica.has_events or message.claims):
@@ -483,13 +485,24 @@ class FailureDetection(Receiver):
         if message.claims:
             self._reply_claims = (source, self._apply_claims(message.claims, source, now))
         if membership.deadline != NEVER:
-            self._note_slow_suspect(message.sender, now)
+            self._note_slow_suspect(message, now)
         if membership.new_suspects:
             self._confirm_new_suspects(now)
         while replica.displaced:
             self.accuse(replica.displaced.pop(), now, "another node has its address")
         replica.has_events = False
         self.attach_claims()
+
+    def _counts_as_ack(self, message: Message, now: int) -> bool:
+        """Return whether a message ends a probe. Any does if the real answer may be held back."""
+        if not is_unasked(message) or self.replica.pace(message.sender):
+            return True
+        key = message.sender
+        return self._may_be_slow(key) or bool(self._congestion.is_congested(key, now))
+
+    def _may_be_slow(self, key: int) -> bool:
+        """Return whether the path to a node has a rate limit, or this node is too new to know."""
+        return self._rounds < START_ROUNDS or bool(self._congestion.line_rate(key))
 
     def _find_contested(self, message: Message) -> None:
         """Find departed nodes that a message's sender considers alive, and resend their claims.
@@ -571,11 +584,18 @@ class FailureDetection(Receiver):
             self._send(claim.key, Call(self.replica.key, _PING, claims=(claim,)))
             self.detector.contacted(claim.key, now)
 
-    def _note_slow_suspect(self, sender: int, now: int) -> None:
-        """Tell congestion control about a suspect that still sends but is slow to refute."""
+    def _note_slow_suspect(self, message: Message, now: int) -> None:
+        """Tell congestion control if a suspect answers without refuting.
+
+        Every request to a suspect carries the accusation. The answer therefore belongs to a request
+        from before the suspicion, and has been delayed for at least that long.
+        """
+        sender = message.sender
         peer = self.membership.peer_state(sender)
         if peer is None or peer.state != State.SUSPECT:
             return
+        if not (is_answer(message) or self._may_be_slow(sender)):
+            return  # the suspect may receive nothing
         if self.membership.doubts_itself:
             return  # this node withholds its accusations, so the suspect may not know of this one
         if 2 * (now - peer.since) > self.membership.period:

@@ -14,10 +14,12 @@ from priomon_core.failure.detection import FailureDetection
 from priomon_core.failure.liveness import UNKNOWN_NAME, Membership
 from priomon_core.formatting import format_duration, format_names
 from priomon_core.state.identity import Identity
-from priomon_core.state.messages import State
+from priomon_core.state.messages import ACCUSATIONS, State
 from priomon_core.state.replica import Replica
 
 Explanation = dict[str, Any]
+
+STILL_SENDING_SECONDS = 60  # a node whose last message is older has stopped sending
 
 
 def explain_state(
@@ -38,6 +40,7 @@ def explain_state(
         accusers                 [{name, seconds_ago}]
         confirmations            {found, needed}
         returns                  how often the node recently came back from the dead
+        only_sends               True if the node is accused and still sends, but does not refute
         dead_in_seconds          for a suspect
         forgotten_in_seconds     for a node that is dead or has left
         refused_for_seconds      for a forgotten node
@@ -56,6 +59,8 @@ def explain_state(
     explanation["state"] = membership.state(key).name.lower()
     explanation["incarnation"] = 0
     explanation["contacts"] = _last_contacts(detection, key, now, former)
+    if _only_sends(detection, key, now):
+        explanation["only_sends"] = True
     return explanation | _state_details(membership, key, now, former)
 
 
@@ -75,6 +80,17 @@ def _newest_generation(replica: Replica, name: str) -> Identity | None:
     ]
     generations = [identity for identity in known if identity.name == name]
     return max(generations, key=lambda identity: identity.generation, default=None)
+
+
+def _only_sends(detection: FailureDetection, key: int, now: int) -> bool:
+    """Return whether an accused node has recently sent a message that should have refuted."""
+    peer = detection.membership.peer_state(key)
+    heard_at = detection.direct.get(key)
+    if peer is None or peer.state not in ACCUSATIONS or heard_at is None:
+        return False
+    accused_at = peer.since if peer.suspicion is None else peer.suspicion.began
+    is_recent = now - heard_at < STILL_SENDING_SECONDS * SECOND
+    return is_recent and heard_at > accused_at + detection.membership.period
 
 
 def _last_contacts(
@@ -165,7 +181,9 @@ def _state_lines(explanation: Explanation) -> list[str]:
     accusers = [accuser["name"] for accuser in explanation.get("accusers", ())]
     if accusers:
         evidence.append(f"{format_names(accusers)} could not reach it")
-    if last_answer:
+    if explanation.get("only_sends"):
+        evidence.append("it sends, but does not answer, so check its firewall")
+    elif last_answer:
         evidence.append(f"it last {last_answer}")
     if evidence:
         lines.append("; ".join(evidence))

@@ -1,8 +1,8 @@
 """The default failure detector, and the interface for writing another one.
 
 It follows SWIM (Das, Gupta and Motivala, 2002) and Lifeguard (Dadgar et al., 2017). The message
-that starts a gossip exchange serves as the ping, and any message from the partner as the ack. As
-long as no ack arrives, a probe goes through these steps:
+that starts a gossip exchange serves as the ping, and the partner's answer as the ack (answers.py).
+As long as no ack arrives, a probe goes through these steps:
 
 1. After half of the timeout, ping again, because a datagram was probably lost.
 2. After the whole timeout, ping again and ask some random *helpers* to ping too. The target replies

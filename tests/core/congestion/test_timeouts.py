@@ -69,7 +69,7 @@ def test_slow_answer_lengthens_probes_for_a_while_except_on_the_local_network():
     assert node.congestion.answer_time(node.keys[3], node.now) == MS
 
 
-def test_suspect_that_still_sends_is_guessed_to_be_slow_but_not_shown_as_slow():
+def test_suspect_that_answers_late_is_guessed_to_be_slow_but_not_shown_as_slow():
     node = LoneNode()
     key = node.keys[1]
     timeouts.note_slow_suspect(node.congestion, key, node.now)

@@ -1,0 +1,58 @@
+"""A node that sends but receives nothing is found as fast as a crash, and delays nothing else."""
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.events import Died
+from priomon_core.failure.detection import START_ROUNDS
+from priomon_core.failure.explain import explain_state, format_explanation
+from priomon_core.state.messages import Ask, State
+from priomon_core.tree import Tree
+from tests.support.core_cluster import CoreCluster, seeds
+from tests.support.lone_node import Prober
+
+
+@pytest.fixture
+def node():
+    """Return a node that has run long enough to know its paths."""
+    node = Prober()
+    for _ in range(START_ROUNDS):
+        node.detection.on_round_started([], node.now)
+    return node
+
+
+@pytest.mark.parametrize("seed", seeds(4))
+def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed):
+    cluster = CoreCluster(4, seed, strategy=Tree)
+    cluster.run(20)
+    healthy = cluster.live()
+    deaf = healthy.pop(seed)
+    cluster.cut = lambda source, target: target == deaf
+    cluster.until(lambda: cluster.all_hold(State.DEAD, deaf), 20)
+    cluster.run(5)
+    assert {event.name for by, event in cluster.events(Died) if by != deaf} == {deaf}
+    for member in map(cluster.members.get, healthy):
+        assert not member.node.congestion.was_ever_slow()
+        lines = format_explanation(explain_state(member.detection, deaf, cluster.now))
+        assert "it sends, but does not answer" in lines[1]
+
+
+@pytest.mark.parametrize(
+    ("kind", "has_queue", "ends"),
+    [(Ask.ACK, False, True), (Ask.PING, False, False), (Ask.PING, True, True)],
+)
+def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(node, kind, has_queue, ends):
+    if has_queue:
+        node.slow_down(1)
+    node.detection.probe(node.keys[1], node.now)
+    node.receive(1, kind)
+    assert (node.detection.next_deadline() > node.now + SECOND) is ends
+
+
+@pytest.mark.parametrize(("kind", "is_slow"), [(Ask.ACK, True), (Ask.PING, False)])
+def test_suspect_gets_more_time_only_for_a_late_answer(node, kind, is_slow):
+    node.detection.accuse(node.keys[1], node.now, "no answer")
+    node.now += 2 * SECOND
+    node.receive(1, kind)
+    assert (node.congestion.suspicion_factor(node.keys[1], SECOND, node.now) > 1) is is_slow
+    assert node.congestion.is_backing_off() is is_slow
