@@ -22,6 +22,7 @@ from priomon_core.compat.strategy_hooks import guard_hooks
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
 from priomon_core.congestion.echoes import Echo, LineMonitor
 from priomon_core.failure.detection import FailureDetection
+from priomon_core.failure.unreachable import Unreachable
 from priomon_core.filter import Publisher
 from priomon_core.metrics import Metric
 from priomon_core.reads import Level, Outcome, Reads
@@ -126,6 +127,7 @@ class GossipNode(Receiver):
                 replica, self.strategy, directory, gossip, detection, stream("watch")
             )
             self.strategy.departed = self.detection.membership.departed
+            self.strategy._core_avoid(Unreachable(self.detection.membership))
 
     def _init_timers(self, now: int, phase: int | None) -> None:
         start = now + (phase or 0)

@@ -134,6 +134,9 @@ class Strategy(Receiver):
     def assume_synchronized(self) -> None:
         """Assume that all other nodes already know everything that this node knows."""
 
+    def _core_avoid(self, unreachable: Container[int]) -> None:
+        """Route around the nodes with these keys. The node keeps the container up to date."""
+
 
 def create_strategy(
     replica: Replica, settings: GossipSettings, cls: type | None = None

@@ -50,7 +50,7 @@ cdef class Link:
     cdef public int copies_left
     cdef long long _loss_expires, _earlier_loss_expires
     cdef public long long expected, highest, received_at, gap_at, gap_reported_at
-    cdef public long long sent, sent_at, acked
+    cdef public long long sent, sent_at, acked, ack_due
     cdef public long long interval, flushed_at, probed_at, must_ack
     cdef public bint is_timed, has_gap, owes_ack, wants_ack
     cdef readonly object sync
@@ -93,6 +93,7 @@ cdef class PulseTracker:
     @cython.locals(periods=int)
     cpdef long long lateness(self, long long now) except? -1
     cpdef bint is_overdue(self, long long now) except -1
+    cpdef bint is_alive(self, Pulse offered, object departed) except -1
     @cython.locals(own=Pulse, is_shorter=bint)
     cpdef bint is_better(self, Pulse offered, bint has_parent, object departed, long long now) except -1
     cdef bint _is_metered(self) except -1

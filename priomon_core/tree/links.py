@@ -5,10 +5,9 @@ updates after push m, up to push n". The receiver therefore detects a gap by its
 missing numbers. The sender then resends the current state of the origins in those pushes (see
 update_log.py). `Flow` builds the pushes, and a `Link` tracks them in both directions.
 
-The root is the known node with the smallest key. Every node starts as a root, and switches to a
-better root as soon as it learns of one. A root sends a heartbeat, called a *pulse*, in every round
-while there are updates, and every few rounds otherwise. `PulseTracker` uses this to predict the
-next pulse and to notice a late one.
+Every node starts as a root. When two trees meet, the root with the smaller key wins. A root sends a
+heartbeat, called a *pulse*, in every round while there are updates, and every few rounds otherwise.
+`PulseTracker` uses this to predict the next pulse and to notice a late one.
 """
 
 from __future__ import annotations
@@ -304,6 +303,7 @@ class Link:
         self.sent_at = now
         self.wants_ack = False  # whether that push asked for an acknowledgement
         self.acked = sent  # the peer has all pushes up to this one
+        self.ack_due = sent  # `sent` at the start of the round, to be acknowledged by its end
 
         self.throttle: Throttle | None = None  # set while either end is rate limited
         self.group: PeerGroup | None = None  # the link's own log, if it is throttled or metered
@@ -569,16 +569,18 @@ class PulseTracker:
         """Return whether the root's heartbeat is so late that the node needs another parent."""
         return self.lateness(now) > PARENT_TIMEOUT_PERIODS * self.period
 
+    def is_alive(self, offered: Pulse, departed: Container[int]) -> bool:
+        """Return whether a pulse comes from another root that this node has not given up on."""
+        if offered.root in (self._replica.key, NO_ROOT) or offered.root in departed:
+            return False
+        return offered.number > self._expired.get(offered.root, -1)
+
     def is_better(
         self, offered: Pulse, has_parent: bool, departed: Container[int], now: int
     ) -> bool:
         """Return whether a heartbeat (pulse) from a non-parent offers a better root or path."""
         own = self.pulse
-        if self.declines and offered.root == self._replica.key:
-            return False  # this node sent the pulse before it stepped down
-        if offered.root == NO_ROOT or offered.root in departed:
-            return False
-        if offered.number <= self._expired.get(offered.root, -1):
+        if not self.is_alive(offered, departed):
             return False
         if offered.root != own.root:
             return self.precedes(offered.root, own.root)

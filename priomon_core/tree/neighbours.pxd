@@ -19,6 +19,7 @@ cdef class Neighbours:
     cdef readonly object redundancy
     cdef readonly long long period, ack_timeout
     cdef long long grew_at, _report_loss_at
+    cdef object unreachable
     cdef bint is_blocked
     cdef bint shares_roster(self, Link link) except -1
     cdef PeerGroup private_group(self, Link link)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Container
+
 from priomon_core.repair import Repair
 from priomon_core.state.update_log import PeerGroup
 from priomon_core.strategy import Peer
@@ -18,6 +20,7 @@ class Neighbours:
     Attributes:
         links: The links to the parent and the children, by peer. Only `Shape` changes them.
         parent: The link to the parent, or None.
+        unreachable: The keys of the nodes that have departed, or have probably failed.
         redundancy: Pauses the copies of critical pushes on all links.
         ack_timeout: The lower limit of `Link.ack_timeout`.
         grew_at: When many new origins last arrived at once.
@@ -34,6 +37,7 @@ class Neighbours:
         self.redundancy = Redundancy()
         self.links: dict[Peer, Link] = {}
         self.parent: Link | None = None
+        self.unreachable: Container[int] = ()
         self.period = settings.period
         self.ack_timeout = settings.period // 4
         self.grew_at = 0

@@ -35,6 +35,9 @@ cdef class Shape:
     cdef bint check_root(self, long long now) except -1
     @cython.locals(parent=Link, interval=cython.longlong)
     cdef _set_pulse_period(self)
+    @cython.locals(link=Link)
+    cdef bint _is_lone(self) except -1
+    cdef bint _is_running(self, Pulse pulse) except -1
 
     # Searching for a parent
     @cython.locals(may_be_root=bint)
@@ -59,7 +62,7 @@ cdef class Shape:
     cdef _answer_offer(self, Pulse offered, long long sender, object peer)
     @cython.locals(own=Pulse, is_parent=bint, is_same_root=bint)
     cdef receive_pulse(self, Pulse pulse, Link link, long long now)
-    @cython.locals(has_parent=bint)
+    @cython.locals(replica=Replica, has_parent=bint)
     cdef bint _is_better(self, Pulse offered, long long sender, long long now) except -1
     @cython.locals(old_parent=Link)
     cdef _set_parent(self, Link link, bint is_new_root, long long now)

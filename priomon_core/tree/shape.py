@@ -8,13 +8,18 @@ parent. Only then is the old link pruned, so a lost datagram disconnects no node
 other neighbour is a duplicate, and that link is pruned. A descendant never has a newer pulse than
 its ancestor, nor the same pulse with fewer hops, so a graft cannot close a cycle.
 
+A working tree is worth more than a root with a smaller key. A *lone* node, which is a root without
+neighbours, therefore joins any tree that has been *running* for a few pulses. It advertises the
+pulse number 0, which such a tree ignores. Nodes also drop a neighbour or a root that has probably
+failed (`Neighbours.unreachable`), without waiting for its death.
+
 If most nodes have no rate limit, a slow node steps down: it prunes its children and declines to be
 the root.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 
 from priomon_core.config import NEVER
 from priomon_core.data_budget import RateLimit
@@ -65,7 +70,7 @@ class Shape:
         """Become the root if the old root is gone, and return whether this node is the root."""
         self._set_pulse_period()
         was_root = self._pulses.is_root()
-        if not self._pulses.check_root(self._strategy.departed, now):
+        if not self._pulses.check_root(self._avoided(), now):
             return False
         self._neighbours.parent = None
         if not was_root:
@@ -77,6 +82,26 @@ class Shape:
         parent = self._neighbours.parent
         interval = self._intervals.own if parent is None else parent.interval
         self._pulses.period = max(self._neighbours.period, interval)
+
+    def _avoided(self) -> Container[int]:
+        """Return the keys of the nodes that cannot be the root. A driver may name no suspects."""
+        return self._neighbours.unreachable or self._strategy.departed
+
+    def _is_lone(self) -> bool:
+        """Return whether this node is a root without neighbours.
+
+        With data budgets, no node counts as lone, because the root must have the largest budget.
+        """
+        if not self._pulses.is_root() or self._neighbours.replica.metered:
+            return False
+        for link in self._neighbours.links.values():  # noqa: SIM110 (slow when compiled)
+            if link.is_open():
+                return False
+        return True
+
+    def _is_running(self, pulse: Pulse) -> bool:
+        """Return whether a pulse belongs to a tree that a lone node must not take over."""
+        return pulse.number > EXPLORE_PERIODS and not self._neighbours.replica.metered
 
     # Searching for a parent
 
@@ -143,6 +168,8 @@ class Shape:
         for peer in peers:
             checksum = replica.checksum() if forced else None
             pulse = self._offered_pulse(self._pulses.pulse.root)
+            if self._is_lone():
+                pulse = Pulse(pulse.root, 0, pulse.hops)
             summary = Summary(replica.key, checksum, pulse, asks=True, forced=forced)
             self._strategy.outbox.append((peer, summary))
             self._sites.note_offer(peer, now)
@@ -238,7 +265,10 @@ class Shape:
         if outbox and outbox[-1][0] == peer and isinstance(outbox[-1][1], Summary):
             checksum = replica.checksum()  # one datagram also confirms that the hashes match
             outbox.pop()
-        outbox.append((peer, Summary(replica.key, checksum, self._offered_pulse(offered.root))))
+        pulse = self._offered_pulse(offered.root)
+        if self._is_lone() and self._is_running(offered):
+            pulse = Pulse(pulse.root, 0, pulse.hops)
+        outbox.append((peer, Summary(replica.key, checksum, pulse)))
 
     def receive_pulse(self, pulse: Pulse, link: Link, now: int) -> None:
         """Handle a pulse (the root's heartbeat) that arrived over a tree link."""
@@ -257,10 +287,17 @@ class Shape:
 
     def _is_better(self, offered: Pulse, sender: int, now: int) -> bool:
         """Return whether the heartbeat (pulse) from `sender` offers a better tree root or path."""
-        if self._neighbours.replica.is_spared(sender):
+        replica, unreachable = self._neighbours.replica, self._avoided()
+        if replica.is_spared(sender):
+            return False
+        if self._is_lone():
+            # An unknown root may have a data budget.
+            if self._is_running(offered) and replica.known(offered.root) is not None:
+                return self._pulses.is_alive(offered, unreachable)
+        elif not offered.number and self._is_running(self._pulses.pulse):
             return False
         has_parent = self._neighbours.parent is not None
-        return self._pulses.is_better(offered, has_parent, self._strategy.departed, now)
+        return self._pulses.is_better(offered, has_parent, unreachable, now)
 
     def _set_parent(self, link: Link, is_new_root: bool, now: int) -> None:
         """Make a neighbour the parent.

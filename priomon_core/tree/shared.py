@@ -61,7 +61,7 @@ class SharedSender(Sender):
         self._answer(push, link, False, now)
 
     def maintain(self, link: Link, now: int) -> bool:
-        """Sync with a neighbour if needed, and probe it if its push is half a period late."""
+        """Sync with a neighbour if needed, and probe it if its push or its ack is late."""
         neighbours = self._neighbours
         repair = neighbours.repair
         is_parent = link is neighbours.parent
@@ -74,7 +74,8 @@ class SharedSender(Sender):
 
         silence = now - link.received_at
         timeout = LINK_TIMEOUT_PERIODS * neighbours.period + neighbours.pulses.grace
-        if link.key in self._strategy.departed or silence > timeout:
+        is_gone = link.key in self._strategy.departed or link.key in neighbours.unreachable
+        if is_gone or silence > timeout:
             return False
         usual_periods = IDLE_PULSE_PERIODS
         if neighbours.pulses.pulse.busy:
@@ -84,6 +85,9 @@ class SharedSender(Sender):
         elif 2 * silence > (2 * usual_periods + 1) * neighbours.period:
             link.note_loss(now)
             self._strategy.silent.append(link.key)
+        elif is_parent and link.acked < link.ack_due and link.ack_timeout < neighbours.period:
+            self._strategy.silent.append(link.key)  # it sends, but may receive nothing
+        link.ack_due = link.sent
         return True
 
     def _try_copy(self, link: Link, now: int) -> bool:

@@ -12,7 +12,7 @@ origins at most twice per round trip.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
 from priomon_core.config import NEVER, GossipSettings
 from priomon_core.data_budget import RateLimit
@@ -162,6 +162,10 @@ class Tree(Strategy):
     def assume_synchronized(self) -> None:
         """Assume that all neighbours already have every known update."""
         self._neighbours.flow.mark_all_sent()
+
+    def _core_avoid(self, unreachable: Container[int]) -> None:
+        """Accept none of these nodes as the root or as a neighbour."""
+        self._neighbours.unreachable = unreachable
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a push or an anti-entropy message, then forward alarms and new origins."""

@@ -6,7 +6,7 @@ from priomon_core.config import SECOND
 from priomon_core.state.messages import Pulse
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, NO_ROOT
 from tests.support.lone_node import MS
-from tests.support.lone_tree import ROOT, LoneTree
+from tests.support.lone_tree import CRITICAL, ROOT, LoneTree
 
 PARENT, CHILD, OTHER, PARTNER = 0, 1, 2, 7
 
@@ -267,3 +267,41 @@ def test_new_node_accepts_a_single_link_from_a_running_cluster():
     assert answers == [[(CHILD, "accept")], [(OTHER, "prune")]]
     node.run(1)
     assert node.add_child(OTHER)
+
+
+@pytest.mark.parametrize(("number", "joins"), [(6, False), (7, True)])
+def test_lone_node_joins_a_running_tree_although_its_own_key_is_smaller(number, joins):
+    node = LoneTree()
+    node.run(2)
+    assert node.last(PARTNER, "offer").pulse.number == 0
+    assert node.replica.key < max(node.keys)
+    pulse = Pulse(max(node.keys), number, 3)
+    assert node.offer(OTHER, pulse) == [(OTHER, "graft")] * joins
+    node.push(OTHER, got=1, begin=True, pulse=pulse)
+    node.add_child(CHILD)
+    assert (node.last(CHILD, "accept").pulse.root == pulse.root) is joins
+
+
+@pytest.mark.parametrize(("number", "reaction"), [(0, "answer"), (1, "graft")])
+def test_running_tree_yields_to_a_better_root_unless_that_is_lone(node, number, reaction):
+    node.run(2)
+    node.pulses_from(PARENT)()
+    assert node.offer(OTHER, Pulse(ROOT - 1, number, 0), asks=True) == [(OTHER, reaction)]
+
+
+def test_unreachable_root_and_neighbour_are_dropped_in_the_next_round(node):
+    node.tree._core_avoid({ROOT, node.keys[PARENT]})
+    node.run(1)
+    assert list(node.tree.links) == [CHILD]
+    assert node.offer(OTHER, Pulse(ROOT, 5, 0), asks=True) == [(OTHER, "answer")]
+    assert node.last(OTHER, "answer").pulse.root == node.replica.key
+
+
+@pytest.mark.parametrize("is_deaf", [False, True])
+def test_parent_that_sends_pulses_but_acknowledges_nothing_is_probed(node, is_deaf):
+    got = node.tree.links[PARENT].sent + 1 if is_deaf else None
+    node.publish(CRITICAL)
+    for number in (2, 3):
+        node.push(PARENT, got=got, pulse=Pulse(ROOT, number, 3, busy=True))
+        node.run(1)
+    assert node.tree.silent == [node.keys[PARENT]] * is_deaf

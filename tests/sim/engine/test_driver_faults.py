@@ -110,7 +110,7 @@ def test_resumed_node_handles_buffered_datagrams_and_samples_once(
     advance(driver, 15.1)
     assert driver.versions[VICTIM].sum() > row.sum()
     assert driver.samples[VICTIM] == 6  # the overdue timer fires only once
-    advance(driver, 25)
+    advance(driver, 25.5)  # samples move by up to half a period, to the node's turn in the tree
     assert driver.samples[VICTIM] == 16
 
 

@@ -64,22 +64,16 @@ def test_command_reports_and_saves_a_network_that_is_too_slow(monkeypatch, tmp_p
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", [61, 177, 1005, 4129, 5017, 7015, 7030, *range(8001, 8005)])
+@pytest.mark.parametrize("seed", [61, 177, 1005, 2277, 4129, 5017, 7015, 7030, *range(8001, 8005)])
 def test_random_network_does_not_collapse(seed):
     assert find_collapse(seed) is None
 
 
 @pytest.mark.verify
-@pytest.mark.xfail(strict=True, reason="`new-root` in the limits of docs/design/congestion.md")
-def test_cluster_always_catches_up_after_a_node_restarts_as_the_root_on_a_slow_line():
-    assert find_collapse(2277) is None
-
-
-@pytest.mark.verify
-def test_cluster_usually_catches_up_after_a_node_restarts_as_the_root_on_a_slow_line():
+def test_cluster_stays_current_when_the_node_with_the_smallest_key_restarts_on_a_slow_line():
     rows = [networks.measure(networks.scenario_of("new-root", seed)) for seed in (201, 202, 203)]
     row = networks.summarize(rows)
-    assert row.lag <= 5
+    assert row.lag <= 1.5
     assert row.false_deaths == 0
 
 

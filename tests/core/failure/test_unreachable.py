@@ -1,0 +1,26 @@
+"""Which suspects the tree routes around."""
+
+import pytest
+
+from priomon_core.failure.unreachable import Unreachable
+from priomon_core.state.messages import Claim, State
+from tests.support.lone_node import Prober
+
+
+@pytest.mark.parametrize(
+    ("accusers", "factor", "is_avoided"),
+    [([], 1, False), ([2], 1, False), ([2, 3], 1, True), (["self"], 1, True), ([2, 3], 2, False)],
+)
+def test_suspect_is_avoided_on_good_evidence_until_it_refutes(accusers, factor, is_avoided):
+    node = Prober()
+    key, membership = node.keys[1], node.membership
+    unreachable = Unreachable(membership)
+    for accuser in accusers:
+        accuser_key = node.replica.key if accuser == "self" else node.keys[accuser]
+        membership.apply_claim(Claim(key, State.SUSPECT, 0, accuser_key), node.now)
+    membership.extend_suspicions(lambda _: factor)
+    assert (key in unreachable) is is_avoided
+    membership.apply_claim(Claim(key, State.ALIVE, 1), node.now)
+    assert key not in unreachable
+    membership.declare_dead(key, node.now, "its port is closed")
+    assert key in unreachable

@@ -1,0 +1,50 @@
+"""One sick node harms only itself, wherever it is in the tree."""
+
+import pytest
+
+import priomon_sim as sim
+from priomon_sim.network.identities import node_identities
+
+NODES = 12
+FAULTS = {
+    "crashes": [{"kind": "crash", "at": 15}],
+    "flaps": [{"kind": "partition", "at": at, "lasts": 4} for at in (15, 21)],
+    "cannot receive": [{"kind": "partition", "at": 15, "direction": "in"}],
+}
+ROOT, *OTHERS = [identity.name for identity in node_identities(NODES)]  # sorted by key
+TAKES_6_S = pytest.mark.xfail(strict=True, reason="see `Joining` in docs/design/algorithm.md")
+CASES = [
+    (ROOT, "crashes"),
+    (ROOT, "cannot receive"),
+    pytest.param(ROOT, "flaps", marks=TAKES_6_S),
+    *(pytest.param(node, fault, marks=pytest.mark.verify) for node in OTHERS for fault in FAULTS),
+]
+
+
+@pytest.mark.parametrize(("sick", "fault"), CASES)
+def test_alarms_raised_7_s_after_a_fault_reach_all_healthy_nodes_within_5_s(sick, fault):
+    views = []
+
+    def raise_alarms(env, cluster):
+        healthy = [node for node in cluster.nodes if node != sick]
+        yield env.timeout(15 + 7)
+        for node in healthy:
+            cluster.set_value(node, "cpu", 100)
+        yield env.timeout(5)
+        views.extend(cluster.view(node, origin)["cpu"] for node in healthy for origin in healthy)
+
+    sim.run(
+        nodes=NODES,
+        seed=int(sick.removeprefix("node")),
+        duration="28 s",
+        start="known",
+        detection={"detector": "swim"},
+        network={"latency": "20 ms"},
+        metrics={"cpu": {"alarm": 99}},
+        measure={"every": "9.9 s", "spread_origins": 1},
+        faults=[each | {"nodes": sick} for each in FAULTS[fault]],
+        processes=[raise_alarms],
+        restarts=0,
+        quiet=True,
+    )
+    assert views == [100] * (NODES - 1) ** 2
