@@ -5,7 +5,7 @@
 # make mutants IN=priomon_core   plant faults, and show those that no test catches; see CONTRIBUTING.md
 # make test-node      run the quick tests of the node while the monitor is hidden
 # make test-plain     test the core as plain Python
-# make test-journeys  follow the README and the tutorials; needs chromium and chromedriver
+# make test-journeys  follow the README and the tutorials; needs root, iproute2, nftables, curl, chromium and chromedriver
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
 # make release-check  test other compilers and systems, and compare with the last release; see CONTRIBUTING.md

@@ -44,7 +44,8 @@ def script(module: str) -> Part:
 def peers(folder: Path) -> None:
     """Compare other tools with an agent that is installed as users install it: not compiled."""
     run_python("-m venv agent", folder)
-    run_python(f"-m pip --python agent install --quiet {shlex.quote(str(ROOT))}", folder)
+    source = shlex.quote(str(ROOT / "deploy/agent"))
+    run_python(f"-m pip --python agent install --quiet {source}", folder)
     run_python("-m benchmarks.peers --priomon agent/bin/priomon --write", folder)
 
 
