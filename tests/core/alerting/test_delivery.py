@@ -63,8 +63,10 @@ def test_recovered_node_is_reported_down_again_if_it_and_the_notifier_are_partit
 
     inbox.channel = channel
     inbox.run(100)
-    assert inbox.changes[:2] == [("down n5", True), ("down n5", False)]
-    assert sorted(inbox.changes[2:]) == sorted([("down n5", True), (f"down {sender}", True)])
+    down, up = ("down n5", True), ("down n5", False)
+    # The majority gets no receipt, so it repeats the recovery unless it suspects n5 by then.
+    assert inbox.changes[:-2] in ([down, up], [down, up, up])
+    assert sorted(inbox.changes[-2:]) == sorted([down, (f"down {sender}", True)])
 
 
 @pytest.mark.parametrize("was_firing", [False, True])
