@@ -52,7 +52,9 @@ def test_table_lists_the_frontier_and_the_original_and_marks_missed_goals(result
         ["yours", "3 missed", "1", "250", "3"],
     ]
     assert len(table.headings) == len(table.rows[0])
-    assert "fanout=3" in findings.sentences[0] and findings.sentences[1] == "6 trials, 7 new runs"
+    chosen, detection, counts = findings.sentences
+    assert "fanout=3" in chosen and counts == "6 trials, 7 new runs"
+    assert "--set detection.detector=swim" in detection
     assert [trial["chosen"] for trial in findings.document["frontier"]] == [False, True, False]
 
 
