@@ -50,3 +50,13 @@
   - simulations: [rumour and a crash.custom_measures.informed.*]
     reason: A node that is down cannot be informed, so the share could never reach 100%.
     changelog: Rumours no longer count nodes that are down
+
+  - simulations:
+      - strategy tree.*
+      - own filter.*_seconds*
+      - own filter.delivery.*
+      - run.*_seconds*
+      - run.delivery.*
+      - tune.best.measures.lag_p99
+    reason: These runs use the tree, whose nodes now push at other times.
+    changelog: keeps in step with its root
