@@ -15,7 +15,7 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
     *.rules.yml     the alerting rules for Prometheus
     recording.csv   a few seconds of recorded metrics
     datagrams.txt   captured gossip: the sender's name and the datagram in hexadecimal
-    scenarios/      the shipped scenarios, and those in the docs
+    scenarios/      the shipped scenarios, and those in the docs with their modules
 """
 
 from __future__ import annotations
@@ -51,6 +51,7 @@ DAY = 86_400
 EVENTS = "GET /v1/events"  # this stream is silent until something happens
 DATAGRAMS = 30  # how many are kept per agent
 BLOCK = re.compile(r"^```yaml(?: run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+MODULE = re.compile(r"^```python run\n(# (\w+)\.py\n.*?)^```$", re.MULTILINE | re.DOTALL)
 # Runs an agent whose clock is argv[2] seconds behind, and logs its datagrams to the file argv[1].
 AGENT = """
 import runpy, socket, sys, time
@@ -256,6 +257,7 @@ def _save_inputs(release: Release, settings: Collection[str]) -> None:
                 (folder / "documented.rules.yml").write_text(text)
             elif "nodes" in keys and text.startswith("# "):
                 (scenarios / f"{page.stem}-{text.splitlines()[0][2:]}").write_text(text)
+                _save_modules(page, text, scenarios)
     shutil.copy(source / "deploy/prometheus/priomon.rules.yml", folder)
     written = yaml.load((HERE / "agent.yaml").read_text("utf-8"), yaml.BaseLoader)
     (folder / "agent.yaml").write_text(
@@ -267,6 +269,13 @@ def _save_inputs(release: Release, settings: Collection[str]) -> None:
     release.run(
         "-m", _lab(release), "record", "--every", "0.5", "--seconds", "5", folder / "recording.csv"
     )
+
+
+def _save_modules(page: Path, scenario: str, folder: Path) -> None:
+    """Save the modules of a page whose classes a scenario names."""
+    for code, name in MODULE.findall(page.read_text("utf-8")):
+        if re.search(rf"\b{name}:\w", scenario):
+            (folder / f"{name}.py").write_text(code)
 
 
 def _lab(release: Release) -> str:

@@ -92,9 +92,12 @@ def test_summary_keeps_its_released_keys(
 
 
 @pytest.mark.verify
-def test_released_scenarios_are_valid(release: Path, tmp_path: Path) -> None:
+def test_released_scenarios_are_valid(release: Path, tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.syspath_prepend(tmp_path)
     for folder in ("scenarios", "scenarios/traces"):
         (tmp_path / Path(folder).name).symlink_to(ROOT / folder)
+    for module in release.glob("scenarios/*.py"):
+        shutil.copy(module, tmp_path)
     refused = {}
     # The current scenarios are tested elsewhere.
     current = {file.read_bytes() for file in ROOT.glob("scenarios/*.yaml")}
@@ -107,6 +110,8 @@ def test_released_scenarios_are_valid(release: Path, tmp_path: Path) -> None:
         done = CliRunner().invoke(main, ["validate", str(tmp_path / scenario.name)])
         if done.exit_code:
             refused[scenario.name] = done.output
+    for module in tmp_path.glob("*.py"):
+        sys.modules.pop(module.stem, None)
     assert refused == {}
 
 
