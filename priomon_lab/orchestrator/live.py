@@ -291,7 +291,6 @@ class LiveRun:
             "lost": self.traces.lost(),
             "faults": self._dispatcher.count_faults(),
             "examination": self.traces.check_invariants().to_dict(),
-            **self._link_summary,
         }
         details |= {
             "timers": self.traces.timers(),
@@ -302,6 +301,7 @@ class LiveRun:
             self.observer,
             make_ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **details),
         )
+        summary |= self._link_summary
         return summary if self._network is None else summary | {"network": "kernel"}
 
     def write_final_tables(self) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 from threading import Event
 
 from priomon_core.config import SECOND
+from priomon_lab.experiment.seeds import with_following_seeds
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
 from priomon_results.compare import Comparison, compare_stores
@@ -108,8 +109,7 @@ def _simulate_more_seeds(
     scenario: Scenario, live: Summary, series: Series | None, store: Store, progress: Progress
 ) -> None:
     """Simulate the following seeds, to show how much runs of the scenario differ by chance."""
-    for seed in range(scenario.seed + 1, scenario.seed + RANGE_SEEDS):
-        other = scenario.model_copy(update={"seed": seed})
+    for other in with_following_seeds(scenario, RANGE_SEEDS - 1):
         execute(_with_same_warmup(other, live), store, progress, series=series, known_as=other)
 
 

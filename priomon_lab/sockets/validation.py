@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager, closing
 from pathlib import Path
 
 from priomon_core.errors import SettingError
+from priomon_lab.experiment.seeds import with_following_seeds
 from priomon_lab.sockets.cluster import SocketCluster
 from priomon_lab.sockets.node import StandIn
 from priomon_results.compare import Comparison, compare_stores
@@ -71,7 +72,7 @@ def validate_protocol(
             # Simulations with other faults would widen the range until almost any result fits.
             first = first.model_copy(update={"fault_seed": first.seed})
             scenarios = [first]
-        twins = [first.model_copy(update={"seed": first.seed + n}) for n in range(RANGE_SEEDS)]
+        twins = [first, *with_following_seeds(first, RANGE_SEEDS - 1)]
     live: dict[int, Summary] = {}  # by run ID
     simulated: dict[int, Summary] = {}
     with Store(folder / f"{first.name}.db") as store:

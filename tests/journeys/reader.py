@@ -63,7 +63,7 @@ def read_report(output):
 
 def assert_compared(output, scenario):
     """Check the verdict, the plots and the report of a run on real agents."""
-    assert re.search(r"\d+ of \d+ measures|inconclusive", output), output
+    assert re.search(r"(within their|outside the|over the) tolerance", output), output
     assert re.search(r"checkers, seed \d+: ok", output), output
     assert Path("results", scenario, "compare", "traffic.svg").is_file()
     assert scenario in read_report(output)

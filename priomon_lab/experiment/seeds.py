@@ -1,0 +1,30 @@
+"""Chooses the seeds whose simulations a single live run is compared with."""
+
+from __future__ import annotations
+
+from itertools import islice
+
+from priomon_core.errors import PriomonError
+from priomon_sim.planning.plan import create_plan
+from priomon_sim.scenario.document import Scenario
+
+MAX_TRIED_SEEDS = 200
+
+
+def with_following_seeds(scenario: Scenario, count: int) -> list[Scenario]:
+    """Return up to `count` copies of a scenario, with the next seeds that can run.
+
+    A random topology may be disconnected for some seeds. Those must not cost the live run its
+    report, because the user did not choose them.
+    """
+    seeds = range(scenario.seed + 1, scenario.seed + 1 + MAX_TRIED_SEEDS)
+    copies = (scenario.model_copy(update={"seed": seed}) for seed in seeds)
+    return list(islice(filter(_can_run, copies), count))
+
+
+def _can_run(scenario: Scenario) -> bool:
+    try:
+        create_plan(scenario)
+    except PriomonError:
+        return False
+    return True
