@@ -158,7 +158,7 @@ def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:
     protocol = scenario.gossip.load_class()
     if _uses_tcp(scenario):
         yield "network.tcp applies to this strategy only while a bandwidth is limited"
-    elif not hasattr(protocol, "has_replica") or getattr(protocol, "reliable", None) is False:
+    elif not getattr(protocol, "reliable", False):
         yield "network.tcp has no effect, except on messages that are sent with reliable=True"
 
 
