@@ -203,17 +203,14 @@ def test_incidents_command_adds_up_its_runs(monkeypatch) -> None:
 
 
 chaos_result = cache(run_chaos_test)
-CRASH_DURING_HEALING = pytest.mark.xfail(
-    strict=True, reason="a crash 3 s before a partition heals is reported after 20.9 s"
-)
 
 
 @pytest.mark.verify
 def test_chaos_runs_notify_each_incident_once() -> None:
     result = AlertingResult()
-    for seed in range(5):
+    for seed in range(10):  # the median of one run varies by a second
         result.add(chaos_result(seed))
-    assert len(result.delays) > 90
+    assert len(result.delays) > 180
     assert not any(
         result.counts[f"{end}{flaw}"] for flaw in ("lost", "false") for end in ("", "end ")
     ), result.findings
@@ -224,7 +221,7 @@ def test_chaos_runs_notify_each_incident_once() -> None:
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", [0, 1, pytest.param(2, marks=CRASH_DURING_HEALING), 3, 4])
+@pytest.mark.parametrize("seed", range(5))
 def test_chaos_runs_notify_within_20_seconds_if_the_first_attempt_succeeds(seed) -> None:
     assert max(chaos_result(seed).first_try_delays) < 20
 
