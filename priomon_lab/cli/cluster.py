@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import signal
 import sys
-from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from threading import Event
+from threading import Event, Thread, current_thread, main_thread
 from typing import TYPE_CHECKING
 
 import click
@@ -142,6 +142,29 @@ def _needs_burst(scenario: Scenario) -> bool:
     return bool(Layout(plan_cluster(scenario)).shaped_edges) and scenario.network.burst is None
 
 
+@contextmanager
+def _noting_interrupts() -> Iterator[Event]:
+    """Yield an event that is set whenever a signal raises `KeyboardInterrupt`.
+
+    Python discards the exception if it is raised in a finalizer, and the run would then go on.
+    """
+    stop = Event()
+
+    def interrupt(*_: object) -> None:
+        Thread(target=stop.set).start()  # the interrupted thread may hold the event's lock
+        raise KeyboardInterrupt
+
+    candidates = (signal.SIGINT, signal.SIGTERM) if current_thread() is main_thread() else ()
+    numbers = [each for each in candidates if signal.getsignal(each) is signal.default_int_handler]
+    for number in numbers:
+        signal.signal(number, interrupt)
+    try:
+        yield stop
+    finally:
+        for number in numbers:
+            signal.signal(number, signal.default_int_handler)
+
+
 def _run(
     scenarios: Sequence[Scenario],
     kernel: bool,
@@ -174,9 +197,10 @@ def _run(
     command = ["python", "-m", "priomon_lab", *sys.argv[1:]]
     if has_agents:
         agents = start_kernel_agents if kernel else start_agents
-        pairs, comparison = validate(
-            scenarios, agents, folder, show_progress, Event(), command, kernel=kernel
-        )
+        with _noting_interrupts() as stop:
+            pairs, comparison = validate(
+                scenarios, agents, folder, show_progress, stop, command, kernel=kernel
+            )
     else:
         pairs, comparison = sockets.validate_protocol(scenarios, folder, show_progress, command)
     report = folder / "report.html"

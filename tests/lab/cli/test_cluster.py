@@ -218,6 +218,31 @@ def test_ctrl_c_stops_all_agents_and_keeps_the_run(scenario: Path, tmp_path: Pat
         )
 
 
+INTERRUPTED_FINALIZER_SCRIPT = """
+import signal
+from priomon_lab.cli.main import main
+from priomon_lab.orchestrator.live import LiveRun
+
+class Garbage:
+    def __del__(self):
+        signal.raise_signal(signal.SIGINT)
+
+def collect(*arguments, original=LiveRun._collect_traces):
+    Garbage()
+    original(*arguments)
+
+LiveRun._collect_traces = collect
+main()
+"""
+
+
+def test_ctrl_c_during_a_finalizer_stops_the_run(scenario: Path, tmp_path: Path) -> None:
+    command = [sys.executable, "-c", INTERRUPTED_FINALIZER_SCRIPT, "cluster", scenario]
+    done = subprocess.run([*command, "-o", tmp_path], capture_output=True, text=True)
+    assert done.returncode == 130, done.stderr
+    assert done.stderr.endswith("marked as interrupted\n")
+
+
 def test_kill_keeps_earlier_runs_and_agents_exit(scenario: Path, tmp_path: Path) -> None:
     path = tmp_path / "brief.db"
     with Store(path) as store:
