@@ -69,12 +69,12 @@ mutants: compile
 test-plain: .venv/test.stamp
 	PRIOMON_PURE=1 $(PYTEST) $(ON_ALL_CORES) tests/core
 
-test-browser: node-tools
-test-journeys test-browser test-answers: test-%: compile
+test-journeys test-answers: test-%: compile
 	$(PYTEST) $(ON_ALL_CORES) -m $*
 
-test-containers: compile
-	$(PYTEST) -m containers
+test-browser: node-tools
+test-browser test-containers: test-%: compile
+	$(PYTEST) -m $*
 
 release-check: $(RELEASE_CHECKS)
 
