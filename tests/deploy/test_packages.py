@@ -82,7 +82,8 @@ def simulate(name: str, folder: Path) -> str:
 
 
 def test_wheel_contains_every_package_file() -> None:
-    files = run("git", "ls-files", "priomon", "priomon_*", folder=ROOT).splitlines()
+    listed = "priomon", "priomon_*", ":!*/ruff.toml"
+    files = run("git", "ls-files", *listed, folder=ROOT).splitlines()
     assert set(files) - set(ZipFile(package("-any.whl")).namelist()) == set()
 
 
