@@ -53,8 +53,9 @@ test: lint compiler
 	-$(COMPILE)
 	$(PYTEST) $(ON_ALL_CORES)
 
+# Many of these tests wait for real agents, so there is one more worker than there are cores.
 verify: compile
-	$(PYTEST) $(ON_ALL_CORES) -m verify
+	$(PYTEST) --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --dist worksteal -m verify
 
 test-node: compile
 	PYTHONPATH=$(CURDIR)/tests/support/without_monitor $(PYTEST) $(ON_ALL_CORES) tests/node tests/lab/experiment
