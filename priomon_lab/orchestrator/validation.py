@@ -9,9 +9,9 @@ from pathlib import Path
 from threading import Event
 
 from priomon_core.config import SECOND
-from priomon_lab.experiment.seeds import with_following_seeds
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
+from priomon_lab.seeds import with_following_seeds
 from priomon_results.compare import Comparison, compare_stores
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Status

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, closing
 from pathlib import Path
 
 from priomon_core.errors import SettingError
-from priomon_lab.experiment.seeds import with_following_seeds
+from priomon_lab.seeds import with_following_seeds
 from priomon_lab.sockets.cluster import SocketCluster
 from priomon_lab.sockets.node import StandIn
 from priomon_results.compare import Comparison, compare_stores
