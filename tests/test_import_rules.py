@@ -47,7 +47,8 @@ import importlib, pkgutil, sys
 for name in sys.argv[1:]:
     package = importlib.import_module(name)
     for module in pkgutil.walk_packages(package.__path__, name + "."):
-        importlib.import_module(module.name)
+        if module.name != "priomon_core._cython":  # it has no plain form
+            importlib.import_module(module.name)
 print(*sys.modules)
 """
 
