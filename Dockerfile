@@ -19,8 +19,9 @@ RUN cd /opt/priomon/lib/python3.11/site-packages \
  && find . -type f -regex '.*\.\(a\|c\|cpp\|h\|hpp\|pxd\|pyi\|pyx\)' -delete \
  && find . -type f -name '*.so*' -not -path '*.libs/*' -exec strip --strip-unneeded {} +
 COPY . .
-RUN [ -z "$COMPILE" ] || { python -m pip install --no-cache-dir --constraint constraints.txt click cython setuptools \
- && python -m priomon_sim compile && find . -name __pycache__ -prune -exec rm -r {} +; }
+RUN [ -z "$COMPILE" ] || { python -m pip install --no-cache-dir --constraint constraints.txt cython setuptools \
+ && PYTHONPATH=/opt/priomon/lib/python3.11/site-packages python -m priomon_sim compile \
+ && find . -name __pycache__ -prune -exec rm -r {} +; }
 
 FROM python:3.11-slim
 
