@@ -263,6 +263,7 @@ class FailureDetection(Receiver):
         if self.membership.departed and now >= self._catch_up_at:
             self._catch_up_at = now + CATCH_UP_PERIODS * self.membership.period
             self._catch_up(partner, now)
+            questions = questions or self._question_any_death()
         self._reply_claims = (partner, questions)
 
     def _is_accused(self, key: int) -> bool:
@@ -366,6 +367,12 @@ class FailureDetection(Receiver):
         partner_key = self._directory.key_at(partner)
         if partner_key is not None:
             self._strategy.request(slots, partner, partner_key, now)
+
+    def _question_any_death(self) -> tuple[Claim, ...]:
+        """Return a question about a random dead node, whose goodbye this node may have missed."""
+        membership = self.membership
+        dead = [key for key in membership.departed if membership.state(key) == State.DEAD]
+        return (membership.question_death(self._random.choice(dead)),) if dead else ()
 
     # Timers
 
@@ -644,8 +651,12 @@ class FailureDetection(Receiver):
         if membership.is_calm() or not outbox:
             return
         reply_to, replies = pending_reply or (None, ())
+        previous = None
         for index in range(len(outbox)):
-            peer, message = outbox[index]
+            if outbox[index] == previous:  # a copy must not use up the claims' few transmissions
+                outbox[index] = outbox[index - 1]
+                continue
+            peer, message = previous = outbox[index]
             limit = _MAX_STREAM_BYTES if message.stream else self._datagram_limit
             space = limit - (message.size - claims_size(message.claims))
 

@@ -31,7 +31,7 @@ from tests.support.ports import free_port
 from tests.support.virtual_cluster import VirtualCluster
 from tests.support.waiting import WAIT_SECONDS
 
-PERIOD = SECOND // 50
+PERIOD = SECOND // 20
 
 Sealing = Callable[[int], Seal | None]
 

@@ -230,6 +230,18 @@ def test_node_that_leaves_is_never_suspected() -> None:
     )
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_node_that_missed_a_goodbye_learns_that_it_was_no_crash(seed) -> None:
+    cluster = CoreCluster(5, seed=seed, strategy=STRATEGIES.load("tree"))
+    cluster.until(cluster.well, 30)
+    cluster.split(["n0", "n1", "n2"], ["n3", "n4"])
+    cluster.leave("n0")
+    cluster.run(60)
+    assert cluster.state("n4", "n0") == State.DEAD
+    cluster.heal()
+    cluster.until(lambda: cluster.all_hold(State.LEFT, "n0"), 90)
+
+
 def test_leave_messages_arrive_when_most_nodes_leave_at_once() -> None:
     cluster = settled(24)
     leaving = [f"n{i}" for i in range(2, 24)]
