@@ -302,6 +302,8 @@ class Link:
         self.sent = sent  # the number of the last push
         self.sent_at = now
         self.wants_ack = False  # whether that push asked for an acknowledgement
+        self.asked_at = 0  # when a push and its copy last asked for an acknowledgement
+        self.answers = 0  # how many they received
         self.acked = sent  # the peer has all pushes up to this one
         self.ack_due = sent  # `sent` at the start of the round, to be acknowledged by its end
 

@@ -7,8 +7,8 @@ anything else.
 
 A retransmission takes at least a round trip, and an update crosses about ten links. So a link that
 has recently lost datagrams sends a push with a critical update two or three times in a row. At 20%
-loss, all three are lost on fewer than 1% of the hops. redundancy.py stops the copies if the losses
-turn out not to be random.
+loss, all three are lost on fewer than 1% of the hops. Shared links also send a push with a
+high-priority update twice. redundancy.py stops the copies where they do not help.
 """
 
 from __future__ import annotations
@@ -61,6 +61,10 @@ class Sender:
     def _try_copy(self, link: Link, now: int) -> bool:
         """Return whether the link can afford a copy of a critical push, and if so, count it."""
         raise NotImplementedError
+
+    def _repeat_if_high(self, push: Push, link: Link, is_last: bool, now: int) -> bool:
+        """Send a high-priority push again if the link can afford it, and return whether it did."""
+        return False
 
     # The methods that all kinds share
 
@@ -125,11 +129,15 @@ class Sender:
             link.wants_ack = needs_ack and is_last and link.acked < link.sent
             push.asks = link.wants_ack
             self._send(push, link, is_last)
-            self._send_copies(push, link, False, now)
+            self._send_copies(push, link, is_last, False, now)
 
-    def _send_copies(self, push: Push, link: Link, is_resent: bool, now: int) -> None:
-        """Repeat a push with a critical update, once for each recent loss on the link."""
+    def _send_copies(
+        self, push: Push, link: Link, is_last: bool, is_resent: bool, now: int
+    ) -> None:
+        """Repeat a high-priority push once, and a critical one once for each recent loss."""
         copies = link.recent_losses(now)
+        if copies and self._repeat_if_high(push, link, is_last, now):
+            copies -= 1
         if not copies or push.entries.size > MAX_COPY_BYTES or self._neighbours.is_blocked:
             return
         if not has_critical_update(push.entries, self._neighbours.replica.values):
@@ -199,4 +207,4 @@ class Sender:
         for push in pushes:
             push.asks = link.acked < link.must_ack
             self._send(push, link, True)
-            self._send_copies(push, link, True, now)
+            self._send_copies(push, link, False, True, now)

@@ -7,12 +7,16 @@ from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
 from priomon_core.tree.sender cimport Sender
-from priomon_core.state.update_log cimport PeerGroup
+from priomon_core.state.update_log cimport Entries, PeerGroup
+from priomon_core.state.table cimport Values
 
-cdef int KEEPALIVE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS
-cdef long long NO_LIMIT
+cdef int KEEPALIVE_PERIODS, MAX_COPIES_PER_ROUND, LINK_TIMEOUT_PERIODS, IDLE_PULSE_PERIODS, _HIGH
+cdef long long NEVER, NO_LIMIT
 
 cdef class SharedSender(Sender):
+    cdef object _credit
+    cdef bint _repeats_high
+    cdef plan_copies(self, bint has_room, long long now)
     @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, link=Link, children=PeerGroup)
     cdef list pending_for_children(self, int lowest, long long now)
     @cython.locals(neighbours=Neighbours, flow=Flow, parts=list, usual_periods=int, needs_keepalive=bint)
@@ -22,3 +26,7 @@ cdef class SharedSender(Sender):
     @cython.locals(neighbours=Neighbours, repair=Repair, is_parent=bint, silence=cython.longlong, timeout=cython.longlong, usual_periods=int)
     cdef bint maintain(self, Link link, long long now) except -1
     cdef bint _try_copy(self, Link link, long long now) except -1
+    cdef bint _repeat_if_high(self, Push push, Link link, bint is_last, long long now) except -1
+
+@cython.locals(index=int, base=int, urgency=int)
+cdef bint _has_high_update(Entries entries, Values values) except -1

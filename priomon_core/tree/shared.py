@@ -6,19 +6,34 @@ parent has another log.
 
 from __future__ import annotations
 
-from priomon_core.config import NO_LIMIT
+from priomon_core.config import NEVER, NO_LIMIT
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Push
+from priomon_core.state.table import Values
 from priomon_core.state.update_log import Entries
+from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
+from priomon_core.tree.neighbours import Neighbours
+from priomon_core.tree.redundancy import CopyCredit
 from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
 
 KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
 MAX_COPIES_PER_ROUND = 32  # of critical pushes, on each link
 
+_HIGH = Priority.HIGH  # shared.pxd declares this as a C integer
+
 
 class SharedSender(Sender):
     """Sends over the links that have neither a data budget nor a rate limit."""
+
+    def __init__(self, strategy: Strategy, neighbours: Neighbours) -> None:
+        super().__init__(strategy, neighbours)
+        self._credit = CopyCredit()
+        self._repeats_high = False
+
+    def plan_copies(self, has_room: bool, now: int) -> None:
+        """Decide whether lossy links send high-priority pushes twice during this round."""
+        self._repeats_high = has_room and not self._credit.is_paused(now)
 
     def pending_for_children(self, lowest: Priority, now: int) -> list[Entries]:
         """Return the unsent updates of priority `lowest` or higher in the children's shared log."""
@@ -58,6 +73,8 @@ class SharedSender(Sender):
 
     def acknowledge(self, push: Push, link: Link, now: int) -> None:
         """Answer a push at once, if it needs an answer."""
+        if not push.entries.count and now - link.asked_at < link.ack_timeout:
+            link.answers += 1
         self._answer(push, link, False, now)
 
     def maintain(self, link: Link, now: int) -> bool:
@@ -96,3 +113,31 @@ class SharedSender(Sender):
             return False
         link.copies_left -= 1
         return True
+
+    def _repeat_if_high(self, push: Push, link: Link, is_last: bool, now: int) -> bool:
+        """Send a high-priority push again, and regularly count the answers to such a pair."""
+        if not self._repeats_high or now >= link.lossy_until:
+            return False
+        if push.entries.keyed:  # the cluster is forming, and sends enough already
+            return False
+        if not _has_high_update(push.entries, self._neighbours.replica.values):
+            return False
+        if is_last and now - link.asked_at > 2 * link.ack_timeout:
+            if link.asked_at:
+                self._credit.note_answers(link.answers, now)
+            link.asked_at = now
+            link.answers = 0
+            push.asks = link.wants_ack = True
+        self._strategy.outbox.append((link.peer, push))
+        return True
+
+
+def _has_high_update(entries: Entries, values: Values) -> bool:
+    """Return whether the most urgent change of any known origin has high priority."""
+    for index in range(entries.count):
+        base = entries.bases[index]
+        if base > 0:
+            urgency = values.weigh(entries.slots[index], base, entries.versions[index], 0, NEVER)[0]
+            if urgency == _HIGH:
+                return True
+    return False

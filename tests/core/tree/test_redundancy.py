@@ -3,12 +3,14 @@
 import pytest
 
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.state.messages import Push
 from priomon_core.tree import Tree
 from priomon_core.tree.redundancy import Redundancy
 from tests.support.core_cluster import CoreCluster
 from tests.support.lossy_network import CRITICAL, LossyNetwork
+
+LOSSY_NS = 30 * SECOND
 
 
 def pair(losses, metrics=None):
@@ -21,6 +23,7 @@ def pair(losses, metrics=None):
     (link,) = member.node.strategy.links.values()
     for _ in range(losses):
         link.note_loss(network.now)
+        link.lossy_until = network.now + LOSSY_NS
     return network, member
 
 
@@ -34,6 +37,29 @@ def pushes_for(network, member, metric):
 def test_critical_update_is_repeated_once_per_recent_loss(losses, pushes):
     network, member = pair(losses)
     assert pushes_for(network, member, CRITICAL) == pushes
+
+
+@pytest.mark.parametrize(
+    ("priority", "losses", "has_queue", "pushes"),
+    [
+        (Priority.HIGH, 2, False, 2),
+        (Priority.HIGH, 0, False, 1),
+        (Priority.HIGH, 2, True, 1),
+        (Priority.MEDIUM, 2, False, 1),
+    ],
+)
+def test_high_priority_update_is_sent_twice_on_a_lossy_link_without_a_queue(
+    priority, losses, has_queue, pushes
+):
+    network, member = pair(losses, [Metric("cpu", "%", 5.0, priority=priority), *BUILT_IN[1:]])
+    if has_queue:
+        member.node.congestion.controller.back_off(2 * SECOND, network.now)
+    network.run(1)
+    (peer,) = [other.replica for other in network.living() if other is not member]
+    before = peer.delivered
+    network.publish(member, [0])
+    network.run(5)
+    assert peer.delivered - before == pushes
 
 
 def test_alarm_is_repeated_and_an_ordinary_update_of_the_same_metric_is_not():
