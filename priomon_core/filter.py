@@ -205,6 +205,15 @@ class MetricGate:
         self._republish_at = 0  # the end of the refresh interval
         self._early_republish_at = 0  # three quarters into the refresh interval
 
+    @property
+    def missing_since(self) -> int:
+        """The time since which the metric has had no value, or `NEVER`."""
+        return self._missing_since
+
+    @missing_since.setter
+    def missing_since(self, time: int) -> None:
+        self._missing_since = time
+
     def allow_delay(self, may_delay: Callable[[Metric], bool]) -> None:
         """See `Publisher.allow_delay`."""
         if isinstance(self._filter, Weighted):

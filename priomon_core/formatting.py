@@ -63,6 +63,17 @@ def format_number(value: float) -> str:
     return f"{value:.3g}"
 
 
+def round_outward(low: float, high: float) -> tuple[float, float]:
+    """Round an interval to the digits of `format_number`, so that it still contains its values."""
+    from decimal import ROUND_CEILING, ROUND_FLOOR, Context  # agents do not need it
+
+    def round_end(value: float, rounding: str) -> float:
+        # Twelve digits leave out the error of floating-point arithmetic.
+        return float(Context(prec=3, rounding=rounding).create_decimal(f"{value:.12g}"))
+
+    return round_end(low, ROUND_FLOOR), round_end(high, ROUND_CEILING)
+
+
 def format_quantity(value: float, unit: str) -> str:
     """Format a value with three significant digits and its unit: 7%, 1.2 MB/s."""
     if unit == "%":

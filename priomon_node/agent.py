@@ -149,6 +149,8 @@ class Agent(asyncio.DatagramProtocol):
         """Sends a datagram from a fresh source port. Virtual networks replace it."""
         self.before_leaving: Callable[[], None] = lambda: None
         """Called while the agent can still write to the stores for the last time."""
+        self.before_sampling: Callable[[], None] = lambda: None
+        """Called when a new description would not leave the node without values."""
         self.start_deferred = False
         """If true, the agent does not gossip until `start` is called."""
         self._sender = DatagramSender(
@@ -280,8 +282,18 @@ class Agent(asyncio.DatagramProtocol):
         `about` is the description: the node's metrics and tags, encoded as text. If it has changed,
         or if `drop_values` is true, all nodes forget the values that this node has published.
         """
+        if self.node.outbox:  # its messages refer to slots, which a new generation moves
+            self.flush()
+        previous = {
+            metric.name: gate
+            for metric, gate in zip(self.metrics, self.publisher.gates, strict=True)
+        }
         self.metrics = tuple(metrics)
         self.node.set_metrics(metrics)
+        for metric, gate in zip(metrics, self.publisher.gates, strict=True):
+            # Otherwise a broken sensor would seem to recover for a few seconds.
+            if metric.name in previous and not drop_values:
+                gate.missing_since = previous[metric.name].missing_since
         if drop_values or about != self.identity.about:
             # A new description starts a new generation, and with it a new node key.
             self.former_names[self.identity.key] = self.identity.name
@@ -557,6 +569,7 @@ class Agent(asyncio.DatagramProtocol):
         # Sample immediately after an identity change. Peers learn the new identity only from its
         # first update, and would suspect the previous identity in the meantime.
         if now >= self.node.sample_due or self.replica.key != own_key:
+            self.before_sampling()
             self._take_sample(now)
             # Flush urgent updates first: they refer to nodes by replica slot, and the gossip round
             # may reassign slots.

@@ -31,6 +31,7 @@ from priomon_node.cluster.data_keys import DATA_KEYS_FILE, DataKeys
 from priomon_node.cluster.diagnosis import raise_when_broken, report_problems, stuck_reason
 from priomon_node.cluster.joining import Joining
 from priomon_node.cluster.membership import Majority, MemberUpdater
+from priomon_node.cluster.metric_settings import MetricUpdater, announce_metrics
 from priomon_node.cluster.missing_monitor import describe_missing_monitor
 from priomon_node.cluster.persistence import (
     agent_files,
@@ -203,6 +204,7 @@ class Program:
         agent.on_error = self.supervisor.record_failure
         agent.start_deferred = True
         agent.publisher.allow_delay(may_delay)
+        agent.before_sampling = MetricUpdater(agent, lambda: self.samples.settings).poll
         return agent
 
     async def _restore_agent(self) -> None:
@@ -370,10 +372,7 @@ class Program:
         self.samples.configure(settings)
         # A disabled built-in metric stays in the description, so its last value would remain.
         newly_disabled = previous - self.samples.enabled
-        self.agent.set_description(
-            settings.declared, settings.about, drop_values=bool(newly_disabled)
-        )
-        self.agent.publisher.allow_delay(may_delay)
+        announce_metrics(self.agent, settings, drop_values=bool(newly_disabled))
 
     def _apply_keys_and_cluster(self, settings: AgentSettings) -> None:
         self._keys.reload(settings)

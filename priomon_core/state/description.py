@@ -125,6 +125,15 @@ def standard_metric(word: str) -> Metric | None:
     return metric
 
 
+@lru_cache(maxsize=256)
+def default_metric(name: str) -> Metric | None:
+    """Return the built-in or standard metric with this name, or None if there is none."""
+    for metric in BUILT_IN:
+        if metric.name == name:
+            return metric
+    return standard_metric(name) if name.isidentifier() else None
+
+
 # Formatting
 
 

@@ -19,7 +19,7 @@ from priomon_core.formatting import (
 from priomon_core.metrics import ABSENT, CHECK_UNIT, CPU, LOAD, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.shared.busiest import Busiest
 from priomon_core.shared.filesystems import FileSystem
-from priomon_core.state.description import abbreviate_metric
+from priomon_core.state.description import standard_metric
 from priomon_core.state.messages import State
 from priomon_node.cluster.machines import Machine
 from priomon_node.cluster.readings import FULL_PERCENT, finite_value
@@ -98,7 +98,7 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
     load = [
         f"{metric.name} {format_quantity(finite_value(metric, level), metric.unit)}"
         for metric, level, *_ in machine.readings.values()
-        if level < ABSENT and metric.unit == "%" and not abbreviate_metric(metric)
+        if level < ABSENT and metric.unit == "%" and standard_metric(metric.name) is None
     ]
     if load:
         details.append(f"Last known usage: {', '.join(load)}.")

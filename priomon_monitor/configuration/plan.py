@@ -209,6 +209,8 @@ class Plan:
             )
             if section.has_subjects:  # a dependency cannot be a pattern or a tag
                 names.update(item.depends)
+        for key in dict.fromkeys(key for key, _ in self.listed):
+            warnings += self.sections[key].find_joint_warnings(self.wanted[key].values())
         known = {*machines, *self._read_graph(self.wanted)}
         if unknown := sorted(names - known):
             text = f"no machine, check or heartbeat matches {format_names(unknown, 10)} yet"

@@ -50,6 +50,8 @@ class Section(ABC, Generic[Item]):
     """Whether an entry's name refers to a machine, check or heartbeat."""
     has_subjects: ClassVar[bool] = False
     """Whether alerts are about the items. Those have `depends`, and share one set of names."""
+    is_exported_empty: ClassVar[bool] = True
+    """Whether an export has the section even if it has no items."""
     limit: ClassVar[int | None] = None
     """The most items that a cluster can have."""
     limit_error: ClassVar[type[SettingError]] = StoreFullError
@@ -100,6 +102,10 @@ class Section(ABC, Generic[Item]):
 
     def find_warnings(self, item: Item) -> Iterator[str]:
         """Yield the reasons why an item has no effect yet. A restored cluster may lack machines."""
+        yield from ()
+
+    def find_joint_warnings(self, items: Iterable[Item]) -> Iterator[str]:
+        """Yield the warnings that depend on all the items that the section will have."""
         yield from ()
 
     def find_replaced(self, items: Sequence[Item]) -> Iterable[Item]:

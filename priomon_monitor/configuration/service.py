@@ -68,6 +68,7 @@ class Configuration:
         return {
             key: _dump_section(section, plan.current[key], with_secrets)
             for key, section in plan.sections.items()
+            if section.is_exported_empty or plan.current[key]
         }
 
     def apply(self, document: Mapping[str, Any], prune: bool, dry_run: bool) -> Fields:

@@ -15,7 +15,7 @@ from dataclasses import replace
 from math import ceil
 from typing import Any, NamedTuple
 
-from priomon_core.formatting import format_duration, format_quantity
+from priomon_core.formatting import format_duration, format_quantity, round_outward
 from priomon_core.metrics import CHECK_UNIT
 from priomon_monitor.checks.display import render_check, render_checks
 from priomon_monitor.health.display import (
@@ -350,7 +350,7 @@ def _render_value(
         text = format_reading(value, unit)
         capacity = describe_capacity(metric["name"], details.facts)
         if low != high and unit != CHECK_UNIT:
-            caption = f"{format_quantity(low, unit)} to {format_quantity(high, unit)}"
+            caption = " to ".join(format_quantity(end, unit) for end in round_outward(low, high))
         if unit == "%":
             bar = reading_bar(reading, columns - len(caption) - 2)
 

@@ -6,13 +6,14 @@ import json
 import logging
 import os
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 from urllib.parse import quote, urlencode
 
 import click
 
-from priomon_core.formatting import format_quantity
+from priomon_core.formatting import format_names, format_quantity, round_outward
 from priomon_core.metrics import CHECK_UNIT
 from priomon_core.state.identity import is_plain_name
 from priomon_node.cli import examples
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
 
 QUERY_MARGIN_SECONDS = 5.0  # added to a query's deadline to get the HTTP timeout
 READING_COLUMNS = ("metric", "value", "between", "age")
+SETTING_COLUMNS = ("bound", "priority")
 
 
 @click.command(epilog=examples("priomon nodes", "priomon nodes --json | jq '.nodes[].name'"))
@@ -95,6 +97,7 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
     Without NODE, it shows the values of all machines, their health problems, and all checks.
 
     The true value lies in the range under "between", unless a newer update is still on its way.
+    Bounds and priorities that the cluster or a machine has set are listed with their origin.
     """
     path = f"/v1/nodes/{quote(node, safe='')}" if node else "/v1/nodes"
     machines = agent.request("GET", path, "nodes")["nodes"]
@@ -113,12 +116,31 @@ def show(agent: Client, node: str | None, as_json: bool) -> None:
                 value = f"{value} {describe_capacity(metric, machine.get('facts'))}".rstrip()
             rows.append((machine["name"], metric, value, *others))
     click.echo(format_columns(rows))
+    if settings := _list_metric_settings(machines):
+        click.echo("\n" + format_columns([("metric", *SETTING_COLUMNS, "on"), *settings]))
 
     # Each section is printed before the next one is requested, which can be slow or fail.
     for feature in features_in_output_order():
         if feature.show_sections:
             for section in load(feature.show_sections)(agent, machines, node):
                 _print_section(section)
+
+
+def _list_metric_settings(machines: Sequence[Json]) -> list[tuple[str, ...]]:
+    """Return the rows of adjusted metrics. Machines with the same settings share a row."""
+    names: dict[tuple[str, ...], list[str]] = {}
+    for machine in machines:
+        for metric, keys in machine.get("metric_settings", {}).items():  # new in 0.6.0
+            cells = (metric, *(_format_setting(keys[key]) for key in SETTING_COLUMNS))
+            names.setdefault(cells, []).append(machine["name"])
+    return [(*cells, format_names(each)) for cells, each in sorted(names.items())]
+
+
+def _format_setting(setting: Json) -> str:
+    origin = setting["origin"]
+    if setting["cluster"] not in (None, setting["value"]):
+        origin += f"; the cluster sets {setting['cluster']}"
+    return f"{setting['value']} ({origin})"
 
 
 def _print_section(lines: list[Line]) -> None:
@@ -254,6 +276,7 @@ def _reading_cells(metric: str, reading: Json) -> tuple[str, str, str, str]:
     unit = reading["unit"]
     interval = "-"
     if reading["low"] is not None and unit != CHECK_UNIT:
-        low = format_quantity(reading["low"], unit).removesuffix(f" {unit}")
-        interval = f"{low} to {format_quantity(reading['high'], unit)}"
+        low, high = round_outward(reading["low"], reading["high"])
+        start = format_quantity(low, unit).removesuffix(f" {unit}")
+        interval = f"{start} to {format_quantity(high, unit)}"
     return metric, format_reading(reading["value"], unit), interval, age

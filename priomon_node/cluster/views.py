@@ -10,10 +10,16 @@ from priomon_core.config import SECOND
 from priomon_core.failure import explain
 from priomon_core.reads import Outcome
 from priomon_core.shared.filesystems import FileSystem
+from priomon_core.state.description import parse_description
 from priomon_core.state.nat_addresses import describe_router, local_address_of
 from priomon_node.cluster.diagnosis import find_problems
 from priomon_node.cluster.machine_status import describe_status
 from priomon_node.cluster.machines import Machine, collect_machines, last_sample_time, list_machines
+from priomon_node.cluster.metric_settings import (
+    describe_metric_settings,
+    read_own_keys,
+    read_shared_metrics,
+)
 from priomon_node.cluster.readings import Reading, describe_reading
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.runtime.types import Json
@@ -30,6 +36,7 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
     keys of `describe_machine`, and:
 
     - `metrics`: the result of `describe_reading` for each metric that the machine has measured.
+    - `metric_settings`: see `describe_metric_settings`.
     - `filesystems`: a list of {path, size_bytes, used_bytes, percent, inodes_percent, metric}.
     - `status_dropped`: how many status entries, such as file systems, exceed the machine's quota.
     - `facts`, `health` and `busiest`: see machine_status.py.
@@ -40,6 +47,7 @@ def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
 def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
     """Yield the entries of `describe_nodes` one at a time, so the caller can pause in between."""
     now = agent.now_ns()
+    shared = read_shared_metrics(agent.node.stores.config, now)
     for machine in list_machines(agent):
         if name is not None and machine.name != name:
             continue
@@ -49,6 +57,11 @@ def iterate_nodes(agent: Agent, name: str | None = None) -> Iterator[Json]:
             metric: describe_reading(reading, now, last_sample)
             for metric, reading in machine.readings.items()
         }
+        node["metric_settings"] = {}
+        if identity := agent.replica.latest.current(machine.name):
+            description = parse_description(identity.about)
+            own_keys = read_own_keys(agent.node.stores.status, machine.name)
+            node["metric_settings"] = describe_metric_settings(description, own_keys, shared)
         node["filesystems"] = [_describe_filesystem(each) for each in machine.filesystems]
         node["status_dropped"] = agent.node.stores.status.dropped(machine.name)
         node |= describe_status(

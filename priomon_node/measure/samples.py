@@ -355,6 +355,11 @@ class Sampler:
         self._measured: set[str] = set()
 
     @property
+    def settings(self) -> AgentSettings:
+        """The settings that were last passed to `configure`."""
+        return self._settings
+
+    @property
     def enabled(self) -> frozenset[str]:
         """The names of the declared metrics that are not disabled."""
         return frozenset(self._enabled)

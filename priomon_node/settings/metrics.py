@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields
 from typing import Any, Literal, get_args
 
 from priomon_core.config import FILTERS
@@ -57,6 +57,30 @@ MetricLookup = Callable[[str], Metric | None]  # finds a metric that agents can 
 _DEFAULT_HTTP_OPTIONS = HttpOptions()
 
 
+@dataclass(frozen=True, slots=True, eq=False)
+class LocalMetric(Metric):
+    """A metric that remembers the keys of its entry in a settings file.
+
+    Those take precedence over the cluster's settings, even if they repeat a default. They play no
+    part in comparisons.
+    """
+
+    given_keys: frozenset[str] = frozenset()
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Metric) and _to_arguments(self) == _to_arguments(other)
+
+    __hash__ = Metric.__hash__
+
+
+def _to_arguments(metric: Metric) -> dict[str, Any]:
+    return {field.name: getattr(metric, field.name) for field in fields(Metric) if field.init}
+
+
+def _apply_keys(metric: Metric, keys: dict[str, Any]) -> LocalMetric:
+    return LocalMetric(**_to_arguments(metric) | keys, given_keys=frozenset(keys))
+
+
 @dataclass(frozen=True, slots=True)
 class CustomMetric:
     """The declaration of a custom metric.
@@ -91,7 +115,8 @@ def metric_of(entry: Metric | CustomMetric) -> Metric:
     return entry if isinstance(entry, Metric) else entry.metric
 
 
-def _parse_priority(raw: RawValue) -> Priority:
+def parse_priority(raw: RawValue) -> Priority:
+    """Parse the name of a priority."""
     parse_name = one_of(*(priority.name.lower() for priority in Priority))
     return Priority[parse_name(raw).upper()]
 
@@ -136,7 +161,7 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
 METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "unit": parse_text,
     "bound": parse_number,
-    "priority": _parse_priority,
+    "priority": parse_priority,
     "scale": one_of(*get_args(Scale)),
     "floor": parse_number,
     "signed": parse_bool,
@@ -186,7 +211,7 @@ def read_metrics(
             if name in built_in:
                 metrics[name] = _change_built_in(built_in[name], keys)
             elif (known := find_metric(name)) is not None and keys.keys() <= METRIC_READERS.keys():
-                metrics[name] = replace(known, **keys)
+                metrics[name] = _apply_keys(known, keys)
             elif keys.keys().isdisjoint({"unit", *SOURCE_KINDS}):
                 # An entry without a unit or source adjusts a metric that this release lacks.
                 known_names = [metric.name for metric in (*BUILT_IN, *STANDARD_METRICS)]
@@ -227,7 +252,7 @@ def _change_built_in(metric: Metric, keys: dict[str, Any]) -> Metric:
             f"{', '.join(source_keys)}: this metric is built in and measured by the agent itself; "
             "give yours another name"
         )
-    return replace(metric, **keys)
+    return _apply_keys(metric, keys)
 
 
 def _build_custom(name: str, keys: dict[str, Any]) -> CustomMetric:
@@ -247,7 +272,8 @@ def _build_custom(name: str, keys: dict[str, Any]) -> CustomMetric:
             "http and field must be used together; "
             "field is the path of the value in the JSON response, such as queue.length"
         )
-    metric = Metric(name, **{key: value for key, value in keys.items() if key in METRIC_READERS})
+    given = {key: value for key, value in keys.items() if key in METRIC_READERS}
+    metric = LocalMetric(name, **given, given_keys=frozenset(given))
     options: dict[str, Any] = {
         key: keys[key] for key in ("field", "factor", "timeout") if key in keys
     }

@@ -1,7 +1,7 @@
 """Presents the result of a search: the Pareto frontier as a table and a plot, and settings files.
 
-The chosen settings are written as a scenario and as a settings file for agents. Agents support
-fewer settings than scenarios, so comments in the agents' file list the omitted ones.
+The chosen settings are written as a scenario, a settings file for agents, and a file for
+`priomon apply`. Agents support fewer settings than scenarios, so comments list the omitted ones.
 """
 
 from __future__ import annotations
@@ -21,10 +21,15 @@ from priomon_results.sweep.table import with_unit
 from priomon_sim.runner.experiment import code_version, write_settings
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.gossip import Detection, Gossip
+from priomon_sim.tune.rollout import (
+    DETECTION_TIMES,
+    PUSH_SETTINGS,
+    chooses_detector,
+    cluster_settings,
+    find_machine_changes,
+)
 from priomon_sim.tune.search import Trial, TuningProblem
 
-PUSH_SETTINGS = ("flushes", "repair", "hot", "degree")  # strategy parameters that agents support
-DETECTION_TIMES = ("probe_timeout", "tombstone")
 NO_VALUE = "no value, because the measured event did not occur in at least one run"
 PER_MACHINE_HINT = "Add each machine's name, bind, seeds and key_file, here or as flags."
 
@@ -108,6 +113,9 @@ class TuningResult:
             f"{format_count(len(self.trials), 'trial')}, {format_count(runs, 'new run')}"
         )
         sentences += [f"wrote {file}" for file in files]
+        if self.best.feasible:
+            sentences += self._describe_rollout()
+            document["change_on_each_machine"] = self._find_machine_changes()
         return Findings(sentences, [table], document)
 
     def _is_chosen(self, trial: Trial) -> bool:
@@ -168,18 +176,35 @@ class TuningResult:
         plots = self._plot(folder / "plots")
         if not self.best.feasible:
             return plots
-        plan = self.problem.plan
-        values = self.problem.space.values(self.best.candidate)
-        chosen = plan.base.variant(values, plan.scenario.seed)
+        chosen = self._build_chosen()
         scenario_file = folder / f"{chosen.name}-tuned.yaml"
         agent_file = folder / f"{chosen.name}-agent.yaml"
+        cluster_file = folder / f"{chosen.name}-cluster.yaml"
         comments = self._header_comments()
         tuned = chosen.dump(folder) | {"name": f"{chosen.name}-tuned"}
-        if not _chooses_detector(chosen):  # or tuning the result again would take it for a choice
+        if not chooses_detector(chosen):  # or tuning the result again would take it for a choice
             del tuned["detection"]["detector"]
         write_settings(tuned, scenario_file, comments)
         write_agent_file(chosen, agent_file, comments)
-        return [*plots, scenario_file, agent_file]
+        write_settings(cluster_settings(chosen), cluster_file, comments + self._describe_rollout())
+        return [*plots, scenario_file, agent_file, cluster_file]
+
+    def _build_chosen(self) -> Scenario:
+        plan = self.problem.plan
+        return plan.base.variant(self.problem.space.values(self.best.candidate), plan.scenario.seed)
+
+    def _find_machine_changes(self) -> dict[str, Any]:
+        deployed = self.problem.deployed or self.problem.plan.scenario
+        return find_machine_changes(deployed, self._build_chosen())
+
+    def _describe_rollout(self) -> list[str]:
+        """Return the steps that give the chosen settings to a cluster that runs the scenario's."""
+        name = self.problem.plan.scenario.name
+        first = f"`priomon apply` sets the bounds and priorities in {name}-cluster.yaml."
+        changes = [f"{path}: {value}" for path, value in self._find_machine_changes().items()]
+        if not changes:
+            return [first, "The scenario's other settings stay as they are."]
+        return [first, f"Change these on each machine, and restart its agent: {', '.join(changes)}"]
 
     def _plot(self, folder: Path) -> list[Path]:
         from priomon_results.plots.chart import MUTED
@@ -274,7 +299,7 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
             settings[name] = getattr(gossip, name)
 
     detection = scenario.detection
-    if _chooses_detector(scenario):
+    if chooses_detector(scenario):
         settings["detector"] = detection.detector
     if detection.detector != "none":
         settings["suspicion"] = detection.suspicion
@@ -294,11 +319,6 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
     if disabled:
         settings["disable"] = disabled
     return settings
-
-
-def _chooses_detector(scenario: Scenario) -> bool:
-    """Return whether the scenario names a detector. By default, only real agents have one."""
-    return "detector" in scenario.detection.model_fields_set
 
 
 def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
@@ -335,7 +355,7 @@ def _describe_omissions(scenario: Scenario) -> list[str]:
                 f"Add the custom metric {metric.name} ({metric.unit}, "
                 f"bound {metric.bound:g}) together with its source."
             )
-    if not _chooses_detector(scenario):
+    if not chooses_detector(scenario):
         comments.append(
             "The agents will also detect failures, which adds traffic. To include that in the "
             "search, add --set detection.detector=swim."

@@ -24,6 +24,7 @@ from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
 from priomon_sim.runner.progress import RunCounts
 from priomon_sim.scenario.document import Scenario, load, read_source, validate_source
+from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import Trace
@@ -52,6 +53,8 @@ class TuningProblem:
     plan: Plan
     space: SearchSpace
     objective: Measure
+    deployed: Scenario | None = None
+    """The scenario without `--set`, which stands for the running cluster, if it is valid."""
 
     @property
     def goals(self) -> Sequence[Goal]:
@@ -98,7 +101,11 @@ def load_problem(
     if isinstance(seeds, int):
         seeds = range(scenario.seed, scenario.seed + seeds)
     plan = Plan(base, scenario, space.paths, [], seeds, parsed_goals)
-    return TuningProblem(plan, space, objective)
+    try:
+        deployed = load(path)
+    except ScenarioError:
+        deployed = None
+    return TuningProblem(plan, space, objective, deployed)
 
 
 def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:

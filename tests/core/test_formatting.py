@@ -10,6 +10,7 @@ from priomon_core.formatting import (
     format_exact_duration,
     format_names,
     format_quantity,
+    round_outward,
 )
 
 
@@ -75,3 +76,8 @@ def test_long_list_of_names_is_shortened(names, expected):
 )
 def test_untrusted_text_is_escaped(escape, value, expected):
     assert escape(value) == expected
+
+
+def test_interval_is_rounded_outward_but_not_for_floating_point_errors():
+    assert round_outward(42.99, 43.01) == (42.9, 43.1)
+    assert round_outward(-12.34, 0.1 + 0.2) == (-12.4, 0.3)

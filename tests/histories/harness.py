@@ -333,6 +333,7 @@ class Host:
         self._usual_clock_error = cluster.random.uniform(-1, 1) * MAX_CLOCK_ERROR_SECONDS
         self.clock_error = self._usual_clock_error
         self.boot_time = 0.0
+        self.extra_settings = {}
         self.context = contextvars.copy_context()
         self.context.run(current_host.set, self)
         self._folder = cluster.folder / f"host{number}"
@@ -515,7 +516,7 @@ class Host:
             "notify": [channel_url(SETTINGS_CHANNEL)],
             "alerts": {"memory_full": memory_full},
         }
-        (folder / "agent.yaml").write_text(json.dumps(settings))
+        (folder / "agent.yaml").write_text(json.dumps(settings | self.extra_settings))
 
     def _read_settings(self):
         return samples.add_detected_metrics(load({}, {}, self._folder / "agent.yaml")[0])

@@ -26,14 +26,13 @@ from priomon_core.metrics import (
     Metric,
 )
 from priomon_core.shared.filesystems import FileSystem
-from priomon_core.state.description import abbreviate_metric
 from priomon_monitor.alerts import wording
 from priomon_monitor.alerts.evaluation.averages import MovingAverage
 from priomon_monitor.alerts.evaluation.forecasts import Trend
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown
 from priomon_monitor.alerts.wording import Reason
 from priomon_node.cluster.machines import Machine
-from priomon_node.cluster.readings import finite_value
+from priomon_node.cluster.readings import Reading, finite_value
 from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule
 
 # Swap can be turned off and GPUs can sleep, so these metrics may be missing without an alert.
@@ -59,6 +58,7 @@ class Conditions:
     # Returns why a machine's storage metrics have no value, by the metric's name.
     storage_errors: Callable[[str], Mapping[str, str]] = lambda machine: {}
     find_average: Callable[[Rule, Machine], MovingAverage | None] = lambda rule, machine: None
+    may_be_custom: Callable[[str, Reading], bool] = lambda machine, reading: False
 
     def observe_machine(self, rule: Rule, incident: str, machine: Machine) -> Observation:
         """Return whether a rule's condition holds for a machine as a whole."""
@@ -90,11 +90,11 @@ class Conditions:
 
     def _observe_missing_metrics(self, machine: Machine) -> Holds | Clear:
         missing_seconds = {}
-        for metric, level, *_ in machine.readings.values():
+        for reading in machine.readings.values():
+            metric, level = reading.metric, reading.level
             if level < ABSENT:
                 continue
-            standard_name = abbreviate_metric(metric).partition("=")[0]
-            if standard_name not in OPTIONAL_METRICS:
+            if metric.name not in OPTIONAL_METRICS or self.may_be_custom(machine.name, reading):
                 missing_seconds[metric.name] = level - ABSENT  # the offset encodes the seconds
         if not missing_seconds:
             return Clear(Reason.RECOVERED)

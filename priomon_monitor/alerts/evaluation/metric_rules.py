@@ -21,6 +21,7 @@ from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason
 from priomon_node.cluster.machines import Machine
+from priomon_node.cluster.metric_settings import may_be_custom
 from priomon_node.cluster.shared_state import PUBLISH_INTERVAL_NS
 from priomon_node.settings.rules import AWAY, Rule, rule_for
 
@@ -76,7 +77,14 @@ class MetricRules:
         predicted = () if self.forecasts is None else self.forecasts.computed
         errors = partial(filesystems.read_filesystem_errors, self._status)
         self._conditions = Conditions(
-            trends, predicted, view.active, view.machines, view.now, errors, self._averages.get
+            trends,
+            predicted,
+            view.active,
+            view.machines,
+            view.now,
+            errors,
+            self._averages.get,
+            partial(may_be_custom, self._status),
         )
         self._unmeasured_since = {
             key: since

@@ -89,3 +89,8 @@ required:
   n1:
     - container: web
     - unit: smb.service
+
+metrics:
+  memory:
+    bound: 0.5
+    priority: high

@@ -3,6 +3,7 @@
 import pytest
 
 from priomon_core.shared.stores import ConfigStore
+from priomon_core.state.description import Release, format_description
 from priomon_monitor.alerts import maintenance
 from priomon_monitor.alerts.sections import silences
 from priomon_monitor.checks import section as checks
@@ -110,6 +111,14 @@ def test_entry_replaces_all_fields_of_a_rule(cluster):
         ({"rules": {"down": [{}, "off"]}}, "rules.down: found the rule down twice"),
         ({"rules": {"down": {"for": "soon"}}}, "rules.down.for: expected a time"),
         ({"rules": {"down": {"advice": "😀" * 400}}}, "rules.down: this is too long"),
+        ({"metrics": {"CPU": {"bound": 1}}}, "CPU: there is no such metric; did you mean cpu?"),
+        ({"metrics": {"load=x": {"bound": 1}}}, "there is no such metric"),
+        ({"metrics": {"ram": {"bound": 1}}}, "no such metric; the machines have cpu"),
+        ({"metrics": {"cpu": {}}}, "metrics.cpu: expected bound or priority"),
+        ({"metrics": {"cpu": {"bound": 0}}}, "metrics.cpu.bound: expected a number from 0.001"),
+        ({"metrics": {"cpu": {"bound": 5000}}}, "to 100 (in %), found 5000"),
+        ({"metrics": {"network": {"bound": 1}}}, "network.bound: expected a factor from 1.001"),
+        ({"metrics": {"cpu": {"priority": "urgent"}}}, "metrics.cpu.priority: expected"),
         ({"version": 2}, "version: this release reads format version 1, found 2"),
         ({"rules": {"dwon": "off"}}, "rules.dwon.metric: a custom rule needs `metric`"),
         ({"heartbeats": {"a": "1d"}}, "heartbeats.a: expected keys such as every"),
@@ -266,6 +275,23 @@ def test_older_agents_are_named_if_they_would_ignore_an_item(cluster, everything
         "agents before 0.4.0 ignore planned silences; upgrade n1",
         "agents before 0.4.0 ignore required items; upgrade n1",
     ]
+
+
+def test_older_agent_is_named_and_shown_with_its_own_bound(cluster):
+    agent = cluster.agents["n1"]
+    about = format_description(agent.metrics, release=Release("0.5.0", 1, 3))
+    agent.set_description(agent.metrics, about)
+    cluster.wait(5)
+    assert cluster.apply({"metrics": {"cpu": {"bound": 1}, "gpu": {"bound": 1}}})["warnings"] == [
+        "metrics.gpu: no machine measures this metric yet",
+        "agents before 0.6.0 ignore the section metrics; upgrade n1",
+    ]
+    (node,) = cluster.call("GET", "/v1/nodes/n1")[1]["nodes"]
+    assert node["metric_settings"]["cpu"]["bound"] == {
+        "value": 5,
+        "origin": "default",
+        "cluster": 1,
+    }
 
 
 def test_export_says_what_it_cannot_read(cluster, everything):

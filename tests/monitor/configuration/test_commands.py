@@ -30,8 +30,8 @@ def apply_text(text, *options):
 def test_export_is_identical_to_the_applied_file(cluster, sample):
     assert run("apply", str(sample)).exit_code == 0
     assert run(*WITH_SECRETS).stdout == VERSION + sample.read_text("utf-8")
-    assert apply_text(run("export").stdout, "--prune").stdout == "20 unchanged.\n"
-    assert apply_text(run("export", "--json").stdout, "--prune").stdout == "20 unchanged.\n"
+    assert apply_text(run("export").stdout, "--prune").stdout == "21 unchanged.\n"
+    assert apply_text(run("export", "--json").stdout, "--prune").stdout == "21 unchanged.\n"
 
 
 @pytest.mark.parametrize(

@@ -72,7 +72,7 @@ def test_every_module_that_writes_configuration_is_known():
     exported = {
         *("settings/definitions", "alerts/shared_store", "alerts/maintenance", "checks/catalog"),
         *("heartbeats/service", "cluster/requirements", "cluster/encrypted_table"),
-        "settings/store",
+        *("settings/store", "cluster/metric_settings"),
     }
     temporary = {"alerts/silences", "cluster/acceptances", "cluster/renames"}
     assert found == exported | temporary, "add a section for the new kind of configuration"

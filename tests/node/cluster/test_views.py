@@ -31,6 +31,7 @@ def test_nodes_are_listed_by_name_with_their_ages(still_agent: New) -> None:
     assert a == {
         "filesystems": [],
         "status_dropped": 0,
+        "metric_settings": {},
         "facts": None,
         "health": None,
         "busiest": None,

@@ -71,6 +71,7 @@ def test_tune_writes_a_database_a_plot_and_settings_files(
         "plots",
         "small-tuned.yaml",
         "small-agent.yaml",
+        "small-cluster.yaml",
     }
     assert {path.name for path in (folder / "plots").iterdir()} == {"frontier.svg", "frontier.png"}
 

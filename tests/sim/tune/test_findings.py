@@ -52,7 +52,9 @@ def test_table_lists_the_frontier_and_the_original_and_marks_missed_goals(result
         ["yours", "3 missed", "1", "250", "3"],
     ]
     assert len(table.headings) == len(table.rows[0])
-    chosen, detection, counts = findings.sentences
+    chosen, detection, counts, for_cluster, for_machines = findings.sentences
+    assert "small-cluster.yaml" in for_cluster
+    assert for_machines.startswith("Change these on each machine")
     assert "fanout=3" in chosen and counts == "6 trials, 7 new runs"
     assert "--set detection.detector=swim" in detection
     assert [trial["chosen"] for trial in findings.document["frontier"]] == [False, True, False]

@@ -1,0 +1,74 @@
+"""Divides tuned settings into those for `priomon apply`, and those for each machine."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+from typing import Any
+
+from priomon_core.config import SECOND, DetectionSettings
+from priomon_core.metrics import DEFAULT_SILENCE_SECONDS, Metric
+from priomon_core.state.description import default_metric
+from priomon_sim.scenario.document import Scenario
+
+PUSH_SETTINGS = ("flushes", "repair", "hot", "degree")  # strategy parameters that agents support
+DETECTION_TIMES = ("probe_timeout", "tombstone")
+
+
+def cluster_settings(scenario: Scenario) -> dict[str, Any]:
+    """Return a document for `priomon apply`. It repeats defaults, to replace earlier settings."""
+    metrics = {
+        metric.name: {key: _dump_metric(metric)[key] for key in keys}
+        for metric in scenario.enabled_metrics()
+        if (keys := _list_shared_keys(metric))
+    }
+    return {"metrics": metrics}
+
+
+def find_machine_changes(before: Scenario, after: Scenario) -> dict[str, Any]:
+    """Return the changed agent settings that `priomon apply` cannot set, by their dotted paths."""
+    old, new = _list_machine_settings(before), _list_machine_settings(after)
+    changes = {path: value for path, value in new.items() if value != old.get(path)}
+    if "period" in changes and new["sample_every"] != new["period"]:
+        changes["sample_every"] = new["sample_every"]  # it would follow the period
+    enabled = {metric.name for metric in after.enabled_metrics()}
+    if disabled := [each.name for each in before.enabled_metrics() if each.name not in enabled]:
+        changes["disable"] = ",".join(disabled)
+    return changes
+
+
+def chooses_detector(scenario: Scenario) -> bool:
+    """Return whether the scenario names a detector. By default, only real agents have one."""
+    return "detector" in scenario.detection.model_fields_set
+
+
+def _list_shared_keys(metric: Metric) -> tuple[str, ...]:
+    """Return the keys of a metric that any cluster accepts."""
+    default = default_metric(metric.name)
+    if default is None or (metric.unit, metric.scale) != (default.unit, default.scale):
+        return ()
+    return "bound", "priority"
+
+
+def _dump_metric(metric: Metric) -> dict[str, Any]:
+    values = {field.name: getattr(metric, field.name) for field in fields(Metric) if field.init}
+    del values["name"]
+    if metric.silence == DEFAULT_SILENCE_SECONDS[metric.priority]:
+        values["silence"] = None
+    return values | {"priority": metric.priority.name.lower()}
+
+
+def _list_machine_settings(scenario: Scenario) -> dict[str, Any]:
+    gossip, detection = scenario.gossip, scenario.detection
+    settings = {
+        "period": gossip.period / SECOND,
+        "sample_every": (scenario.sample_every or gossip.period) / SECOND,
+        **{name: getattr(gossip, name) for name in ("strategy", "fanout", *PUSH_SETTINGS)},
+        "detector": (detection if chooses_detector(scenario) else DetectionSettings()).detector,
+        "suspicion": detection.suspicion,
+        **{name: getattr(detection, name) / SECOND for name in DETECTION_TIMES},
+    }
+    for metric in scenario.enabled_metrics():
+        for key, value in _dump_metric(metric).items():
+            if key not in _list_shared_keys(metric):
+                settings[f"metrics.{metric.name}.{key}"] = "default" if value is None else value
+    return settings

@@ -1,0 +1,33 @@
+"""Tests which tuned settings go to the cluster, and which are left for each machine."""
+
+import pytest
+
+from priomon_sim.tune.rollout import cluster_settings, find_machine_changes
+
+HEAT = ("metrics.heat={unit: degC, bound: 2}", "workload.heat={model: constant, value: 4}")
+
+
+def test_cluster_gets_defaults_too_but_no_metric_that_it_may_refuse(scenario):
+    changed = scenario(*HEAT, "metrics.cpu.bound=1", "metrics.network.scale=linear")
+    assert cluster_settings(changed)["metrics"] == {
+        "cpu": {"bound": 1, "priority": "high"},
+        "memory": {"bound": 2, "priority": "medium"},
+        "storage": {"bound": 1, "priority": "low"},
+    }
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        ([], ["metrics.cpu={bound: 1, priority: low}", "metrics.memory.silence=60 s"], {}),
+        ([], ["detection.detector=swim"], {}),
+        (["gossip.degree=3"], ["gossip.degree=3"], {}),
+        (["gossip.strategy=rumor"], ["gossip.strategy=tree"], {"strategy": "tree"}),
+        ([], ["gossip.period=2 s", "sample_every=1 s"], {"period": 2, "sample_every": 1}),
+        ([], ["metrics.cpu.silence=5 s"], {"metrics.cpu.silence": 5}),
+        ([], ["metrics.cpu.enabled=false"], {"disable": "cpu"}),
+        (HEAT, [*HEAT, "metrics.heat.bound=1"], {"metrics.heat.bound": 1}),
+    ],
+)
+def test_other_changes_are_left_for_each_machine(scenario, before, after, expected):
+    assert find_machine_changes(scenario(*before), scenario(*after)) == expected
