@@ -257,7 +257,7 @@ class MetricGate:
         """Return the absence marker to publish for a sample without a value, or `_NO_LEVEL`."""
         if self._missing_since == NEVER:
             # A metric that never had a value, such as a disabled one, is not reported as absent.
-            if is_expected or self.held != _NO_LEVEL:
+            if is_expected or self.published:
                 self._missing_since = now
             return _NO_LEVEL
         if now - self._missing_since < MISSING_GRACE_NS:

@@ -340,3 +340,11 @@ def test_weighted_filter_is_bounded_unless_it_may_delay_a_low_priority_metric(sa
     bounded = Publisher([replace(LINEAR, priority=priority)])
     for second, value in enumerate(samples):
         assert weighted.select([value], second * SECOND) == bounded.select([value], second * SECOND)
+
+
+def test_metric_that_vanishes_at_a_reset_is_published_as_absent():
+    publisher = Publisher([LINEAR])
+    publisher.select([20.0], 0)
+    publisher.reset()
+    publisher.select([math.nan], SECOND)
+    assert publisher.select([math.nan], 6 * SECOND) == [(0, ABSENT + 5)]
