@@ -92,6 +92,12 @@ class Tracer:
     def on_send(self, message: Any, size: int) -> None:
         """Run after a message was sent. `size` is its length in bytes before encryption."""
 
+    def on_sample(self, values: Sequence[float], now: int) -> None:
+        """Run after the node was given a sample, whether or not it published the values."""
+
+    def on_path_response(self, response: bytes) -> None:
+        """Run when a peer has answered a challenge; see network/paths.py."""
+
 
 class Agent(asyncio.DatagramProtocol):
     """One gossip node on a real network, as a protocol for `loop.create_datagram_endpoint`.
@@ -153,6 +159,7 @@ class Agent(asyncio.DatagramProtocol):
         """Called when a new description would not leave the node without values."""
         self.start_deferred = False
         """If true, the agent does not gossip until `start` is called."""
+        self.tracers: tuple[Tracer, ...] = () if tracer is None else (tracer,)
         self._sender = DatagramSender(
             seal,
             lambda peer: self.routes.destinations(peer),
@@ -177,7 +184,6 @@ class Agent(asyncio.DatagramProtocol):
         self._due = self.started_ns
         self._running_since = self.started_ns
         self._report = report
-        self._tracer = tracer
         self._timer: asyncio.TimerHandle | None = None
         self._other_strategies = OtherStrategies(settings.strategy, self.counters, report)
         self._queries: dict[int, asyncio.Future[Outcome]] = {}
@@ -483,6 +489,9 @@ class Agent(asyncio.DatagramProtocol):
             response = self.routes.paths.receive(payload)
             if response is not None:
                 self._sender.send_challenge(response, self.routes.endpoint(source))
+            else:
+                for tracer in self.tracers:
+                    tracer.on_path_response(payload)
             return True
         handler = self._handlers.get(payload[:1])
         if handler is None:
@@ -611,24 +620,27 @@ class Agent(asyncio.DatagramProtocol):
 
     def _take_sample(self, now: int) -> None:
         try:
-            self.node.sample(self._sample(now), now)
+            values = self._sample(now)
+            self.node.sample(values, now)
             self.counters["samples"] += 1
         except Exception as error:  # a broken sensor must not stop the gossip rounds
             self.counters["samples_failed"] += 1
             self._report("sample failed", reason=str(error) or type(error).__name__)
             # Publish all metrics as missing, so that peers do not treat old values as current.
+            values = [math.inf] * len(self.metrics)
             with suppress(VersionOverflowError):
-                self.node.sample([math.inf] * len(self.metrics), now)
-        if self._tracer is not None:
-            self._tracer.on_step()
+                self.node.sample(values, now)
+        for tracer in self.tracers:
+            tracer.on_sample(values, now)
+            tracer.on_step()
 
     # Sending
 
     def flush(self) -> None:
         """Report the node's events, complete finished queries, and send the node's outbox."""
         now = self.now_ns()
-        if self._tracer is not None:
-            self._tracer.on_step()
+        for tracer in self.tracers:
+            tracer.on_step()
         if self.watch is not None and self.watch.events:
             events = list(self.watch.events)
             self.watch.events.clear()
@@ -660,8 +672,8 @@ class Agent(asyncio.DatagramProtocol):
         if size:
             self.counters["datagrams_sent"] += 1
             self.counters["bytes_sent"] += size
-            if self._tracer is not None:
-                self._tracer.on_send(message, len(payload))
+            for tracer in self.tracers:
+                tracer.on_send(message, len(payload))
 
     def _report_event(self, event: Event) -> None:
         if isinstance(event, Stalled) and event.at - event.late < self._running_since:
@@ -676,8 +688,8 @@ class Agent(asyncio.DatagramProtocol):
             # The agent is running again, so an earlier "port unreachable" error no longer applies.
             self._sender.closed_ports.discard(identity.address)
         self._report(f"node {logged_event_name(event, identity)}", **event_fields(event))
-        if self._tracer is not None:
-            self._tracer.on_event(event)
+        for tracer in self.tracers:
+            tracer.on_event(event)
 
     def send(self, payload: bytes, peer: Address) -> int:
         """Encrypt a payload and send it to a peer. Return the datagram's size, or 0 on failure."""

@@ -76,6 +76,7 @@ FINAL_SAVE_TIMEOUT_SECONDS = 30.0
 HTTP_SHUTDOWN_TIMEOUT_SECONDS = 5.0
 
 Result = TypeVar("Result")
+WiringT = TypeVar("WiringT")
 
 
 class Program:
@@ -130,6 +131,10 @@ class Program:
     def keyring(self) -> Keyring | None:
         """The current cluster keys, or None if the agent has none."""
         return self._keys.keyring
+
+    def find_wiring(self, cls: type[WiringT]) -> WiringT:
+        """Return the wiring of a feature that this agent runs, for that feature's routes."""
+        return next(wiring for wiring in self._wirings if isinstance(wiring, cls))
 
     def _load_http_credentials(self) -> None:
         from priomon_node.web.server import Certificate

@@ -17,8 +17,9 @@ PeriodicChecks = Mapping[str, Callable[[], object]]
 class Wiring(Generic[ProgramT]):
     """Creates the components of a feature, and tells the agent how to run them.
 
-    A feature shares a component with its routes and with later features by making it an attribute
-    of `program`. `ProgramT` is a subclass of `Program` that declares the types of such attributes.
+    A feature's routes reach its components through `Program.find_wiring`. A component that later
+    features use is an attribute of `program`. `ProgramT` is `Program`, or a subclass that declares
+    the types of such attributes.
     """
 
     def __init__(self, program: ProgramT) -> None:

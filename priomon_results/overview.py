@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from priomon_core.formatting import format_names
 from priomon_results.formatting import (
     PLACEHOLDER,
     format_bit_rate,
@@ -44,6 +45,7 @@ from priomon_results.schema import Run
 
 # Below this delivery rate, a saturated link is reported as too slow even for critical updates.
 MIN_CRITICAL_DELIVERY_RATE = 0.9
+MODEL_TOLERANCE = 0.15  # of the traffic of a real cluster
 # The causes of loss, by their keys in a summary's `lost`.
 LOSS_CAUSES = {
     "loss": "packet loss",
@@ -65,7 +67,7 @@ class OverviewRow(NamedTuple):
 
 def sentences(run: Run) -> list[str]:
     """Return sentences that describe the conditions of a run and its main results."""
-    result = [_conditions_sentence(run)]
+    result = [*compare_with_cluster(run.summary), _conditions_sentence(run)]
     if run.status != "complete":
         result.append(f"The run is {run.status}: the figures cover only the part that ran.")
     summary = run.summary
@@ -109,6 +111,36 @@ def sentences(run: Run) -> list[str]:
     if examination := summary.get("examination"):
         result.append(f"Checkers: {examination['verdict']}.")
     return result
+
+
+def compare_with_cluster(summary: Summary) -> list[str]:
+    """Return sentences that compare a run with the cluster that its scenario was exported from."""
+    cluster = summary.get("measured")
+    if not cluster or summary[BYTES_KEY] is None:
+        return []
+    real, model = cluster["gossip_bytes_per_second"], summary[BYTES_KEY]
+    sent = f"sent {format_bytes(real)}/s of gossip per machine"
+    sends = f"this model sends {format_bytes(model)}/s"
+    if changed := cluster["changed"]:
+        result = [
+            f"Prediction: with your changes to {format_names(changed)}, {sends} per node.",
+            f"As recorded, your {cluster['machines']:,} machines {sent}.",
+        ]
+    else:
+        difference = f" ({model / real - 1:+.0%})" if real else ""
+        result = [f"Your cluster {sent}; {sends}{difference}."]
+        if abs(model - real) > MODEL_TOLERANCE * real:
+            result.append("That is a poor match, so treat its predictions as rough.")
+    if cluster["recorded_machines"] < cluster["machines"]:
+        result.append(
+            f"The measurement covers {cluster['recorded_machines']:,} of {cluster['machines']:,} "
+            "machines; the others may forward more or fewer updates."
+        )
+    rates = sorted(cluster["other_bytes_per_second"].items(), key=lambda item: -item[1])
+    others = [f"{format_bytes(rate)}/s for {purpose}" for purpose, rate in rates]
+    if others:
+        result.append(f"Also sent, but not simulated: {format_names(others, len(others))}.")
+    return [*result, "The requests of checks, notifications and the web page are not counted."]
 
 
 def overview_rows(run: Run) -> list[OverviewRow]:
@@ -215,7 +247,9 @@ def _network_conditions(run: Run, has_lost: bool) -> list[str]:
     network = run.parameters.get("network", {})
     conditions = []
     loss, bandwidth = (network.get(name) or {} for name in ("loss", "bandwidth"))
-    if loss.get("kind") == "bernoulli":
+    if "loss" in (network.get("regions") or {}):
+        conditions.append("packet loss by region")
+    elif loss.get("kind") == "bernoulli":
         share = loss["share"].replace(" ", "")
         if share != "0%":
             conditions.append(f"{share} packet loss")

@@ -60,6 +60,11 @@ def machine_of(key: str) -> str:
     return key.partition("\t")[0]
 
 
+def topic_of(key: str) -> str:
+    """Return the topic that a key belongs to."""
+    return _split_key(key)[1]
+
+
 def encode_json(value: object) -> str:
     """Return a value as compact JSON. Its strings must have passed through `clean_text`."""
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
@@ -132,7 +137,7 @@ class StatusTable(Store):
 
         Only votes that can change a check's verdict are urgent.
         """
-        return entry.text.startswith(URGENT_MARK) and _split_key(entry.key)[1] == VOTE_TOPIC
+        return entry.text.startswith(URGENT_MARK) and topic_of(entry.key) == VOTE_TOPIC
 
     def merge(self, entry: Entry, now: int) -> bool:
         """See `Store.merge`. Entries of machines that are not members are ignored."""

@@ -56,7 +56,7 @@ class ConfigStore(Store):
 
 
 class LeaseStore(Store):
-    """Leases on sending a notification. They last seconds, and a new one always fits."""
+    """Short-lived entries, such as leases on sending a notification. A new one always fits."""
 
     name = "leases"
     capacity = 1024

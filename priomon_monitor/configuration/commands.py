@@ -13,8 +13,10 @@ import click
 
 from priomon_core.formatting import format_names
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE
+from priomon_monitor.recording import DEFAULT_SECONDS
 from priomon_node.cli import examples
 from priomon_node.cli.common import (
+    Duration,
     agent_options,
     is_interactive,
     print_result,
@@ -44,6 +46,7 @@ ACTIONS = {
         "priomon export > priomon.yaml",
         "priomon export --secrets --output backup.yaml",
         "priomon export --schema > priomon.schema.json",
+        "priomon export --scenario mine --for 10m",
     )
 )
 @click.option(
@@ -58,8 +61,28 @@ ACTIONS = {
     help="Write this file, and keep its previous version if the export fails.",
 )
 @click.option("--schema", is_flag=True, help="Print the JSON schema of the file instead.")
+@click.option(
+    "--scenario",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="FOLDER",
+    help="Record the running cluster instead, and write it as a scenario for the simulator.",
+)
+@click.option(
+    "--for",
+    "seconds",
+    type=Duration(),
+    help="How long --scenario records, up to 1h. Ctrl-C finishes early.  [default: 10m]",
+)
 @agent_options
-def export(agent: Client, secrets: bool, output: Path | None, schema: bool, as_json: bool) -> None:
+def export(
+    agent: Client,
+    secrets: bool,
+    output: Path | None,
+    schema: bool,
+    as_json: bool,
+    scenario: Path | None = None,
+    seconds: float | None = None,
+) -> None:
     """Print the cluster's configuration as YAML.
 
     It has the settings, channels, rules, checks, heartbeats, planned silences and required items,
@@ -69,6 +92,15 @@ def export(agent: Client, secrets: bool, output: Path | None, schema: bool, as_j
     from priomon_monitor.configuration.file import format_document
     from priomon_monitor.configuration.schema import build_schema
 
+    if scenario is not None:
+        from priomon_monitor.recording.command import export_scenario
+
+        if secrets or output or schema:
+            raise click.UsageError("--scenario cannot be used with --secrets, --output or --schema")
+        export_scenario(agent, scenario, seconds or DEFAULT_SECONDS, as_json)
+        return
+    if seconds is not None:
+        raise click.UsageError("--for needs --scenario FOLDER")
     document, incomplete = (build_schema(), []) if schema else _fetch(agent, secrets)
     text = json.dumps(document, indent=2) + "\n" if as_json or schema else format_document(document)
     if output is None:

@@ -30,8 +30,8 @@ IMPORTANCE = 100
 class PeerClient:
     """An HTTP client for the API of other agents.
 
-    `http` returns this agent's HTTP address, or None if it has none; peers are assumed to use the
-    same port. Peer addresses come from gossip and cannot be fully trusted, so requests carry a
+    `http` returns this agent's HTTP address, or None if it has none; its port is the default for
+    peers. Peer addresses come from gossip and cannot be fully trusted, so requests carry a
     short-lived signed ticket instead of a token (see tokens.py).
     """
 
@@ -50,7 +50,7 @@ class PeerClient:
         items = {FINGERPRINT_KEY: StatusItem(fingerprint, IMPORTANCE)} if fingerprint else {}
         self._agent.node.stores.status.publish(TLS_TOPIC, items, now)
 
-    def url_of(self, peer: Identity) -> str | None:
+    def url_of(self, peer: Identity, port: int | None = None) -> str | None:
         """Return the base URL of a peer's API, or None if it cannot be reached safely."""
         http = self._http()
         host = self._agent.routes.reached_at(peer.address).host
@@ -61,7 +61,7 @@ class PeerClient:
         if ip_address(host).is_global and not self._tls:
             return None  # the ticket would cross the internet in plain text
         scheme = "https" if self._tls else "http"
-        url = f"{scheme}://{Address(host, http.port)}"
+        url = f"{scheme}://{Address(host, port or http.port)}"
         if self._tls and self._tokens.keys:
             published = self._agent.node.stores.status.get(peer.name, TLS_TOPIC)
             self._fingerprints[url] = published.get(FINGERPRINT_KEY)

@@ -343,7 +343,7 @@ class PathSelector:
         for address, path in list(peer.paths.items()):
             if path.unanswered_since is None:
                 path.unanswered_since = now
-            datagram = FORMAT + secrets.token_bytes(NONCE_BYTES) + NO_KEY
+            datagram = create_challenge()
             self._challenges[datagram] = Challenge(announced, address, now)
             self._send(datagram, address)
 
@@ -360,6 +360,11 @@ class PathSelector:
                 return False
             expected_hosts.append(peer.current.host)
         return source.host in expected_hosts
+
+
+def create_challenge() -> bytes:
+    """Return a payload that any agent answers at once. The response begins with it."""
+    return FORMAT + secrets.token_bytes(NONCE_BYTES) + NO_KEY
 
 
 def is_path_validation(datagram: bytes) -> bool:

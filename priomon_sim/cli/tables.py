@@ -62,6 +62,8 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
     from priomon_results.report import seeds_section
 
     first = summaries[0]
+    for sentence in overview.compare_with_cluster(first):
+        click.echo(sentence)
     title = (
         f"{first['scenario']}: {first['nodes']:,} nodes, {first['virtual_seconds']:g} s, "
         f"{first['strategy']}"

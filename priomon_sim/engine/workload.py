@@ -74,7 +74,9 @@ def true_values(
     notes = [
         replay_note(trace, scenario.nodes, rows_needed),
         speed_note(trace, row_duration / SECOND),
-        *fraction_notes(trace, metrics),
+        *(
+            fraction_notes(trace, metrics) if scenario.measured is None else ()
+        ),  # agents use percent
         *trace.notes,
     ]
     if max_lines is not None:
@@ -164,7 +166,7 @@ def fraction_notes(trace: Trace, metrics: Sequence[Metric]) -> Iterator[str]:
     for column, metric in enumerate(metrics):
         if metric.unit != "%":
             continue
-        highest = max(float(series[:, column].max()) for series in trace.series)
+        highest = np.nanmax([series[:, column].max() for series in trace.series])
         if 0 < highest <= 1:
             yield (
                 f"{metric.name} is never above 1%; if the recording uses 1 for 100%, "

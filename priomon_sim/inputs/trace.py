@@ -125,6 +125,12 @@ EXPORT_COLUMNS = {
         ExportColumns({"used"}, 100.0, total={"total", "size"}),
     ),
 }
+HISTORY_COLUMNS = ["time", "node"]  # `priomon history --csv` begins with these, and has Unix times
+MIN_UNIX_SECONDS = 1e9
+HISTORY_NOTE = (
+    "this looks like an agent's history, which was filtered and averaged, so the run understates "
+    "the traffic, above all with narrower bounds (`priomon export --scenario` records every sample)"
+)
 SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
 # A restart or comment record in sadf output. It can come before the first header.
 SADF_EVENT = re.compile(r"[^;]*;-1;[^;]*;(LINUX-RESTART|COM )")
@@ -155,8 +161,8 @@ class Trace:
     """Recorded metrics of real machines, resampled to a fixed interval.
 
     The field `series` has one array for each machine in `nodes`, with one row per `interval`
-    seconds and one column per metric. `filled` counts the values that were inserted to fill gaps,
-    and `notes` explain how the file was read.
+    seconds and one column per metric, which is NaN if the machine lacks that metric. `filled`
+    counts the values that were inserted to fill gaps, and `notes` explain how the file was read.
     """
 
     nodes: list[str]
@@ -173,6 +179,8 @@ class MachineRows:
         self.lines = array("q")
         self.times = array("d")
         self.values = [array("d") for _ in range(metrics)]
+        self.lacks = np.zeros(metrics, bool)
+        """For each metric, whether only other machines measure it."""
 
     def add(self, line: int, time: float, values: Sequence[float]) -> None:
         """Append a row."""
@@ -183,7 +191,7 @@ class MachineRows:
 
     def drop_incomplete_start(self) -> int:
         """Remove the rows before the first one that has every value, and return their number."""
-        complete = ~np.isnan(np.array(self.values)).any(axis=0)
+        complete = ~np.isnan(np.array(self.values)[~self.lacks]).any(axis=0)
         first = int(complete.argmax())
         del self.lines[:first]
         for column in (self.times, *self.values):
@@ -225,6 +233,7 @@ def read_trace(
     for rows in machines.values():
         _put_oldest_first(file, rows)
     if gaps == "hold":
+        notes += _mark_lacking_metrics(list(machines.values()), list(metrics))
         skipped = sum(rows.drop_incomplete_start() for rows in machines.values())
         if skipped:
             notes.append(
@@ -248,6 +257,16 @@ def read_trace(
         all_series.append(series)
         filled += count
     return Trace(list(machines), all_series, interval, filled, notes)
+
+
+def _mark_lacking_metrics(machines: Sequence[MachineRows], metrics: Sequence[str]) -> list[str]:
+    """Set `lacks` for the metrics that only some machines measure, and return a note on them."""
+    is_empty = np.array([np.isnan(np.array(rows.values)).all(axis=1) for rows in machines])
+    lacks = is_empty & ~is_empty.all(axis=0) & ~is_empty.all(axis=1, keepdims=True)
+    for rows, own in zip(machines, lacks, strict=True):
+        rows.lacks = own
+    names = [metrics[index] for index in np.flatnonzero(lacks.any(axis=0)).tolist()]
+    return [f"only some of the machines measure {join_words(names, 'and')}"] if names else []
 
 
 def _check_percentages(
@@ -395,6 +414,9 @@ def _read_table(
             machines[machine] = MachineRows(len(metrics))
         seconds = table.parse_time(line, time_name, time_index, cells[time_index])
         machines[machine].add(line, seconds, values)
+    has_unix_times = all(rows.times[0] > MIN_UNIX_SECONDS for rows in machines.values())
+    if list(table.names[:2]) == HISTORY_COLUMNS and has_unix_times:
+        notes.append(HISTORY_NOTE)
     return machines
 
 
@@ -594,7 +616,7 @@ def _fill_empty_cells(
 ) -> tuple[NDArray[np.float64], int]:
     """Replace each NaN with the previous row's value. Return the result and the number replaced."""
     values = np.column_stack([np.frombuffer(column) for column in rows.values])
-    missing = np.isnan(values)
+    missing = np.isnan(values) & ~rows.lacks
     if not missing.any():
         return values, 0
     row, column = np.argwhere(missing)[0]

@@ -67,8 +67,8 @@ def _note_replaced_conditions(scenario: Scenario, network: NetworkPlan) -> Itera
     for key in _changed_defaults(scenario):
         if key == "latency" and scenario.topology.hop_latency is not None:
             yield "network.latency has no effect, because topology.hop_latency replaces it"
-        elif key == "latency" and _regions_cover_all(network):
-            yield "network.latency has no effect, because network.regions replaces it"
+        elif key in ("latency", "loss") and _regions_cover_all(network, key):
+            yield f"network.{key} has no effect, because network.regions replaces it"
         elif _covers_all(replaced[key], key, network):
             yield f"network.{key} {ALL_REPLACED}"
     if _covers_all(replaced["latency"], "latency", network):
@@ -86,9 +86,10 @@ def _changed_defaults(scenario: Scenario) -> list[str]:
     ]
 
 
-def _regions_cover_all(network: NetworkPlan) -> bool:
+def _regions_cover_all(network: NetworkPlan, key: str) -> bool:
+    default = getattr(network.default, key)
     return network.regions is not None and all(
-        model is not network.default for row in network.regions.models for model in row
+        getattr(model, key) is not default for row in network.regions.models for model in row
     )
 
 

@@ -13,7 +13,7 @@ from numpy.typing import NDArray
 from priomon_core.errors import SettingError
 from priomon_sim.faults.targets import parse_targets
 from priomon_sim.inputs.latency_matrix import LatencyMatrix, region_key
-from priomon_sim.network.conditions import LinkModel, RegionMap
+from priomon_sim.network.conditions import LinkModel, Loss, RegionMap
 from priomon_sim.network.latency import with_jitter
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.model import Scenario
@@ -54,17 +54,12 @@ def plan_regions(
     matrix = LatencyMatrix(scenario.locate(settings.file))
     notes += matrix.notes
     regions = matrix.regions
-    for name in settings.nodes:
-        if region_key(name) not in regions:
-            raise SettingError(
-                f"network.regions.nodes: {unknown_name_message('region', name, regions)}"
-            )
+    listed = [_find_region(name, regions, "nodes") for name in settings.nodes]
 
     selectors = {f"network.regions.nodes.{name}": nodes for name, nodes in settings.nodes.items()}
     assigned = _assign_nodes(
         selectors, names, np.random.default_rng([scenario.seed, REGION_STREAM]), notes
     )
-    listed = [regions.index(region_key(name)) for name in settings.nodes]
     unlisted = np.setdiff1d(np.arange(len(regions)), listed)
     of_node = np.array([*listed, UNASSIGNED], np.int32)[assigned]
     others = np.flatnonzero(assigned == UNASSIGNED)
@@ -85,7 +80,31 @@ def plan_regions(
 
     inhabited, indexes = np.unique(of_node, return_inverse=True)
     models = [list(map(create_model, row.tolist())) for row in matrix.between(inhabited.tolist())]
+    rows = {region: row for row, region in enumerate(inhabited.tolist())}
+    for (source, target), share in _resolve_losses(settings.loss, regions).items():
+        if source in rows and target in rows:
+            row, column = rows[source], rows[target]
+            models[row][column] = replace(models[row][column], loss=Loss(share))
     return RegionMap(indexes.tolist(), models, settings.jitter)
+
+
+def _find_region(name: str, regions: Sequence[str], setting: str) -> int:
+    if region_key(name) not in regions:
+        problem = unknown_name_message("region", name, regions)
+        raise SettingError(f"network.regions.{setting}: {problem}")
+    return regions.index(region_key(name))
+
+
+def _resolve_losses(
+    losses: Mapping[str, Mapping[str, float]], regions: Sequence[str]
+) -> dict[tuple[int, int], float]:
+    """Return the loss for each direction that `network.regions.loss` covers."""
+    given = {
+        (_find_region(source, regions, "loss"), _find_region(target, regions, "loss")): share
+        for source, targets in losses.items()
+        for target, share in targets.items()
+    }
+    return {(target, source): share for (source, target), share in given.items()} | given
 
 
 def _assign_nodes(

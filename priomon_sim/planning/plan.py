@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 
@@ -18,6 +19,7 @@ from priomon_sim.planning.network_notes import find_notes
 from priomon_sim.planning.network_plan import NetworkPlan
 from priomon_sim.planning.steps import SteppedLatency
 from priomon_sim.planning.timeline import Timeline
+from priomon_sim.scenario.measured import read_measured
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.topology import GeneratedTopology
 
@@ -38,6 +40,7 @@ class Plan:
     latency: SteppedLatency | None  # only for an `ArrayProtocol`
     timeline: Timeline
     notes: list[str]  # caveats for readers of the results
+    measured: dict[str, Any]  # for the summary: the real cluster that the scenario models, if any
 
     @property
     def adjacency(self) -> Adjacency:
@@ -67,7 +70,8 @@ def create_plan(scenario: Scenario) -> Plan:
         )
     network = NetworkPlan(scenario, graph, names)
     timeline = plan_faults(scenario, names, graph)
-    notes = [*graph.notes, *find_notes(scenario, network, timeline)]
+    measured, export_notes = read_measured(scenario)
+    notes = [*export_notes, *graph.notes, *find_notes(scenario, network, timeline)]
     latency = None
     if scenario.level == "array":
         latency = SteppedLatency(scenario.gossip, network.default, network.regions)
@@ -84,6 +88,7 @@ def create_plan(scenario: Scenario) -> Plan:
         latency=latency,
         timeline=timeline,
         notes=notes,
+        measured=measured,
     )
 
 

@@ -176,7 +176,7 @@ def execute(
             ) from None
         if keep_state is not None:
             keep_state(simulation.driver.protocol_state())
-        summary = conclude() | simulation.plan.network.summarise()
+        summary = conclude() | simulation.plan.network.summarise() | simulation.plan.measured
         for note in _describe_coverage(simulation):
             writer.add_note(note)
         if scenario.gossip.strategy in scenario.classes and summary["lost"]["queue"]:

@@ -254,7 +254,10 @@ def _reject_untrusted_path(path: object) -> object:
 
 
 def _require_file(path: str, info: ValidationInfo) -> str:
-    full_path = Path((info.context or {}).get("folder", "")) / path
+    folder = (info.context or {}).get("folder", "")
+    if folder is None:  # the scenario will not be run
+        return path
+    full_path = Path(folder) / path
     if "\0" in path or not full_path.is_file():
         raise SettingError(
             f"found {describe_value(path)}, expected a file; there is none at {str(full_path)!r}"

@@ -57,6 +57,7 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
         ("sample_every",): scenario.sample_every is not None,
         ("topology", "role"): scenario.topology.role != "overlay",
         ("network", "loss"): scenario.network.loss.kind != "bernoulli",
+        ("network", "regions", "loss"): scenario.network.regions and scenario.network.regions.loss,
     }
     yield from (path for path in is_set if is_set[path])
     yield from _changed("network", scenario.network, Network(), "latency", "loss", "regions")

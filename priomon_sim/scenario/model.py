@@ -22,12 +22,14 @@ from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.budget import DataOrBudget
 from priomon_sim.scenario.faults import Faults, Queries
 from priomon_sim.scenario.fields import (
+    FilePath,
     OrAuto,
     OrNone,
     OrPeriod,
     Settings,
     Targets,
     hash_file,
+    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.gossip import (
@@ -158,6 +160,11 @@ class Scenario(Settings):
     """Quorum reads between the nodes. Default: none."""
     measure: Measure = Measure()
     """Settings for measuring the run. Default: about one probe per second."""
+    measured: OrNone[FilePath] = yaml_default("none")
+    """The traffic of a real cluster, in a file from `priomon export --scenario`.
+
+    The summary compares the run with it. Default: none.
+    """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""
     # The sweep does not affect a single run, so dumps and the hash exclude it.
@@ -167,6 +174,7 @@ class Scenario(Settings):
     A single run ignores this section. Default: none.
     """
 
+    _omit_unused = omit_if_empty("measured")
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
 

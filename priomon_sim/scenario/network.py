@@ -364,8 +364,14 @@ class Regions(Settings):
 
     Default: none.
     """
+    loss: dict[str, dict[str, Share]] = yaml_default({})
+    """The packet loss between regions or within one, such as {europe: {asia: 2%}}. It replaces
+    network.loss, in both directions unless the other one is listed too.
 
-    _omit_unused = omit_if_empty("jitter")
+    Default: none.
+    """
+
+    _omit_unused = omit_if_empty("jitter", "loss")
 
 
 class Network(Conditions):

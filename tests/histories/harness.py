@@ -76,10 +76,10 @@ current_host = contextvars.ContextVar("current_host", default=None)
 
 
 @contextmanager
-def simulated_cluster(truth, on_message, on_error, log):
+def simulated_cluster(truth, on_message, on_error, log, subclass=None):
     """Yield a `Cluster` without hosts, while the agent's code is connected to it."""
     with TemporaryDirectory() as folder, ExitStack() as stack:
-        cluster = Cluster(Path(folder), truth, on_message, on_error, log)
+        cluster = (subclass or Cluster)(Path(folder), truth, on_message, on_error, log)
         stack.enter_context(inline_workers())
         for owner, name, replacement in cluster.replacements():
             stack.enter_context(patch.object(owner, name, replacement))

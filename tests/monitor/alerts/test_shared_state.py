@@ -190,7 +190,8 @@ def test_metered_agent_keeps_frequent_disk_usage_updates_within_its_data_budget(
     cluster.start("n2", budget=2_000_000)
     cluster.wait(20)
     metered = cluster.agents["n2"]
-    metered._tracer = counter = SyncCounter()
+    counter = SyncCounter()
+    metered.tracers += (counter,)
     for step in range(200):
         publish(metered, 10.0 + step % 50)
         cluster.wait(2)

@@ -40,6 +40,24 @@ def test_rows_of_several_machines_can_be_interleaved(tmp_path: Path) -> None:
     assert [series[:, 0].tolist() for series in trace.series] == [[1.0, 3.0, 5.0], [2.0, 4.0]]
 
 
+def test_machine_may_lack_a_metric_that_another_has(tmp_path: Path) -> None:
+    path = write(tmp_path, "node,t,cpu,gpu", "a,0,1,5", "a,1,2,", "b,0,,", "b,1,3,", "b,2,4,")
+    trace = read_trace(path, {"cpu": None, "gpu": None}, time="t", gaps="hold")
+    np.testing.assert_equal(np.array(trace.series), [[[1, 5], [2, 5]], [[3, np.nan], [4, np.nan]]])
+    assert trace.filled == 1
+    assert "only some of the machines measure gpu" in trace.notes
+
+
+@pytest.mark.parametrize(
+    ("time", "start", "is_history"),
+    [("time", 1.8e9, True), ("time", 0, False), ("time_s", 1.8e9, False)],
+)
+def test_history_gets_a_note(tmp_path: Path, time, start, is_history) -> None:
+    path = write(tmp_path, f"{time},node,cpu", f"{start},a,1", f"{start + 2},a,2")
+    notes = read_trace(path, CPU, time="time_s").notes
+    assert any("filtered and averaged" in note for note in notes) == is_history
+
+
 def test_gzip_and_byte_order_mark_are_supported(tmp_path: Path) -> None:
     path = tmp_path / "trace.csv.gz"
     path.write_bytes(gzip.compress(b'\xef\xbb\xbft,cpu\r\n0,1\r\n1,"2"\r\n'))

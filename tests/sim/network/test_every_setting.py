@@ -130,6 +130,7 @@ OTHER_VALUES = {
     "vertex_attributes": True,
     "vertex_data": {"node1": {"bandwidth": "100 kbit/s"}},
     "Regions.file": "other-regions.csv",
+    "Regions.loss": {"a": {"b": "50%"}},
     "Regions.nodes": {"a": "node1"},
 }
 # The other keys that a key needs. None removes one.

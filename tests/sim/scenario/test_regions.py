@@ -8,6 +8,9 @@ import pytest
 import priomon_sim as sim
 from priomon import PriomonError
 from priomon_sim.inputs.latency_matrix import LatencyMatrix
+from priomon_sim.network.conditions import Loss
+from priomon_sim.planning.plan import create_plan
+from priomon_sim.scenario.document import load
 from tests.support.probing import Probe, ReplicaProbe, Send, measure_delays
 from tests.support.sim_cli import invoke
 
@@ -148,3 +151,23 @@ def test_estimate_of_memory_counts_regions_and_views(tmp_path):
     (tmp_path / "it.csv").write_text("\n".join(map(",".join, rows)))
     assert megabytes("network.regions=it.csv") > megabytes()
     assert megabytes("gossip.parameters.view_size=120") > megabytes() + 5
+
+
+def test_loss_between_regions_replaces_that_of_the_network(tmp_path):
+    (tmp_path / "it.csv").write_text(",a,b\na,1,2\nb,2,1\n")
+    path = tmp_path / "it.yaml"
+    path.write_text("{nodes: 4, duration: 1 s, network: {loss: 1%, regions: {file: it.csv}}}")
+
+    def plan(loss):
+        return create_plan(load(path, [("network.regions.loss", loss)]))
+
+    def losses(loss):
+        return [model.loss for row in plan(loss).network.regions.models for model in row]
+
+    assert losses("{A: {b: 5%}}") == [*map(Loss, (0.01, 0.05, 0.05, 0.01))]
+    assert not plan("{a: {b: 5%}}").notes
+    everywhere = "{a: {a: 0%, b: 5%}, b: {a: 7%, b: 2%}}"
+    assert losses(everywhere) == [*map(Loss, (0, 0.05, 0.07, 0.02))]
+    assert "network.loss has no effect" in plan(everywhere).notes[0]
+    with pytest.raises(PriomonError, match=r"network\.regions\.loss: .*'c'"):
+        plan("{a: {c: 5%}}")

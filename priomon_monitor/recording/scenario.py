@@ -1,0 +1,224 @@
+"""Formats the recordings of a cluster as a scenario and its input files.
+
+docs/reference/inputs.md describes the files.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import json
+import math
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from hashlib import sha256
+from textwrap import fill
+from typing import NamedTuple
+from unicodedata import normalize
+
+import yaml
+
+from priomon_core.formatting import escape_csv_row, format_duration, format_names
+from priomon_monitor.recording.result import Recording
+from priomon_monitor.recording.settings import CommonSettings, format_seconds
+from priomon_monitor.recording.sites import MeasuredNetwork
+from priomon_node.runtime.types import Json
+
+SCENARIO_FILE = "scenario.yaml"
+SAMPLES_FILE = "samples.csv"
+ROUND_TRIPS_FILE = "round-trips.csv"
+MEASURED_FILE = "measured.json"
+FILES = (SCENARIO_FILE, SAMPLES_FILE, ROUND_TRIPS_FILE, MEASURED_FILE)
+
+WARM_UP_PERIODS = 20  # simulated nodes first have to build their tree
+MIN_RELIABLE_SECONDS = 60
+LINE_WIDTH = 100
+NOT_MEASURED = (
+    "Not measured: the speed of the lines (unlimited here; see network.bandwidth), bursts of loss, "
+    "differences between the two directions, NAT, failures, and traffic outside the gossip port, "
+    "such as the requests of checks, notifications and the web page."
+)
+
+
+class RecordedCluster(NamedTuple):
+    """Everything that an export has found out."""
+
+    running: int
+    """The number of machines that were running."""
+    budgets: Sequence[int]
+    """The data budgets of the machines that have one, in bytes per month."""
+    recordings: Mapping[str, Recording]
+    notes: Sequence[str]
+
+
+class ScenarioExport:
+    """The scenario of a cluster that has at least one recording."""
+
+    def __init__(self, cluster: RecordedCluster) -> None:
+        self._cluster = cluster
+        self._recordings = recordings = cluster.recordings
+        self._settings = CommonSettings(recordings)
+        self._network = MeasuredNetwork({name: each.paths for name, each in recordings.items()})
+        self.sites = {f"site{n}": site for n, site in enumerate(self._network.sites, start=1)}
+        self.seconds = round(max(each.seconds for each in recordings.values()), 1)
+        rates = [each.gossip_bytes / each.seconds for each in recordings.values()]
+        self.gossip_bytes_per_second = round(sum(rates) / len(rates), 2)
+        self.notes = [*cluster.notes, *self._find_caveats(), *self._settings.notes]
+
+    def describe(self) -> str:
+        """Return a phrase such as "11 of 12 machines in 2 sites for 10 min"."""
+        recorded, running = len(self._recordings), self._cluster.running
+        count = str(running) if recorded == running else f"{recorded} of {running}"
+        sites = f" in {len(self.sites)} sites" if len(self.sites) > 1 else ""
+        machines = "machine" if running == 1 else "machines"
+        return f"{count} {machines}{sites} for {format_duration(self.seconds)}"
+
+    def format_files(self, name: str) -> dict[str, str]:
+        """Return the text of each file. The scenario comes last, because it needs the others."""
+        files = {SAMPLES_FILE: _format_csv(self._list_samples())}
+        if len(self.sites) > 1:
+            files[ROUND_TRIPS_FILE] = _format_csv(self._list_round_trips())
+        model = self._build_model()
+        document = {
+            "name": re.sub(r"[^\w.-]+", "-", normalize("NFC", name)).lstrip("._-") or "cluster",
+            "description": f"A recording of {self.describe()}.",
+            **model,
+        }
+        if self._cluster.running > 1:
+            document["measured"] = MEASURED_FILE
+            files[MEASURED_FILE] = self._format_measured(model, files)
+        text = yaml.safe_dump(
+            document, sort_keys=False, allow_unicode=True, default_flow_style=None, width=LINE_WIDTH
+        )
+        files[SCENARIO_FILE] = f"{self._format_comments()}\n{text}"
+        return files
+
+    def _find_caveats(self) -> Iterator[str]:
+        for name, recording in self._recordings.items():
+            if reason := recording.shortened_because:
+                yield f"{name} recorded only {format_duration(recording.seconds)}: {reason}"
+        if self._cluster.running == 1:
+            yield "a single machine does not gossip, so the model has two copies of it"
+        if not self.sites:
+            yield "no round trip was measured; the model assumes 1 ms of latency and no loss"
+        elif self.seconds < MIN_RELIABLE_SECONDS:
+            yield "the recording is shorter than a minute, so its traffic and loss are rough"
+
+    def _format_comments(self) -> str:
+        paragraphs = [
+            "Written by `priomon export --scenario`.",
+            NOT_MEASURED,
+            f"The loss is estimated from {self._network.counted_probes:,} probes.",
+            *(f"{name}: {format_names(site, len(site))}" for name, site in self.sites.items()),
+            *(f"Note: {note}." for note in self.notes),
+        ]
+        return "\n".join(
+            fill(f"# {text}", LINE_WIDTH, subsequent_indent="#   ", break_on_hyphens=False)
+            for text in paragraphs
+        )
+
+    def _build_model(self) -> Json:
+        nodes, budgets = max(2, self._cluster.running), sorted(self._cluster.budgets)
+        warm_up = WARM_UP_PERIODS * self._settings.period_seconds
+        columns = {"node": "node"} | {each.name: each.name for each in self._settings.metrics}
+        model = {
+            "nodes": nodes,
+            # The replay wraps around, so the time after the warm-up has every sample once.
+            "duration": format_seconds(warm_up + self.seconds),
+            "measure": {"after": format_seconds(warm_up)},
+            "start": "known",
+            **self._settings.format(nodes),
+            "network": self._build_network(),
+            "workload": {
+                "kind": "trace",
+                "path": SAMPLES_FILE,
+                "every": "recorded",
+                "columns": columns,
+            },
+        }
+        if budgets:
+            model["data"] = {
+                "budget": f"{budgets[len(budgets) // 2] / 1e6:.12g} MB/month",
+                "nodes": _format_share(len(budgets) / nodes),
+            }
+        return model
+
+    def _build_network(self) -> Json:
+        network, sites = self._network, list(self.sites.items())
+        if not sites:
+            return {"latency": "1 ms", "loss": "0%"}
+        loss = _format_share(network.mean_loss())
+        if len(sites) == 1:
+            [site] = network.sites
+            latency = _format_latency(network.round_trip_ms(site, site) / 2, network.jitter())
+            return {"latency": latency, "loss": loss}
+        total = sum(map(len, network.sites))
+        regions: Json = {
+            "file": ROUND_TRIPS_FILE,
+            "round_trip": True,
+            "jitter": _format_share(network.jitter()),
+            # The first site gets the remaining nodes.
+            "nodes": {name: _format_share(len(site) / total) for name, site in sites[1:]},
+        }
+        if network.has_uniform_loss():
+            return {"loss": loss, "regions": regions}
+        regions["loss"] = {
+            name: {other: _format_share(network.loss(site, to)) for other, to in sites[index:]}
+            for index, (name, site) in enumerate(sites)
+        }
+        return {"regions": regions}
+
+    def _list_samples(self) -> Iterator[Sequence[object]]:
+        names = [metric.name for metric in self._settings.metrics]
+        yield "time_s", "node", *names
+        for machine, recording in self._recordings.items():
+            own_names = [metric.name for metric in recording.metrics]
+            for time, *values in recording.samples:
+                cells = {
+                    name: f"{value:.12g}"
+                    for name, value in zip(own_names, values, strict=True)
+                    if value is not None
+                }
+                yield time, machine, *map(cells.get, names)
+
+    def _list_round_trips(self) -> Iterator[Sequence[object]]:
+        yield "milliseconds", *self.sites
+        for name, site in self.sites.items():
+            yield (
+                name,
+                *(f"{self._network.round_trip_ms(site, to):.2f}" for to in self.sites.values()),
+            )
+
+    def _format_measured(self, model: Json, files: Mapping[str, str]) -> str:
+        other: dict[str, float] = defaultdict(float)
+        for recording in self._recordings.values():
+            for purpose, size in recording.other_bytes.items():
+                other[purpose] += size / recording.seconds / len(self._recordings)
+        measured = {
+            "machines": self._cluster.running,
+            "recorded_machines": len(self._recordings),
+            "seconds": self.seconds,
+            "gossip_bytes_per_second": self.gossip_bytes_per_second,
+            "other_bytes_per_second": {purpose: round(rate, 2) for purpose, rate in other.items()},
+            "notes": self.notes,
+            "settings": model,
+            "sha256": {name: sha256(text.encode()).hexdigest() for name, text in files.items()},
+        }
+        return json.dumps(measured, indent=2) + "\n"
+
+
+def _format_share(share: float) -> str:
+    return f"{round(100 * share, 2):g}%"
+
+
+def _format_latency(median_ms: float, jitter: float) -> Json | str:
+    median = f"{round(median_ms, 4):g} ms"
+    sigma = round(math.sqrt(math.log1p(jitter**2)), 2)
+    return {"kind": "lognormal", "median": median, "sigma": sigma} if sigma else median
+
+
+def _format_csv(rows: Iterable[Sequence[object]]) -> str:
+    text = io.StringIO()
+    csv.writer(text, lineterminator="\n").writerows(map(escape_csv_row, rows))
+    return text.getvalue()

@@ -1,0 +1,61 @@
+"""Reads the file that the setting `measured` names: the traffic of an exported cluster.
+
+The file also has the scenario as it was exported. Only a run of that scenario shows how accurate
+the model is, and any other is a prediction.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from hashlib import file_digest
+from typing import Any
+
+from pydantic import BaseModel, ValidationError
+
+from priomon_core.errors import SettingError
+from priomon_sim.scenario.model import UNHASHED_KEYS, Scenario
+
+
+class MeasuredCluster(BaseModel, allow_inf_nan=False, defer_build=True):
+    """The content of the file; see docs/reference/inputs.md."""
+
+    machines: int
+    recorded_machines: int
+    gossip_bytes_per_second: float
+    other_bytes_per_second: dict[str, float]
+    notes: list[str]
+    settings: dict[str, Any]
+    sha256: dict[str, str]
+
+
+def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
+    """Return what a run's summary and its notes say about the real cluster, if there is one.
+
+    Raises `SettingError`.
+    """
+    if scenario.measured is None:
+        return {}, []
+    path = scenario.locate(scenario.measured)
+    try:
+        cluster = MeasuredCluster.model_validate_json(path.read_bytes())
+        exported = Scenario.model_validate(cluster.settings, context={"folder": None})
+    except ValidationError:
+        raise SettingError(
+            f"{path}: expected a file from `priomon export --scenario`; export the cluster again, "
+            "or remove the setting measured"
+        ) from None
+
+    def hash_input(name: str) -> str:
+        with scenario.locate(name).open("rb") as file:
+            return file_digest(file, "sha256").hexdigest()
+
+    before, after = _dump(exported, cluster.sha256.get), _dump(scenario, hash_input)
+    changed = [key for key in before | after if before.get(key) != after.get(key)]
+    figures = cluster.model_dump(exclude={"notes", "settings", "sha256"})
+    return {"measured": figures | {"changed": changed}}, cluster.notes
+
+
+def _dump(scenario: Scenario, hash_input: Callable[[str], str | None]) -> dict[str, Any]:
+    """Return the settings that affect a run, with hashes in place of the files' names."""
+    ignored = {*UNHASHED_KEYS, "fault_seed", "measured"}
+    return scenario.model_dump(mode="json", exclude=ignored, context=hash_input)

@@ -1,0 +1,254 @@
+"""`priomon export --scenario` with real agents in virtual time, and the resulting model."""
+
+import csv
+import json
+import re
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+import priomon_sim as sim
+from priomon_core.state.description import THIS_RELEASE, format_description
+from priomon_monitor.recording import recorder, requests, routes
+from priomon_monitor.recording.wiring import RecordingWiring
+from priomon_node.network.tokens import Permission, derive_token, sign_ticket
+from priomon_sim.runner.build import plan_cluster
+from priomon_sim.scenario.document import load
+from tests.histories.harness import simulated_cluster
+from tests.support.recorded_cluster import RecordedCluster
+
+SCENARIO = Path("mine/scenario.yaml")
+BYTES = "bytes_per_node_per_second"
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    errors = []
+    with simulated_cluster(None, None, errors.append, lambda _: None, RecordedCluster) as cluster:
+        yield cluster
+    assert not errors
+
+
+def export(cluster, duration="10s", folder="mine"):
+    cluster.wait(5)
+    result = cluster.export("--scenario", folder, "--for", duration, "--json")
+    assert result.exit_code == 0, result.output
+    return json.loads(result.stdout)
+
+
+def read_samples(name, metric="cpu"):
+    rows = csv.DictReader(Path("mine/samples.csv").read_text().splitlines())
+    return [float(row[metric]) for row in rows if row["node"] == name and row[metric]]
+
+
+def find_recorders(cluster):
+    wirings = [host.program.find_wiring(RecordingWiring) for host in cluster.hosts.values()]
+    return [each for wiring in wirings for each in wiring.recorders.values()]
+
+
+def admin_token(host):
+    return derive_token(host.program.keyring.keys[0], Permission.COMMAND)
+
+
+def simulate(**overrides):
+    return sim.run(load(SCENARIO, list(overrides.items()))).summary
+
+
+@pytest.mark.verify
+def test_model_matches_the_cluster_and_predicts_a_narrower_bound(cluster):
+    cluster.local_loss = cluster.remote_loss = 0.05
+    cluster.start("a1 a2 a3 a4 b1 b2")
+    cluster.wait(20)
+    before = export(cluster, "3m")
+    assert load(SCENARIO).network.loss.share == pytest.approx(0.05, abs=0.015)
+    assert simulate()[BYTES] == pytest.approx(before["gossip_bytes_per_second"], rel=0.15)
+    predicted = simulate(**{"metrics.cpu.bound": "1"})[BYTES]
+
+    for host in cluster.hosts.values():
+        host.settings["metrics"] = {"cpu": {"bound": 1}}
+        host.reload()
+    cluster.wait(20)
+    after = export(cluster, "2m", "after")
+    assert predicted == pytest.approx(after["gossip_bytes_per_second"], rel=0.2)
+
+
+def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):
+    cluster.start("a1 a2")
+    export(cluster)
+    for name, host in cluster.hosts.items():
+        written, measured = read_samples(name), host.samples["cpu"]
+        assert 9 <= len(written) <= 11
+        assert any(measured[start : start + len(written)] == written for start in range(20))
+    cluster.wait(2)
+    assert not find_recorders(cluster)
+    assert not any(host.program.agent.tracers for host in cluster.hosts.values())
+
+
+def test_more_nodes_keep_the_sites_and_their_proportions(cluster):
+    cluster.start("a1 a2 b1")
+    assert export(cluster)["sites"] == {"site1": ["a1", "a2"], "site2": ["b1"]}
+    plan = plan_cluster(load(SCENARIO, [("nodes", "30")]))
+    regions = plan.network.regions
+    assert [regions.of_node.count(site) for site in (0, 1)] == [20, 10]
+    assert [[model.latency[1] / 1e6 for model in row] for row in regions.models] == [
+        [1, 40],
+        [40, 1],
+    ]
+    for name in cluster.hosts:
+        assert sum(set(series[:, 0]) == set(read_samples(name)) for series in plan.series) == 10
+
+
+@pytest.mark.verify
+def test_loss_between_sites_stays_between_them(cluster):
+    cluster.start("a1 a2 b1")
+    cluster.remote_loss = 0.2
+    export(cluster, "90s")
+    loss = load(SCENARIO).network.regions.loss
+    assert loss["site1"] == {"site1": 0, "site2": pytest.approx(0.2, abs=0.06)}
+
+
+def test_settings_in_effect_are_written_without_secrets(cluster):
+    queue = {"unit": "jobs", "bound": 3, "command": "count --password hunter2"}
+    memory = {"bound": 0.5, "priority": "high", "silence": 20}
+    common = {"period": 2, "degree": 4, "disable": ["network"]}
+    cluster.start("a1", metrics={"queue": queue}, **common)
+    cluster.start("a2 a3", metrics={"memory": memory}, **common)
+    notes = export(cluster)["notes"]
+
+    scenario, agent = load(SCENARIO), cluster.hosts["a2"].program.agent
+    assert scenario.gossip.settings() == cluster.hosts["a2"].program.settings.gossip
+    assert (scenario.gossip.sealed, scenario.detection.detector) == (True, "swim")
+    assert scenario.enabled_metrics()[:2] == agent.metrics[:2]
+    assert not scenario.metrics["network"].enabled
+    assert any("the metric memory is set differently on a1" in note for note in notes)
+    assert "only some of the machines measure queue" in plan_cluster(scenario).notes[0]
+    written = "".join(file.read_text() for file in Path("mine").iterdir())
+    assert not [secret for secret in ("hunter2", cluster.keys[0], "127.1.") if secret in written]
+    assert "# Not measured: the speed of the lines" in written
+
+
+@pytest.mark.verify
+def test_machines_that_cannot_record_are_named_and_the_rest_is_written(cluster):
+    cluster.start("a1 a-stopped a-restarted a-old")
+    cluster.start("a-port", http="127.1.0.5:8000")
+    cluster.start("b-closed", http="off")
+    cluster.start("a-metered", data="1GB/month")
+    old = cluster.hosts["a-old"].program.agent
+    release = THIS_RELEASE._replace(version="0.5.0")
+    old.set_description(old.metrics, format_description(old.metrics, release=release))
+    cluster.wait(15)
+    cluster.hosts["a-stopped"].stop()
+    restarted = cluster.hosts["a-restarted"]
+    cluster.meanwhile = {5: restarted.crash, 7: restarted.start}
+
+    result = export(cluster, "15s")
+    assert result["recorded"] == ["a-port", "a1"]
+    reasons = {
+        "a-stopped": "not running",
+        "a-restarted": "may have restarted",
+        "a-old": r"older release \(0.5.0\)",
+        "b-closed": "check its setting `http`",
+        "a-metered": "data budget",
+    }
+    plan = plan_cluster(load(SCENARIO))
+    for name, reason in reasons.items():
+        assert re.search(f"{name} is not recorded: .*{reason}", "\n".join(plan.notes))
+    assert result["sites"]["site2"] == ["b-closed"]
+    assert sorted(plan.budgets) == [0, 0, 0, 0, 0, 10**9]
+
+
+def test_ctrl_c_writes_what_has_been_recorded(cluster):
+    def interrupt():
+        raise KeyboardInterrupt
+
+    cluster.start("a1 a2")
+    cluster.meanwhile = {8: interrupt}
+    assert 7 < export(cluster, "1h")["seconds"] < 10
+    assert len(read_samples("a2")) >= 7
+    cluster.wait(2)
+    assert not any(host.program.agent.tracers for host in cluster.hosts.values())
+
+
+def test_large_cluster_is_sampled(cluster, monkeypatch):
+    monkeypatch.setattr(routes, "MAX_MACHINES", 2)
+    cluster.start("a1 a2 b1 b2")
+    recorders = []
+    cluster.meanwhile = {4: lambda: recorders.extend(find_recorders(cluster))}
+    assert export(cluster, "5s")["recorded"] == ["a1", "b1"]
+    assert (len(recorders), load(SCENARIO).nodes) == (2, 4)
+
+
+def test_memory_is_bounded(cluster, monkeypatch):
+    monkeypatch.setattr(recorder, "MAX_VALUES", 20)
+    cluster.start("a1")
+    assert "reached the limit of 20 values" in export(cluster)["notes"][0]
+    assert len(read_samples("a1")) <= 4
+    assert load(SCENARIO).measured is None  # one machine has no gossip to compare
+
+
+@pytest.mark.parametrize(("changed_at", "bound"), [(4, 1), (14, 5)])
+def test_change_of_metrics_keeps_the_longer_part(cluster, changed_at, bound):
+    cluster.start("a1")
+    cluster.hosts["a1"].settings["metrics"] = {"cpu": {"bound": 1}}
+    cluster.meanwhile = {changed_at: cluster.hosts["a1"].reload}
+    assert re.match(
+        r"a1 recorded only 1\d s: its metrics changed", export(cluster, "20s")["notes"][0]
+    )
+    assert load(SCENARIO).metrics["cpu"].bound == bound
+
+
+@pytest.mark.verify
+def test_traffic_of_other_features_is_listed_apart(cluster):
+    cluster.start("a1 a2")
+    host = cluster.hosts["a1"]
+    cluster.wait(30)
+    check = {"checks": {"shop": {"target": "https://shop.invalid/", "every": "10s"}}}
+    cluster.truth = SimpleNamespace(without_dns=(), shop="works")
+    cluster.meanwhile = {
+        4: lambda: host.serve("POST", "/v1/check-definitions", check, admin_token(host))
+    }
+    export(cluster, "30s")
+    other = json.loads(Path("mine/measured.json").read_text())["other_bytes_per_second"]
+    assert {"checks", "shared state"} <= other.keys()
+    assert "alerts" not in other  # the request for the recording is a lease too
+
+
+def test_only_an_admin_starts_a_recording_and_it_ends_by_itself(cluster, monkeypatch):
+    monkeypatch.setattr(requests, "KEEP_SECONDS", 5)
+    cluster.start("a1")
+    host = cluster.hosts["a1"]
+
+    def start(seconds, token):
+        return host.serve("POST", "/v1/recordings", {"seconds": seconds}, token)[0]
+
+    assert start(10, sign_ticket(host.program.keyring.keys[0])) == 403
+    assert {start(seconds, admin_token(host)) for seconds in (None, "10", 0, 3601)} == {400}
+    assert [start(10, admin_token(host)) for _ in range(5)] == [200, 200, 200, 200, 409]
+    cluster.wait(11)
+    assert find_recorders(cluster)
+    assert not host.program.agent.tracers
+    cluster.wait(6)
+    assert not find_recorders(cluster)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("--scenario new --for 2h", "expected 5 s to 1 h, found 2 h"),
+        ("--scenario new --secrets", "cannot be used with --secrets"),
+        ("--for 1m", "--for needs --scenario"),
+        ("--scenario mine", "scenario.yaml already exists"),
+        ("--scenario mine/scenario.yaml/new", "cannot write to"),
+    ],
+)
+def test_mistakes_are_reported_before_recording(cluster, arguments, message):
+    SCENARIO.parent.mkdir()
+    SCENARIO.write_text("edited")
+    cluster.start("a1")
+    result = cluster.export(*arguments.split())
+    assert result.exit_code
+    assert message in result.output
+    assert cluster.loop.now < 1
+    assert SCENARIO.read_text() == "edited"

@@ -1,0 +1,32 @@
+import pytest
+
+from priomon_monitor.recording.result import PathProbes
+from priomon_monitor.recording.sites import MeasuredNetwork
+
+
+def measure(positions, sources=None, local_ms=0.3):
+    """Return the network of machines on a line, whose round trips have one outlier."""
+
+    def probe(a, b):
+        round_trip = abs(positions[a] - positions[b]) or local_ms
+        return PathProbes([500, *[round_trip] * 9], 100, 19)
+
+    return MeasuredNetwork(
+        {a: {b: probe(a, b) for b in positions if a != b} for a in sources or positions}
+    )
+
+
+@pytest.mark.parametrize("local_ms", [0.05, 10])
+@pytest.mark.parametrize("sources", ["abcdef", "ab", "a"])
+def test_sites_are_found_even_if_only_some_machines_probe(sources, local_ms):
+    network = measure({"a": 0, "b": 0, "c": 0, "d": 40, "e": 40, "f": 100}, sources, local_ms)
+    assert ["".join(site) for site in network.sites] == ["abc", "de", "f"]
+    round_trips = [[network.round_trip_ms(a, b) for b in network.sites] for a in network.sites]
+    assert round_trips == [[local_ms, 40, 100], [40, local_ms, 60], [100, 60, local_ms]]
+    assert network.jitter() == 0
+
+
+def test_loss_of_round_trips_is_split_between_the_directions():
+    network = measure({"a": 0, "b": 0, "c": 40})
+    assert network.mean_loss() == pytest.approx(0.1)
+    assert network.has_uniform_loss()

@@ -1,0 +1,64 @@
+"""The comparison of a run with the cluster that its scenario was exported from."""
+
+import json
+from hashlib import sha256
+
+import pytest
+
+from priomon_core.errors import SettingError
+from priomon_results.overview import compare_with_cluster
+from priomon_sim.planning.plan import create_plan
+from priomon_sim.runner.experiment import save_inputs
+from priomon_sim.scenario.document import load
+
+
+@pytest.fixture
+def exported(tmp_path):
+    settings = {"nodes": 4, "duration": "10 s", "workload": {"kind": "trace", "path": "a.csv"}}
+    measured = {
+        "machines": 4,
+        "recorded_machines": 3,
+        "gossip_bytes_per_second": 200,
+        "other_bytes_per_second": {"alerts": 11, "checks": 25},
+        "notes": [],
+        "settings": settings,
+        "sha256": {"a.csv": sha256(b"samples").hexdigest()},
+    }
+    (tmp_path / "a.csv").write_bytes(b"samples")
+    (tmp_path / "measured.json").write_text(json.dumps(measured))
+    (tmp_path / "scenario.yaml").write_text(json.dumps(settings | {"measured": "measured.json"}))
+    return tmp_path / "scenario.yaml"
+
+
+def compare(path, model=210, **overrides):
+    summary = create_plan(load(path, list(overrides.items()))).measured
+    return " ".join(compare_with_cluster(summary | {"bytes_per_node_per_second": model}))
+
+
+def test_unchanged_run_says_how_good_the_model_is(exported):
+    text = compare(exported, seed="2", duration="10000 ms")
+    assert text.startswith(
+        "Your cluster sent 200 B/s of gossip per machine; this model sends 210 B/s (+5%)."
+    )
+    assert "covers 3 of 4 machines" in text
+    assert "not simulated: 25 B/s for checks and 11 B/s for alerts." in text
+    assert "poor match" not in text
+    assert "(-20%). That is a poor match" in compare(exported, model=160)
+
+
+def test_copy_in_the_results_is_unchanged(exported, tmp_path):
+    save_inputs(load(exported), tmp_path / "results")
+    assert compare(tmp_path / "results/scenario.yaml") == compare(exported)
+
+
+def test_changed_setting_or_input_makes_the_run_a_prediction(exported):
+    assert compare(exported, nodes="8").startswith("Prediction: with your changes to nodes, ")
+    exported.with_name("a.csv").write_text("edited")
+    assert compare(exported).startswith("Prediction: with your changes to workload, ")
+
+
+@pytest.mark.parametrize("content", [b"", b"{}", b"\xff"])
+def test_damaged_file_is_named(exported, content):
+    exported.with_name("measured.json").write_bytes(content)
+    with pytest.raises(SettingError, match=r"measured\.json: expected a file from `priomon export"):
+        compare(exported)
