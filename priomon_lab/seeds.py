@@ -11,6 +11,16 @@ from priomon_sim.scenario.document import Scenario
 MAX_TRIED_SEEDS = 200
 
 
+def with_fixed_faults(scenario: Scenario) -> Scenario:
+    """Return the scenario with faults that stay the same when its seed changes.
+
+    Simulations with other faults would widen the range until almost any result fits.
+    """
+    if not scenario.faults or scenario.fault_seed is not None:
+        return scenario
+    return scenario.model_copy(update={"fault_seed": scenario.seed})
+
+
 def with_following_seeds(scenario: Scenario, count: int) -> list[Scenario]:
     """Return up to `count` copies of a scenario, with the next seeds that can run.
 

@@ -19,7 +19,14 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_estimate, with_unit
+from priomon_results.formatting import (
+    PLACEHOLDER,
+    Findings,
+    Section,
+    format_estimate,
+    format_number,
+    with_unit,
+)
 from priomon_results.measure.catalog import (
     Measure,
     Summary,
@@ -42,7 +49,7 @@ from priomon_results.stats.significance import (
     welch_p_value,
 )
 from priomon_results.store import Store
-from priomon_results.tolerances import compared_measures, used_kernel_network
+from priomon_results.tolerances import compared_measures, used_kernel_network, with_live_tolerance
 
 Group = list[Run]
 
@@ -54,6 +61,7 @@ MAX_SETTINGS_IN_LABEL = 2
 # Settings that are shown in their own columns, so labels do not repeat them.
 RUN_COLUMN_SETTINGS = ("name", "description", "seed", "nodes", "gossip.strategy")
 MODE_LABELS = {"sim": "simulated", "live": "live"}
+RANGE_NOTE = "Accepted is the range of the simulations, widened by the measure's tolerance."
 _GROUP_JSON_FIELDS = ("scenario", "scenario_hash", "mode", "strategy", "code_version", "nodes")
 _COMPARABLE_HINT = "only runs with the same size and duration can be compared"
 
@@ -83,6 +91,15 @@ class ComparisonRow:
     intervals: Sequence[tuple[float, float]]
     p_value: float | None = None
     seeds_needed: int | None = None
+    uses_range: bool = False
+
+    @property
+    def accepted(self) -> tuple[float, float] | None:
+        """The interval in which B's median is inside, or None if the measure has no tolerance."""
+        if self.measure.tolerance is None:
+            return None
+        low, high = self.intervals[0] if self.uses_range else (self.a.median, self.a.median)
+        return self.measure.tolerance.widen(low, high)
 
     @property
     def verdict(self) -> str:
@@ -101,9 +118,18 @@ class ComparisonRow:
             format_estimate(self.a.median, self.intervals[0]),
             format_estimate(self.b.median, self.intervals[1]),
             difference,
-            str(self.measure.tolerance or ""),
+            self._format_accepted(),
             self.verdict,
         ]
+
+    def _format_accepted(self) -> str:
+        """Format the accepted interval, such as "95 to 105 (5%)"."""
+        if self.accepted is None:
+            return ""
+        ends = ("never" if math.isinf(end) else format_number(end) for end in self.accepted)
+        text = " to ".join(dict.fromkeys(ends))
+        # The difference is from the median, so a tolerance around the range would contradict it.
+        return text if self.uses_range else f"{text} ({self.measure.tolerance})"
 
     def document(self) -> dict[str, Any]:
         """Return the row as JSON data. Infinite values become null, as JSON has no infinity."""
@@ -120,6 +146,7 @@ class ComparisonRow:
             "difference": self.difference,
             "chance": self.p_value,
             "tolerance": tolerance,
+            "accepted": self.accepted and [*map(finite_or_none, self.accepted)],
             "inside": self.inside,
             "seeds_needed": self.seeds_needed,
         }
@@ -132,9 +159,13 @@ def compare_summaries(a: Sequence[Summary], b: Sequence[Summary]) -> list[Compar
 
 def compare_groups(a: Group, b: Group) -> list[ComparisonRow]:
     """Compare the medians of two groups, or a single live run with the range of its simulations."""
-    summaries = [run.summary for run in a]
-    rows = compare_summaries(summaries, [run.summary for run in b])
-    return [_judge_by_range(row, summaries) for row in rows] if _uses_range(a, b) else rows
+    first, second = ([run.summary for run in group] for group in (a, b))
+    if _uses_range(a, b):
+        return [_judge_by_range(row, first) for row in compare_summaries(first, second)]
+    if a[0].mode == b[0].mode == "sim":
+        return compare_summaries(first, second)
+    measures = map(with_live_tolerance, compared_measures([*first, *second]))
+    return [_compare_measure(measure, first, second) for measure in measures]
 
 
 def select_groups(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
@@ -299,26 +330,31 @@ class Comparison:
         )
         if warning:
             sentences.insert(0, warning)
+        if self.uses_range:
+            sentences.append(RANGE_NOTE)
         if not details:
             sentences.append(
                 f"--details shows {len(self.rows) - len(self.judged)} without a tolerance"
             )
         if self.pictures:
             sentences.append(f"plots: {self.pictures[0].parent}")
-        return Findings(sentences, [self._section(details)], self._document())
+        return Findings(sentences, [self.section(details)], self._document())
 
-    def _section(self, details: bool) -> Section:
+    def section(self, details: bool = False) -> Section:
+        """Return the table of the measures that have a tolerance, or of all with `details`."""
         headings = ["measure"]
         for name, group in zip(self.names, self.groups, strict=True):
             if len(group) > 1:
                 interval = "range" if self.uses_range else interval_name(len(group))
                 name += f"\nmedian of {len(group)} runs [{interval}]"
             headings.append(name)
-        headings += ["difference", "tolerance", ""]
+        headings += ["difference", "accepted", ""]
         run = self.groups[0][0]
         title = f"{run.nodes:,} nodes, {run.virtual_seconds:g} s"
         rows = self.rows if details else self.judged
-        return Section(title, headings, [row.cells() for row in rows])
+        return Section(
+            title, headings, [row.cells() for row in rows], RANGE_NOTE if self.uses_range else ""
+        )
 
     def _document(self) -> dict[str, Any]:
         return {
@@ -408,9 +444,11 @@ def _judge_by_range(row: ComparisonRow, simulated: Sequence[Summary]) -> Compari
     """Apply a row's tolerance to the nearest value in the range of the `simulated` runs."""
     values = [math.inf if value is None else value for value in map(row.measure.read, simulated)]
     low, high, live = min(values), max(values), row.b.median
-    tolerance = row.measure.tolerance
+    measure = with_live_tolerance(row.measure)
+    tolerance = measure.tolerance
     inside = None if tolerance is None else tolerance.accepts(min(max(live, low), high), live)
-    return replace(row, inside=inside, intervals=[(low, high), row.intervals[1]])
+    intervals = [(low, high), row.intervals[1]]
+    return replace(row, measure=measure, inside=inside, intervals=intervals, uses_range=True)
 
 
 def _estimate_document(estimate: Estimate, interval: tuple[float, float]) -> dict[str, Any]:

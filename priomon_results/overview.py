@@ -32,7 +32,6 @@ from priomon_results.measure.catalog import (
     headline_parts,
     spreads_metrics,
 )
-from priomon_results.measure.delivery import comparable_priorities
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import (
     BASELINE_DESCRIPTION,
@@ -41,6 +40,7 @@ from priomon_results.measure.saving import (
     find_saving,
     variants_of,
 )
+from priomon_results.priority_report import describe_sharing, format_latency, priority_rows
 from priomon_results.schema import Run
 
 # Below this delivery rate, a saturated link is reported as too slow even for critical updates.
@@ -152,7 +152,7 @@ def overview_rows(run: Run) -> list[OverviewRow]:
         return [*_traffic_rows(summary), *_message_rows(summary), *_custom_rows(summary)]
     return [
         *_speed_rows(summary),
-        *_priority_rows(run),
+        *map(OverviewRow._make, priority_rows(run)),
         *_traffic_rows(summary),
         *_saving_rows(summary, find_saving(run.strategy, variants_of(run))),
         *_accuracy_rows(summary),
@@ -163,8 +163,12 @@ def overview_rows(run: Run) -> list[OverviewRow]:
 
 
 def overview_footnotes(run: Run) -> list[str]:
-    """Return the overview table's footnotes, about the warm-up and the `saving` command."""
+    """Return the overview table's footnotes, about the warm-up, priorities and the saving."""
     notes = [describe_warmup(run.summary)]
+    if spreads_metrics(run.summary):
+        notes.append(describe_sharing(run))
+    if saving := find_saving(run.strategy, variants_of(run)):
+        notes.append(saving.explain_increases())
     if run.mode == "sim" or is_congested(run.summary):
         notes.append(explain_missing_factors(run.strategy, variants_of(run)))
     return [note for note in notes if note]
@@ -343,7 +347,7 @@ def _bottleneck_sentences(summary: Summary) -> list[str]:
     }
     least_urgent = next(reversed(updated), "critical")
     if least_urgent != "critical":
-        latency = _format_latency(updated[least_urgent], "p50")
+        latency = format_latency(updated[least_urgent], "p50")
         result.append(
             f"{least_urgent.capitalize()}-priority values were {latency} behind (median)."
         )
@@ -358,7 +362,7 @@ def _bottleneck_sentences(summary: Summary) -> list[str]:
             "wider bounds or fewer critical metrics."
         )
     elif critical:
-        result.append(f"Critical updates took {_format_latency(critical, 'p50')}.")
+        result.append(f"Critical updates took {format_latency(critical, 'p50')}.")
     return result
 
 
@@ -368,13 +372,6 @@ def _name_link(link: Mapping[str, Any]) -> str:
         return f"{link['direction']} of {link['node']}"
     where = link.get("line") or ""
     return f"line {where}" if where.startswith("from") else where.removeprefix("the ")
-
-
-def _format_latency(latencies: Mapping[str, Any], name: str) -> str:
-    """Format a latency percentile, or a lower bound on it if too few deliveries completed."""
-    if latencies[name] is None:
-        return f"over {format_seconds(latencies['longest'])}"
-    return format_seconds(latencies[name])
 
 
 def _speed_rows(summary: Summary) -> list[OverviewRow]:
@@ -398,18 +395,6 @@ def _speed_rows(summary: Summary) -> list[OverviewRow]:
             f"{format_seconds(lag['max'])}"
         )
         result.append(OverviewRow("Lag", format_seconds(lag["p99"]), meaning))
-    return result
-
-
-def _priority_rows(run: Run) -> list[OverviewRow]:
-    result = []
-    for name in comparable_priorities([run]):
-        latencies = run.summary["delivery"]["by_priority"][name]
-        meaning = (
-            f"median time for a {name}-priority update to reach a node; p99: "
-            f"{_format_latency(latencies, 'p99')}"
-        )
-        result.append(OverviewRow(f"Latency, {name}", _format_latency(latencies, "p50"), meaning))
     return result
 
 

@@ -8,6 +8,7 @@ from typing import Any
 
 import yaml
 
+from priomon_results.compare import Comparison
 from priomon_results.files import replace_file
 from priomon_results.formatting import (
     PLACEHOLDER,
@@ -38,13 +39,14 @@ from priomon_results.measure.saving import run_saving_findings, with_saving_runs
 from priomon_results.overview import overview_footnotes, overview_rows
 from priomon_results.overview import sentences as sentences
 from priomon_results.plots.groups import describe_runs, metric_unit
-from priomon_results.plots.run import PLOTS
+from priomon_results.plots.run import OVERLAY_PLOTS, PLOTS
+from priomon_results.priority_report import priority_section
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import interval_name, median, median_interval
 from priomon_results.store import Store
 from priomon_results.templating import render_template
 
-MAIN_PLOTS = ("convergence", "delivery", "saving", "priorities")  # shown right below the summary
+MAIN_PLOTS = ("reaction", "convergence", "delivery", "saving")  # shown right below the summary
 MAIN_MEASURES = (
     "convergence time",
     "delivery rate",
@@ -65,17 +67,20 @@ def write_report(
     pictures: Sequence[Path],
     command: str,
     film: Path | None = None,
+    comparison: Comparison | None = None,
 ) -> None:
     """Write the HTML report for the last run in `runs` to `path`.
 
     `pictures` are the files that `draw_all` wrote for the same runs, `command` reproduces the run,
-    and `film` is the player page in the same folder. Raises `StoreError` if a run is missing, and
-    `OutputError` if `path` cannot be written.
+    and `film` is the player page in the same folder. The `comparison` of a live run adds its
+    verdict, and its plots replace those with fewer seeds.
+
+    Raises `StoreError` if a run is missing, and `OutputError` if `path` cannot be written.
     """
     stored = [store.run(number) for number in runs]
     run = with_saving_runs(stored[-1], store)
     own_plots = [*run.parameters.get("plots", ())]
-    plots = _load_plots(pictures, own_plots)
+    plots = _load_plots([*pictures, *(comparison.pictures if comparison else ())], own_plots)
     summaries = [
         other.summary
         for other in stored
@@ -85,7 +90,8 @@ def write_report(
     saving = run_saving_findings(run, store)
     main = [*own_plots, *(MAIN_PLOTS if spreads_metrics(run.summary) else ["custom"])]
     if is_congested(run.summary):
-        plots.sort(key=lambda plot: plot["name"] != "priorities")  # what got through matters most
+        main.append("priorities")  # what got through matters most
+        plots.sort(key=lambda plot: plot["name"] not in ("reaction", "priorities"))
     html = render_template(
         "report.html",
         run=run,
@@ -93,6 +99,8 @@ def write_report(
         sentences=sentences(run),
         overview=overview_rows(run),
         footnotes=overview_footnotes(run),
+        comparison=comparison,
+        priorities=priority_section(run) if spreads_metrics(run.summary) else None,
         seeds=seeds_section(summaries) if len(summaries) > 1 else None,
         measures=[
             (measure_label(entry.name), entry.meaning, entry.format(run.summary))
@@ -142,7 +150,7 @@ def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]
     for metric in metrics_of(summaries[0]):
         measures += metric_measures(metric)
     if not details:
-        main = {*MAIN_MEASURES, *(f"{priority} latency p50" for priority in PRIORITIES)}
+        main = {*MAIN_MEASURES, *(f"{priority} reaction time p50" for priority in PRIORITIES)}
         main |= {measure.name for measure in measures_in(custom_entries(summaries))}
         measures = [
             measure
@@ -222,7 +230,8 @@ def _baseline_comparison(summary: Summary) -> dict[str, Any] | None:
 
 def _load_plots(pictures: Sequence[Path], own_plots: Sequence[str]) -> list[dict[str, str]]:
     """Return the SVG and the explanation of every plot that was drawn, the scenario's own first."""
-    drawn = {path.stem: path for path in pictures if path.suffix == ".svg"}
+    renamed = {old: new for old, new in OVERLAY_PLOTS.items() if old not in own_plots}
+    drawn = {renamed.get(path.stem, path.stem): path for path in pictures if path.suffix == ".svg"}
     texts = dict.fromkeys(own_plots, "")
     texts |= {plot.name: plot.text for plot in PLOTS if plot.name not in texts}
     return [

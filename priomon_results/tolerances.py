@@ -20,6 +20,9 @@ from priomon_results.measure.catalog import (
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
 
 PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
+# A floor of 0.1 s would accept any latency on a fast network. For real agents, the floor covers
+# only the time that they need to process an update, which the simulator leaves out.
+LIVE_PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.005)
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets
 # These tables replace the tolerances of the catalog, by the name of the measure.
 TOLERANCES = {
@@ -63,6 +66,13 @@ def compared_measures(summaries: Sequence[Summary]) -> list[Measure]:
         if all(metric in metrics_of(summary) for summary in summaries):
             measures += metric_measures(metric)
     return [replace(each, tolerance=tolerances.get(each.name, each.tolerance)) for each in measures]
+
+
+def with_live_tolerance(measure: Measure) -> Measure:
+    """Return the measure with the tolerance that applies if one of the groups ran live."""
+    if measure.tolerance == PRIORITY_LATENCY:
+        return replace(measure, tolerance=LIVE_PRIORITY_LATENCY)
+    return measure
 
 
 def _has_enough_updates(summary: Summary, priority: str) -> bool:

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=schema.json
-# Critical updates overtake low-priority ones when bandwidth is short. Compare the rows
-# "Latency, critical" and "Latency, low", and see the plot "Latency by priority" in the report.
+# Critical updates overtake low-priority ones when bandwidth is short. Compare their rows under
+# "Reaction time", and see the plot "Reaction time by priority" in the report.
 description: Fifty nodes on slow lines, where critical updates overtake low-priority ones.
 seed: 1
 nodes: 50

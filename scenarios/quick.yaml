@@ -6,8 +6,8 @@ nodes: 50
 duration: 20 s     # virtual time; units: ns, us, ms, s, min, h
 
 gossip:
-  period: 1 s      # each node starts one exchange per second ...
-  fanout: 1        # ... with one peer
+  period: 1 s      # updates travel up and down a tree once per period
+  fanout: 1        # peers per round; it matters most with `strategy: scuttlebutt`
 
 network:
   latency: 1 ms

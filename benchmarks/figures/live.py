@@ -11,7 +11,7 @@ from benchmarks.tables import format_table
 from priomon_results.compare import compare_stores
 
 SEEDS = "--seeds 601..603"  # do not tune the protocol or the model on these
-HEADINGS = ("Measure", "Simulated", "Live", "Difference", "Tolerance", "Verdict")
+HEADINGS = ("Measure", "Simulated", "Live", "Difference", "Accepted", "Verdict")
 
 
 def compare(name: str, options: str, folder: Path) -> str:
@@ -31,7 +31,7 @@ def compare(name: str, options: str, folder: Path) -> str:
 def alarms(folder: Path) -> str:
     """Compare the scenario of docker-compose.yml."""
     text = compare("live-alarms", "", folder)
-    publish_picture(folder / "compare/priorities.png", "simulated-against-live")
+    publish_picture(folder / "compare/reaction.png", "simulated-against-live")
     return text
 
 

@@ -22,6 +22,8 @@ A trace is a list of entries. The first element of an entry is its type:
         This generation was running, but its probe was too late to be taken.
     ["sampled", [value, ...]]
         A sample of the machine, if the assignment has no samples.
+    ["offered", ns, version, [value, ...]]
+        The filter got this sample, when the node's newest update was `version`.
     ["over", ns, {...}]
         The final snapshot of a generation that ended before the run did.
     ["ending", ns, {...}]

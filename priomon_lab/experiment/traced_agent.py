@@ -120,6 +120,9 @@ class TracedAgent(Tracer):
         else:
             self._sample = rows[self._sample_index % len(rows)]
         self._sample_index += 1
+        self._trace.append(
+            ["offered", self._run_time(), self._traced_version, self._sample_as_json()]
+        )
         return self._sample
 
     def on_step(self) -> None:

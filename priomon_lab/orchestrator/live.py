@@ -296,6 +296,7 @@ class LiveRun:
             "timers": self.traces.timers(),
             "bandwidths": line_bandwidths(self._scenario, self._plan),
             "narrowest_line": narrowest_line(self._plan),
+            "overhead": self._plan.overhead,
         }
         summary = summarise(
             self.observer,

@@ -33,6 +33,7 @@ from priomon_lab.orchestrator.history import History, count_published
 from priomon_node.runtime.logs import EVENT_TYPES
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
+from priomon_results.measure.waiting import Sample
 from priomon_results.measure.warmup import SampleCounts, Traffic
 from priomon_results.recording import Recorder
 from priomon_sim.engine.driver import MembershipEvent
@@ -117,6 +118,7 @@ class TraceMerger:
         self._is_drained = False
         self._events: list[MembershipEvent] = []
         self._sampled: list[list[list[float]]] = [[] for _ in range(nodes)]
+        self._offered: list[Sample] = []
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:
         """Parse newly received entries of a node's trace, and queue its snapshots for merging."""
@@ -141,6 +143,9 @@ class TraceMerger:
                     self._sampled[node].append(
                         [np.nan if value is None else value for value in content[0]]
                     )
+                case "offered" if slot == self._generations.slots[node][0]:  # as far as tracked
+                    now, version, values = content
+                    self._offered.append((now, node, version, np.array(values, float).tolist()))
                 case "over":
                     self._last_snapshots[slot] = content[0], content[1]
                 case "ending":
@@ -198,7 +203,7 @@ class TraceMerger:
             )
             if due % self._follow_every == 0:
                 arrivals = self._arrivals.take(cluster, observer.dissemination.origins)
-                observer.track_updates(cluster, arrivals)
+                observer.track_updates(cluster, arrivals, self._take_samples(cluster))
             if due % self._probe_every == 0:
                 self._counted_at = due
                 self._dispatch_events(due)
@@ -206,6 +211,12 @@ class TraceMerger:
                 self._recorder.record_snapshot(cluster, self._truth)
                 self._history.record(due, self._probed_slots[probed].tolist(), self._snapshots)
             self.merged_until = due
+
+    def _take_samples(self, cluster: ClusterSnapshot) -> list[Sample]:
+        """Remove and return the samples that do not follow an update from after the snapshot."""
+        offered, newest = self._offered, cluster.publications.newest
+        self._offered = [sample for sample in offered if sample[2] > newest[sample[1]]]
+        return [sample for sample in offered if sample[2] <= newest[sample[1]]]
 
     def _apply_probes(self, instant: int) -> NDArray[np.bool_]:
         """Merge the state reports (probes) for the time `instant` into the cluster state.

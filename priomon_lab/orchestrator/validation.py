@@ -11,8 +11,9 @@ from threading import Event
 from priomon_core.config import SECOND
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
-from priomon_lab.seeds import with_following_seeds
-from priomon_results.compare import Comparison, compare_stores
+from priomon_lab.seeds import with_fixed_faults, with_following_seeds
+from priomon_results.compare import Comparison
+from priomon_results.live_runs import compared_runs
 from priomon_results.measure.summary import Summary
 from priomon_results.schema import Status
 from priomon_results.store import Store
@@ -22,7 +23,7 @@ from priomon_sim.runner.experiment import (
     Progress,
     execute,
     run_header,
-    write_outputs,
+    write_compared_outputs,
     write_scenario,
 )
 from priomon_sim.runner.replay import ReplayRecorder
@@ -71,6 +72,9 @@ def validate(
     for scenario in scenarios:
         check_live_scenario(scenario, kernel)
         plan_cluster(scenario)  # report a missing workload file before starting agents
+    needs_range = len(scenarios) == 1 and (kernel or _depends_on_timing(scenarios[0]))
+    if needs_range:
+        scenarios = [with_fixed_faults(scenarios[0])]
     write_scenario(scenarios[0], folder / "scenario.yaml")
     database = folder / f"{scenarios[0].name}.db"
     pairs = []
@@ -89,12 +93,13 @@ def validate(
                     series=series,
                     witness=ReplayRecorder(),
                     known_as=scenario,
+                    for_live_run=True,
                 )
-                if len(scenarios) == 1 and (kernel or _depends_on_timing(scenario)):
+                if needs_range:
                     _simulate_more_seeds(scenario, live, series, store, progress)
             pairs.append((live, simulated_summary))
-        write_outputs(store, [simulated_id, live_id], folder, command)
-    return pairs, compare_stores(database, None, (), folder / "compare")
+        shown, compared = [simulated_id, live_id], compared_runs(store, live_id)
+        return pairs, write_compared_outputs(store, shown, compared, folder, command)
 
 
 def _depends_on_timing(scenario: Scenario) -> bool:
@@ -110,7 +115,8 @@ def _simulate_more_seeds(
 ) -> None:
     """Simulate the following seeds, to show how much runs of the scenario differ by chance."""
     for other in with_following_seeds(scenario, RANGE_SEEDS - 1):
-        execute(_with_same_warmup(other, live), store, progress, series=series, known_as=other)
+        simulated = _with_same_warmup(other, live)
+        execute(simulated, store, progress, series=series, known_as=other, for_live_run=True)
 
 
 def _with_same_warmup(scenario: Scenario, live: Summary) -> Scenario:

@@ -8,10 +8,10 @@ from contextlib import AbstractContextManager, closing
 from pathlib import Path
 
 from priomon_core.errors import SettingError
-from priomon_lab.seeds import with_following_seeds
+from priomon_lab.seeds import with_fixed_faults, with_following_seeds
 from priomon_lab.sockets.cluster import SocketCluster
 from priomon_lab.sockets.node import StandIn
-from priomon_results.compare import Comparison, compare_stores
+from priomon_results.compare import Comparison
 from priomon_results.formatting import format_bytes
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store
@@ -23,7 +23,7 @@ from priomon_sim.runner.experiment import (
     finish_run,
     run_header,
     save_inputs,
-    write_outputs,
+    write_compared_outputs,
 )
 from priomon_sim.runner.lean_build import build_lean_simulation
 from priomon_sim.runner.lean_probes import LeanProber
@@ -68,10 +68,8 @@ def validate_protocol(
     first = scenarios[0]
     twins = scenarios
     if len(scenarios) == 1:
-        if first.faults and first.fault_seed is None:
-            # Simulations with other faults would widen the range until almost any result fits.
-            first = first.model_copy(update={"fault_seed": first.seed})
-            scenarios = [first]
+        first = with_fixed_faults(first)
+        scenarios = [first]
         twins = [first, *with_following_seeds(first, RANGE_SEEDS - 1)]
     live: dict[int, Summary] = {}  # by run ID
     simulated: dict[int, Summary] = {}
@@ -82,9 +80,10 @@ def validate_protocol(
                 live.update([execute_on_sockets(scenario, store, progress)])
         for twin in twins:
             with report_progress(twin, "simulated") as progress:
-                simulated.update([find_stored_run(twin, store) or execute(twin, store, progress)])
-        write_outputs(store, [*simulated, *live], folder, command)
-    comparison = compare_stores(store.path, None, [*simulated, *live], folder / "compare")
+                stored = find_stored_run(twin, store)
+                simulated.update([stored or execute(twin, store, progress, for_live_run=True)])
+        runs = [*simulated, *live]
+        comparison = write_compared_outputs(store, runs, runs, folder, command)
     return [*zip(live.values(), simulated.values(), strict=False)], comparison
 
 

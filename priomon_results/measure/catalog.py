@@ -23,6 +23,7 @@ from priomon_results.formatting import (
     format_percent,
     format_seconds,
 )
+from priomon_results.measure.bottleneck import is_congested
 
 Summary = Mapping[str, Any]
 
@@ -42,8 +43,17 @@ class Tolerance:
 
     def accepts(self, a: float, b: float) -> bool:
         """Return whether `b` is close enough to `a`. Infinity is close only to infinity."""
-        allowed = self.limit if self.unit else max(self.limit * abs(a), self.min_seconds)
-        return a == b or abs(b - a) <= allowed < math.inf
+        return a == b or abs(b - a) <= self._margin(a)
+
+    def widen(self, low: float, high: float) -> tuple[float, float]:
+        """Return the interval of the values that are close enough to one from `low` to `high`."""
+        lowest = low - self._margin(low)
+        return max(lowest, 0.0) if low >= 0 else lowest, high + self._margin(high)
+
+    def _margin(self, value: float) -> float:
+        if math.isinf(value):
+            return 0.0
+        return self.limit if self.unit else max(self.limit * abs(value), self.min_seconds)
 
     def __str__(self) -> str:
         text = f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g}%"
@@ -590,6 +600,12 @@ CHURN_ENTRY = CatalogEntry(
     "Nodes that churn stopped per minute while it lasted, summed over the churn faults.",
 )
 
+COMPUTED_SAVING_ENTRY = CatalogEntry(
+    lambda summary: _ratio(summary.get("prototype_bytes_per_node_per_second"), summary[BYTES_KEY]),
+    "saving over the prototype",
+    "times",
+)
+
 PRIORITIES = tuple(priority.name.lower() for priority in Priority)
 
 OPTIONAL_ENTRIES = {
@@ -615,9 +631,7 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     The alarm entries are omitted if no run had an alarm.
     """
     custom = custom_entries(summaries)
-    # The name is not reserved, because protocols of earlier releases may use it.
-    is_taken = any(entry.name == CHURN_ENTRY.name for entry in custom)
-    churn = [CHURN_ENTRY] if all(each.get("churn") for each in summaries) and not is_taken else []
+    churn = _unless_taken([CHURN_ENTRY], custom) if all(s.get("churn") for s in summaries) else []
     if not all(map(spreads_metrics, summaries)):
         is_limited = all(summary.get("bottleneck") for summary in summaries)
         bottleneck = BOTTLENECK_ENTRIES if is_limited else ()
@@ -637,7 +651,38 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     for priority in PRIORITIES:
         if all(priority in deliveries for deliveries in by_priority):
             entries += priority_entries(priority)
-    return entries + churn + custom
+    unreserved = _reaction_entries(summaries)
+    if all(COMPUTED_SAVING_ENTRY.value(each) and not is_congested(each) for each in summaries):
+        unreserved.append(COMPUTED_SAVING_ENTRY)
+    return entries + _unless_taken(unreserved, custom) + churn + custom
+
+
+def _unless_taken(
+    entries: Sequence[CatalogEntry], custom: Sequence[CatalogEntry]
+) -> list[CatalogEntry]:
+    """Leave out the entries whose names a protocol uses, as earlier releases allowed."""
+    taken = {entry.name for entry in custom}
+    return [entry for entry in entries if entry.name not in taken]
+
+
+def _reaction_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
+    """Return the reaction time of each priority that had changes in all of the runs."""
+    return [
+        reaction_entry(priority)
+        for priority in PRIORITIES
+        if all(each.get("priorities", {}).get(priority, {}).get("updates") for each in summaries)
+    ]
+
+
+def reaction_entry(priority: str) -> CatalogEntry:
+    """Return the entry for the reaction time of one priority, such as "low"."""
+    return CatalogEntry(
+        f"priorities.{priority}.reaction_seconds",
+        f"{priority} reaction time",
+        "s",
+        f"Time from a {priority}-priority change until a node knows, with the filter's delay.",
+        parts=QUANTILE_PARTS,
+    )
 
 
 def custom_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:

@@ -9,7 +9,7 @@ kinds into a latency distribution.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,38 +18,48 @@ from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric, Priority
 from priomon_results.measure.dissemination import Arrivals, Integers, priorities_of_updates
-from priomon_results.measure.latency import Latencies, LatenciesByPriority
-from priomon_results.measure.staleness import Publications, Versions
+from priomon_results.measure.latency import add_latencies
+from priomon_results.measure.staleness import Distributions, Publications, Versions
+from priomon_results.measure.waiting import WaitTracker, expand_versions
 from priomon_results.schema import Run
 
-MIN_UPDATES_PER_PRIORITY = 10  # with fewer, the overview and the plot leave the priority out
+MIN_UPDATES_PER_PRIORITY = 10  # with fewer, the overview and the plots give no time for it
 
 
 @dataclass(frozen=True, slots=True)
 class Batch:
     """A batch of update deliveries that are either all complete or all pending.
 
-    The arrays give each delivery's publication time (ns), priority and duration (s).
+    The arrays give each delivery's publication time (ns), priority and duration (s). `waits` has
+    the seconds that the update's changes had waited before that; see `WaitTracker.waits`.
     """
 
     published: Integers
     priority: Integers
     seconds: NDArray[np.float64]
     complete: bool
+    waits: Mapping[Priority, NDArray[np.float64]]
 
-    def add_to(self, totals: LatenciesByPriority, selected: NDArray[np.bool_]) -> None:
-        """Add the latencies of the `selected` deliveries to the per-priority `totals`."""
+    def add_to(self, totals: Distributions, selected: NDArray[np.bool_]) -> None:
+        """Add the latencies and the reaction times of the `selected` deliveries to `totals`."""
         priorities, seconds = self.priority[selected], self.seconds[selected]
         for priority in map(Priority, np.flatnonzero(np.bincount(priorities)).tolist()):
-            if priority not in totals:
-                totals[priority] = Latencies()
-            totals[priority].add(seconds[priorities == priority], self.complete)
+            latencies = seconds[priorities == priority]
+            add_latencies(totals.deliveries, priority, latencies, self.complete)
+        for priority, waits in self.waits.items():
+            reactions = seconds + waits[selected]
+            add_latencies(
+                totals.reactions, priority, reactions[~np.isnan(reactions)], self.complete
+            )
 
 
 class DeliveryTracker:
     """Records how long each update from the nodes in `origins` takes to reach each other node."""
 
-    def __init__(self, origins: Sequence[int], nodes: int, metrics: Sequence[Metric]) -> None:
+    def __init__(
+        self, origins: Sequence[int], nodes: int, metrics: Sequence[Metric], waits: WaitTracker
+    ) -> None:
+        self._waits = waits
         self._origins: Integers = np.array(origins, np.int64)
         self._metrics = metrics
         # [nodes, origins]: the newest version that needs no delivery, because the node has it or
@@ -105,9 +115,19 @@ class DeliveryTracker:
         batches, self._batches = self._batches, []
         return batches
 
-    def pending(self) -> Batch:
-        """Return the deliveries that were still incomplete at the last call to `update`."""
-        return self._pending_batch(np.True_)
+    def add_pending(self, totals: Distributions, since: int) -> None:
+        """Add the deliveries that were still incomplete at the last call to `update` to `totals`.
+
+        Updates from before `since` (ns) are left out. A change that still waits to be published
+        has a pending reaction time at every other node.
+        """
+        if self._publications is None:
+            return
+        batch = self._pending_batch(np.True_)
+        batch.add_to(totals, batch.published >= since)
+        receivers = max(int(self._live.sum()) - 1, 0)
+        for priority, waited in self._waits.unpublished(self._publications, self._live, self._now):
+            add_latencies(totals.reactions, priority, waited.repeat(receivers), complete=False)
 
     def _record_arrivals(self, arrivals: Arrivals) -> None:
         column_of = np.full(len(self._live), -1)
@@ -131,7 +151,7 @@ class DeliveryTracker:
         """
         if self._publications is None:
             empty = np.zeros(0, np.int64)
-            return Batch(empty, empty, np.zeros(0), complete=False)
+            return Batch(empty, empty, np.zeros(0), complete=False, waits={})
         newest = self._publications.newest[self._origins]
         nodes, columns = np.nonzero((self._accounted_for < newest) & selected)
         times = np.full(len(nodes), self._now)
@@ -151,14 +171,12 @@ class DeliveryTracker:
         Each delivery's duration runs from its publication until the matching entry of `times`.
         """
         assert self._publications is not None
-        counts = np.maximum(after - before, 0)
-        # Concatenate the ranges before + 1 ... after, without a Python loop.
-        versions = np.repeat(after - counts.cumsum(), counts) + np.arange(1, counts.sum() + 1)
-        origins = np.repeat(origins, counts)
+        indexes, versions = expand_versions(before, after)
+        origins = origins[indexes]
         published = self._publications.times[origins, versions]
         priority = priorities_of_updates(self._publications, self._metrics, origins, versions)
-        seconds = np.maximum(np.repeat(times, counts) - published, 0) / 1e9
-        return Batch(published, priority, seconds, complete)
+        seconds = np.maximum(times[indexes] - published, 0) / 1e9
+        return Batch(published, priority, seconds, complete, self._waits.waits(origins, versions))
 
 
 def comparable_priorities(runs: Sequence[Run]) -> list[str]:
@@ -171,4 +189,13 @@ def comparable_priorities(runs: Sequence[Run]) -> list[str]:
     for run in runs:
         for name, latencies in (run.summary.get("delivery") or {}).get("by_priority", {}).items():
             updates[name] += latencies["count"] / max(run.nodes - 1, 1)
+    return [name for name, count in updates.items() if count >= MIN_UPDATES_PER_PRIORITY]
+
+
+def reacting_priorities(runs: Sequence[Run]) -> list[str]:
+    """Return the priorities whose reaction time rests on enough updates, in all runs together."""
+    updates: dict[str, int] = defaultdict(int)
+    for run in runs:
+        for name, results in run.summary.get("priorities", {}).items():
+            updates[name] += results["updates"]
     return [name for name, count in updates.items() if count >= MIN_UPDATES_PER_PRIORITY]

@@ -396,15 +396,18 @@ def _crosses_alarm(
     """Return whether each update crossed an alarm threshold, given its origin and version."""
     crossed = np.zeros(versions.shape, np.bool_)
     for index, metric in enumerate(metrics):
-        if metric.alarm is None:
-            continue
-        levels, last_change = (
-            publications.levels[:, :, index],
-            publications.last_change[:, :, index],
-        )
-        old, new = levels[origins, versions - 1], levels[origins, versions]
-        was_measured = (versions > 1) & (last_change[origins, versions - 1] > 0) & (old < ABSENT)
-        is_measured = (last_change[origins, versions] > 0) & (new < ABSENT)
-        differs = (old >= metric.alarm_level) != (new >= metric.alarm_level)
-        crossed |= differs & was_measured & is_measured
+        if metric.alarm is not None:
+            crossed |= metric_crosses_alarm(publications, metric, index, origins, versions)
     return crossed
+
+
+def metric_crosses_alarm(
+    publications: Publications, metric: Metric, index: int, origins: Integers, versions: Integers
+) -> NDArray[np.bool_]:
+    """Return whether each update crossed the alarm threshold of the `metric` at `index`."""
+    levels, last_change = publications.levels[:, :, index], publications.last_change[:, :, index]
+    old, new = levels[origins, versions - 1], levels[origins, versions]
+    was_measured = (versions > 1) & (last_change[origins, versions - 1] > 0) & (old < ABSENT)
+    is_measured = (last_change[origins, versions] > 0) & (new < ABSENT)
+    differs = (old >= metric.alarm_level) != (new >= metric.alarm_level)
+    return np.asarray(differs & was_measured & is_measured)

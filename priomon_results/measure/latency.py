@@ -19,6 +19,7 @@ from priomon_results.stats.histogram import Histogram
 
 Floats = NDArray[np.float64]
 EPSILON = 1e-9
+REACTION_PREFIX = "reaction "  # of the series that have reaction times instead of latencies
 
 
 @dataclass(slots=True)
@@ -90,13 +91,26 @@ def combine_latencies(parts: Iterable[Latencies]) -> Latencies:
     return total
 
 
-def series_name(priority: Priority, complete: bool) -> str:
+def add_latencies(
+    totals: LatenciesByPriority, priority: Priority, seconds: Floats, complete: bool
+) -> None:
+    """Add durations, if there are any, to the distribution of one priority."""
+    if not len(seconds):
+        return
+    if priority not in totals:
+        totals[priority] = Latencies()
+    totals[priority].add(seconds, complete)
+
+
+def series_name(priority: Priority, complete: bool, prefix: str = "") -> str:
     """Return the name of a latency histogram in the `metric` column of `distribution`."""
-    return f"{'complete' if complete else 'pending'} {priority.name.lower()}"
+    return f"{prefix}{'complete' if complete else 'pending'} {priority.name.lower()}"
 
 
-def named_histograms(latencies: LatenciesByPriority) -> Iterator[tuple[str, Histogram]]:
+def named_histograms(
+    latencies: LatenciesByPriority, prefix: str = ""
+) -> Iterator[tuple[str, Histogram]]:
     """Yield (series name, histogram) for each priority's complete and pending deliveries."""
     for priority, histograms in sorted(latencies.items()):
-        yield series_name(priority, True), histograms.complete
-        yield series_name(priority, False), histograms.pending
+        yield series_name(priority, True, prefix), histograms.complete
+        yield series_name(priority, False, prefix), histograms.pending

@@ -23,7 +23,7 @@ from priomon_results.measure.dissemination import (
     DisseminationTracker,
     alarm_crossings,
 )
-from priomon_results.measure.latency import named_histograms
+from priomon_results.measure.latency import REACTION_PREFIX, named_histograms
 from priomon_results.measure.queries import Query
 from priomon_results.measure.staleness import (
     Distributions,
@@ -32,6 +32,7 @@ from priomon_results.measure.staleness import (
     count_known,
     measure_staleness,
 )
+from priomon_results.measure.waiting import Sample, WaitTracker
 from priomon_results.measure.warmup import SampleCounts, Traffic, WarmupSplit, Window, Windows
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import finite_or_none, median
@@ -100,7 +101,8 @@ class Observer:
         self.windows = windows or Windows(len(metrics))
         origins = np.linspace(0, nodes - 1, min(nodes, followed)).round().astype(int)
         self.dissemination = DisseminationTracker(origins.tolist(), nodes)
-        self._deliveries = DeliveryTracker(origins.tolist(), nodes, metrics)
+        self.waits = WaitTracker(origins.tolist(), nodes, metrics)
+        self._deliveries = DeliveryTracker(origins.tolist(), nodes, metrics, self.waits)
         self.detection = detection
         self.queries: list[Query] = []
         self.unconverged_node = 0
@@ -113,17 +115,24 @@ class Observer:
         self._recovered_at = 0
         self._had_exact_lags = False
 
-    def track_updates(self, snapshot: ClusterSnapshot, arrivals: Arrivals | None = None) -> None:
+    def track_updates(
+        self,
+        snapshot: ClusterSnapshot,
+        arrivals: Arrivals | None = None,
+        samples: Sequence[Sample] = (),
+    ) -> None:
         """Record how far updates have spread, from a snapshot and the `arrivals` since the last.
 
         The interval between two calls is the resolution of the convergence time. Without
-        `arrivals`, it is also the resolution of dissemination times.
+        `arrivals`, it is also the resolution of dissemination times. Reaction times need the
+        `samples` that the tracked nodes have taken since the last call.
         """
         if snapshot.instances is not None:
             if self._instances is not None:
                 for restarted in np.flatnonzero(snapshot.instances != self._instances).tolist():
                     self.dissemination.drop(restarted)
                     self._deliveries.drop(restarted)
+                    self.waits.drop(restarted)
             self._instances = snapshot.instances
         self.publications = snapshot.publications
         self.dissemination.update(
@@ -134,6 +143,7 @@ class Observer:
             snapshot.now,
             arrivals,
         )
+        self.waits.update(samples, snapshot.publications)
         self._deliveries.update(
             snapshot.versions, snapshot.publications, snapshot.live, snapshot.now, arrivals
         )
@@ -258,8 +268,7 @@ class Observer:
         """Return the measurements so far, split into the warm-up and the steady state."""
         self._collect_deliveries()
         split = self.windows.split(self.converged_at)
-        pending = self._deliveries.pending()
-        pending.add_to(split.steady.deliveries, pending.published >= split.steady_since)
+        self._deliveries.add_pending(split.steady, split.steady_since)
         return split
 
     def _collect_deliveries(self) -> None:
@@ -348,6 +357,8 @@ class Observer:
                 self.dissemination.histogram(share, split.steady_since),
             )
         for name, histogram in named_histograms(steady.deliveries):
+            write("spread", name, histogram)
+        for name, histogram in named_histograms(steady.reactions, REACTION_PREFIX):
             write("spread", name, histogram)
 
     def _write_tracked_updates(self) -> None:

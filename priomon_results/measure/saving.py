@@ -30,6 +30,7 @@ from typing import Any
 
 import numpy as np
 
+from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.metrics import Metric
 from priomon_results.formatting import (
     PLACEHOLDER,
@@ -46,7 +47,7 @@ from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.catalog import BYTES_KEY, COMMON_ENTRIES, Summary, spreads_metrics
 from priomon_results.measure.every_update_once import (
     AGE_BYTES,
-    WIRE_OVERHEAD_FACTOR,
+    MAX_PAYLOAD_BYTES,
     level_sizes,
     mask_size,
     varint_sizes,
@@ -76,7 +77,17 @@ HEADINGS = ("step", "sent per node", "saving", "within bound", "lag p99 (s)", "e
 TABLE_NOTE = (
     "Each row adds one change to the row above, and the savings multiply. Within bound is the "
     "share of the nodes' values that are within their error bound. The error is that of the worst "
-    "metric, in multiples of its bound. Computed rows assume no failures or retransmissions."
+    "metric, in multiples of its bound. Every step pays the same headers and encryption per "
+    "datagram. Computed rows assume no failures or retransmissions."
+)
+PROTOCOL_INCREASE_NOTE = (
+    "The protocol's factor is below 1: the run also pays for any acknowledgements, repairs, urgent "
+    "updates and failure detection, which the computed exchange leaves out. That matters most in a "
+    "small cluster, whose whole state fits into a datagram."
+)
+FILTER_INCREASE_NOTE = (
+    "The filter's factor is below 1: it skipped too few samples to save more than two runs differ "
+    "by chance."
 )
 CONGESTION_NOTE = (
     "No bandwidth saving is given for a saturated line, which limits the traffic by itself. "
@@ -140,6 +151,15 @@ class Saving:
         baseline = "simulated" if self.steps[0].summary else "computed"
         warmup = "left out" if self.steps[-1].summary.get("start_up") else "included"
         return f"the baseline is {baseline}, and the warm-up is {warmup}"
+
+    def explain_increases(self) -> str:
+        """Explain the steps that add traffic, or return "" if every step saves some."""
+        notes = (PROTOCOL_INCREASE_NOTE, FILTER_INCREASE_NOTE)
+        return " ".join(
+            note
+            for note, (before, step) in zip(notes, pairwise(self.steps[1:]), strict=False)
+            if step.bytes_per_second > before.bytes_per_second
+        )
 
     def breakdown(self) -> str:
         """Describe the factors, such as "50x from the encoding, 8x from the protocol ..."."""
@@ -212,6 +232,7 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
     if saving is None:
         return Findings([explanation], [], document) if explanation else None
     measured = _without_congestion(measured)
+    explanation = f"{saving.explain_increases()} {explanation}".strip()
     within_bound = saving.steps[-1].within_bound
     sentence = (
         f"A node sends {format_less_or_more(saving.total)} than the baseline, "
@@ -370,14 +391,25 @@ def prototype_json_traffic(nodes: int, period: int) -> float:
 
 
 def prototype_binary_traffic(
-    publications: Publications, metrics: Sequence[Metric], nodes: int, period: int
+    publications: Publications,
+    metrics: Sequence[Metric],
+    nodes: int,
+    period: int,
+    overhead: int = UDP_IPV4_HEADERS,
 ) -> float:
-    """Return the traffic (B/s per node) that the baseline would have with binary encoding."""
+    """Return the traffic (B/s per node) that the baseline would have with binary encoding.
+
+    An exchange has three messages: the versions, and half of the records in each direction. Each
+    of their datagrams pays `overhead` bytes for headers and encryption, as those of the run do.
+    """
     newest = publications.newest
     versions = varint_sizes(newest)
     levels = publications.levels[np.arange(len(newest)), newest]
     sizes = KEY_BYTES + versions + AGE_BYTES + mask_size(len(metrics))
     for index in range(len(metrics)):
         sizes = sizes + level_sizes(levels[:, index])
-    state = DIGEST_HEADER_BYTES + COUNT_BYTES + versions.mean() * nodes + sizes.mean() * nodes
-    return float(min(PROTOTYPE_FANOUT, nodes - 1) * state * WIRE_OVERHEAD_FACTOR * 1e9 / period)
+    messages = nodes * np.array([versions.mean(), sizes.mean() / 2, sizes.mean() / 2])
+    headers = overhead + DIGEST_HEADER_BYTES + COUNT_BYTES
+    datagrams = np.ceil(messages / (MAX_PAYLOAD_BYTES + UDP_IPV4_HEADERS - headers))
+    exchange_bytes = (messages + datagrams * headers).sum()
+    return float(min(PROTOTYPE_FANOUT, nodes - 1) * exchange_bytes * 1e9 / period)

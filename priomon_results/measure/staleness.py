@@ -64,6 +64,7 @@ class Distributions:
     - `beyond_by_filter`: the number of values that are beyond their bound, and would be even if
       every update had arrived.
     - `deliveries`: the latencies of the updates that were published in the same period.
+    - `reactions`: the reaction times of those updates; see waiting.py.
     - `lag_by_observer`: each observer's mean lag. It is valid only for a single snapshot.
     """
 
@@ -78,6 +79,7 @@ class Distributions:
     within_bound: list[int] = field(default_factory=list)
     deliveries: LatenciesByPriority = field(default_factory=dict)
     beyond_by_filter: int = 0
+    reactions: LatenciesByPriority = field(default_factory=dict)
 
     @staticmethod
     def empty(metrics: int) -> Distributions:
@@ -100,7 +102,7 @@ class Distributions:
             *self.error_in_units,
         ):
             histogram.compact()
-        for latencies in self.deliveries.values():
+        for latencies in (*self.deliveries.values(), *self.reactions.values()):
             latencies.complete.compact()
             latencies.pending.compact()
 
@@ -125,6 +127,8 @@ class Distributions:
         self.beyond_by_filter += later.beyond_by_filter
         for priority, latencies in later.deliveries.items():
             self.deliveries.setdefault(priority, Latencies()).merge(latencies)
+        for priority, latencies in later.reactions.items():
+            self.reactions.setdefault(priority, Latencies()).merge(latencies)
 
 
 def count_known(versions: Versions) -> NDArray[np.int64]:

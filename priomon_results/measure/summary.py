@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_results.measure.bottleneck import (
     MIN_PEAK_SECONDS,
     MIN_PEAK_SHARE,
@@ -27,6 +28,7 @@ from priomon_results.measure.dissemination import (
 from priomon_results.measure.every_update_once import every_update_once
 from priomon_results.measure.latency import Latencies, combine_latencies
 from priomon_results.measure.observer import Observer
+from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.queries import summarise_queries
 from priomon_results.measure.saving import prototype_binary_traffic, prototype_json_traffic
 from priomon_results.measure.staleness import Distributions
@@ -63,6 +65,7 @@ class RunFacts:
     lines: Mapping[int, Line] = field(default_factory=dict)
     narrowest_line: Line | None = None  # if it has less than the default bandwidth
     timers: Mapping[str, float] | None = None  # how late real agents ran; see overload.py
+    overhead: int = UDP_IPV4_HEADERS  # the bytes of headers and encryption per datagram
 
 
 def summarise(observer: Observer, facts: RunFacts) -> Summary:
@@ -138,6 +141,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "filtered": {name: traffic.samples[name][1] for name in names},
         "dissemination_seconds": dissemination,
         "delivery": _delivery_summary(observer, steady, facts.deadline / 1e9),
+        "priorities": summarise_priorities(observer, split, traffic.samples),
         "bottleneck": _bottleneck_summary(observer, facts, traffic, since),
         "narrowest_line": None if facts.narrowest_line is None else facts.narrowest_line._asdict(),
         **_priority_and_alarm_summary(observer, facts, steady, since),
@@ -270,7 +274,7 @@ def _prototype_in_our_codec(observer: Observer, facts: RunFacts) -> float | None
     if observer.publications is None:
         return None
     return prototype_binary_traffic(
-        observer.publications, observer.metrics, facts.nodes, facts.period
+        observer.publications, observer.metrics, facts.nodes, facts.period, facts.overhead
     )
 
 

@@ -185,7 +185,7 @@ class Windows:
         ends = [window.end for window in self._windows[:-1]]
         indexes = np.searchsorted(ends, batch.published, side="right")
         for index in np.flatnonzero(np.bincount(indexes)).tolist():
-            batch.add_to(self._windows[index].distributions.deliveries, indexes == index)
+            batch.add_to(self._windows[index].distributions, indexes == index)
 
     def split(self, converged: int | None = 0) -> WarmupSplit:
         """Split the windows at the end of the warm-up. `converged` is the convergence time (ns)."""

@@ -1,4 +1,4 @@
-"""Chooses the colours of lines, so that a built-in strategy has the same one in every plot."""
+"""Chooses the colours of lines, so that a strategy or a priority has one in every plot."""
 
 from __future__ import annotations
 
@@ -13,10 +13,16 @@ T = TypeVar("T", bound=Hashable)
 STRATEGY_COLOURS: dict[Hashable, str] = dict(
     zip(("tree", "scuttlebutt", "rumor", "demon"), PALETTE, strict=False)
 )
+PRIORITY_COLOURS = {
+    "critical": PALETTE[1],
+    "high": PALETTE[4],
+    "medium": PALETTE[2],
+    "low": PALETTE[0],
+}
 
 
 def assign_colours(names: Iterable[T]) -> dict[T, str]:
     """Return a colour for each name. They differ as long as the palette lasts."""
-    fixed = {name: STRATEGY_COLOURS.get(name) for name in names}
+    fixed = {name: STRATEGY_COLOURS.get(name) or PRIORITY_COLOURS.get(str(name)) for name in names}
     free = chain((colour for colour in PALETTE if colour not in fixed.values()), cycle(PALETTE))
     return {name: colour or next(free) for name, colour in fixed.items()}

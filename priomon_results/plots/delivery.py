@@ -3,35 +3,59 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import cycle
+from typing import NamedTuple
 
 import numpy as np
 
 from priomon_core.metrics import Priority
 from priomon_results.formatting import format_percent, format_seconds
-from priomon_results.measure.delivery import comparable_priorities
-from priomon_results.measure.latency import delivery_curve, series_name
-from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, format_percent_tick
+from priomon_results.measure.delivery import comparable_priorities, reacting_priorities
+from priomon_results.measure.latency import REACTION_PREFIX, delivery_curve, series_name
+from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, format_percent_tick
+from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.plots.groups import (
     Curve,
     Groups,
     band_shares,
     draw_bands,
+    extend_curves,
     make_chart,
     quartile_curves,
 )
-from priomon_results.schema import RunRows
+from priomon_results.schema import Run, RunRows
 from priomon_results.stats.quantiles import median
 
 SHOWN_SHARE = 0.999  # the time axis ends where every curve has reached this share
 LOG_AXIS_FACTOR = 4  # a time axis that is longer than this many deadlines is logarithmic
-SHORTEST_LATENCY_SECONDS = 0.01  # where the time axis of compared priorities starts
-PRIORITY_COLOURS = dict(
-    zip(Priority, (PALETTE[1], PALETTE[4], PALETTE[2], PALETTE[0]), strict=True)
-)
-PRIORITIES_TITLE = "Latency by priority: the share of updates that have reached a node"
+SHORTEST_LATENCY_SECONDS = 0.001  # the time axis of priorities starts no earlier
+MARKED_SHARES = np.array([0.2, 0.5, 0.8])  # where the curves of priorities have markers
 TIME_LABEL = "time since the update was published (s)"
 NO_DATA = "No delivery of an update was stored."
+
+
+class Timing(NamedTuple):
+    """A way to time updates. `select` returns the priorities of which runs have enough updates."""
+
+    title: str
+    axis: str
+    series_prefix: str
+    select: Callable[[Sequence[Run]], list[str]]
+
+
+LATENCY = Timing(
+    "Latency by priority: the share of updates that have reached a node",
+    TIME_LABEL,
+    "",
+    comparable_priorities,
+)
+REACTION = Timing(
+    "Reaction time by priority: the share of changes that another node knows",
+    "time since the value left its bound or crossed its alarm threshold (s)",
+    REACTION_PREFIX,
+    reacting_priorities,
+)
 
 
 def plot_delivery(groups: Groups) -> Chart:
@@ -51,41 +75,41 @@ def plot_delivery(groups: Groups) -> Chart:
     )
 
 
-def plot_priorities(runs: Sequence[RunRows]) -> Chart:
+def plot_priorities(runs: Sequence[RunRows], timing: Timing = LATENCY) -> Chart:
     """Plot one delivery curve per priority, for runs that differ only in their seed."""
-    title = PRIORITIES_TITLE
-    curves = {}
-    for name in comparable_priorities([run.run for run in runs]):
-        if priority_curves := _curves(runs, [Priority[name.upper()]]):
-            curves[name] = priority_curves
-    if not curves:
-        return make_chart(title, {"": runs}, reason=NO_DATA)
-    return make_chart(title, {"": runs}, [_panel(curves, runs)])
+    return plot_compared_priorities({"": runs}, timing)
 
 
-def plot_compared_priorities(groups: Groups) -> Chart:
-    """Plot each priority in one colour: solid for the first group, and dashed for the second."""
-    fewest = min(groups.values(), key=len)
-    priorities = [Priority[name.upper()] for name in comparable_priorities([r.run for r in fewest])]
-    ends = [times[-1] for runs in groups.values() for times, _ in _curves(runs, priorities)]
-    if not ends:
-        return make_chart(PRIORITIES_TITLE, groups, reason=NO_DATA)
-    end = max(ends)
+def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
+    """Plot each priority with its colour and marker: solid for one group, dashed for a second."""
+    names = timing.select([rows.run for rows in min(groups.values(), key=len)])
+    curves = {
+        (name, group): found
+        for name in names
+        for group, runs in groups.items()
+        if (found := _curves(runs, [Priority[name.upper()]], timing.series_prefix))
+    }
+    end = max((times[-1] for found in curves.values() for times, _ in found), default=0.0)
+    if not end:
+        return make_chart(timing.title, groups, reason=NO_DATA)
+    first = min(times[1] for found in curves.values() for times, _ in found)
+    start = min(max(first, SHORTEST_LATENCY_SECONDS), end / 10)
     panel = Panel(
-        Axis(TIME_LABEL, low=min(SHORTEST_LATENCY_SECONDS, end / 10), high=end, log=True),
+        Axis(timing.axis, low=start, high=end, log=True),
         Axis("updates delivered", high=1.02, formatter=format_percent_tick),
     )
-    for priority in priorities:
-        colour = PRIORITY_COLOURS[priority]
-        for index, (group, runs) in enumerate(groups.items()):
-            curves = [_extended(curve, end) for curve in _curves(runs, [priority])]
-            if not curves:
-                continue
-            x, (low, middle, high) = quartile_curves(curves, band_shares(groups.values()))
-            label = f"{priority.name.lower()}, {group}"
-            panel.area(x, low, high, colour, opacity=0.15)
-            panel.line(x, middle, colour, label, 2.5 if index else 1.5, "6 3" if index else "")
-    return make_chart(PRIORITIES_TITLE, groups, [panel])
+    styles = dict(zip(groups, cycle([(1.5, ""), (2.5, "6 3")]), strict=False))
+    for (name, group), found in curves.items():
+        colour = PRIORITY_COLOURS[name]
+        extended = extend_curves(found, end)
+        x, (low, middle, high) = quartile_curves(extended, band_shares(groups.values()))
+        panel.area(x, low, high, colour, opacity=0.15)
+        panel.line(x, middle, colour, "", *styles[group])
+        marked = np.searchsorted(middle, MARKED_SHARES * middle[-1])
+        panel.markers(x[marked], middle[marked], colour, name)
+    for group in filter(None, groups):
+        panel.line([start], [-1], TEXT, group, *styles[group])  # only for the legend
+    return make_chart(timing.title, groups, [panel])
 
 
 def has_deliveries(runs: Iterable[RunRows]) -> bool:
@@ -93,15 +117,15 @@ def has_deliveries(runs: Iterable[RunRows]) -> bool:
     return any(run.run.summary.get("delivery", {}).get("count") for run in runs)
 
 
-def has_several_priorities(run: RunRows) -> bool:
+def has_several_priorities(run: RunRows, timing: Timing = LATENCY) -> bool:
     """Return whether a run delivered enough updates of more than one priority."""
-    return len(comparable_priorities([run.run])) > 1
+    return len(timing.select([run.run])) > 1
 
 
-def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority]) -> list[Curve]:
+def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority], prefix: str = "") -> list[Curve]:
     """Return the delivery curve of each run that has updates of the `wanted` priorities."""
-    complete = [series_name(priority, complete=True) for priority in wanted]
-    pending = [series_name(priority, complete=False) for priority in wanted]
+    complete = [series_name(priority, True, prefix) for priority in wanted]
+    pending = [series_name(priority, False, prefix) for priority in wanted]
     curves = []
     for run in runs:
         rows = run.rows("distribution")
@@ -127,21 +151,7 @@ def _panel(curves: Mapping[str, Sequence[Curve]], runs: Sequence[RunRows]) -> Pa
         time_axis.log = True
         time_axis.low = deadline / 100
     panel = Panel(time_axis, Axis("updates delivered", high=1.02, formatter=format_percent_tick))
-    # A curve that has reached 100% stays there; any other ends where its observations end.
-    draw_bands(
-        panel,
-        {
-            label: [_extended(curve, end) for curve in group_curves]
-            for label, group_curves in curves.items()
-        },
-    )
+    draw_bands(panel, {label: extend_curves(found, end) for label, found in curves.items()})
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((deadline, 0.05, f"deadline: {format_seconds(deadline)}"))
     return panel
-
-
-def _extended(curve: Curve, end: float) -> Curve:
-    times, shares = curve
-    if shares[-1] < 1 or times[-1] >= end:
-        return curve
-    return np.append(times, end), np.append(shares, 1.0)

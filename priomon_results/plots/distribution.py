@@ -28,6 +28,7 @@ from priomon_results.plots.groups import (
     Groups,
     cumulative_curve,
     draw_bands,
+    extend_curves,
     filter_groups,
     make_chart,
     metric_unit,
@@ -160,8 +161,10 @@ def plot_alarms(groups: Groups) -> Chart:
     if not curves:
         return make_chart(title, groups, reason="No alarm was tracked in this run.")
     longest = max(float(times[-1]) for times, _ in chain(*curves.values()))
+    end = max(longest, 1.2 * deadline)
+    curves = {label: extend_curves(found, end) for label, found in curves.items()}
     panel = Panel(
-        Axis("time since the threshold was crossed (s)", high=max(longest, 1.2 * deadline)),
+        Axis("time since the threshold was crossed (s)", high=end),
         Axis("alarms delivered", high=1.02, formatter=format_percent_tick),
     )
     draw_bands(panel, curves)

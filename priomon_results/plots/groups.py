@@ -170,6 +170,16 @@ def quartile_curves(curves: Sequence[Curve], shares: Sequence[float] = QUARTILES
     return grid, quantiles(np.array([np.interp(grid, x, y) for x, y in curves]), shares)
 
 
+def extend_curves(curves: Sequence[Curve], end: float) -> list[Curve]:
+    """Continue a group's cumulative curves at their last level, so that none cuts the band short.
+
+    They continue to `end` if all have reached 100%, and otherwise to the group's last observation.
+    """
+    if not all(np.isclose(shares[-1], 1) for _, shares in curves):
+        end = max(times[-1] for times, _ in curves)
+    return [(x, y) if x[-1] >= end else (np.append(x, end), np.append(y, y[-1])) for x, y in curves]
+
+
 def cumulative_curve(times: Floats, end: float) -> Curve:
     """Return the empirical CDF of event `times` up to `end`. NaN means "never happened"."""
     happened = np.sort(times[~np.isnan(times)])

@@ -21,6 +21,7 @@ from priomon_results.plots.by_node import plot_lag_by_node, plot_traffic_by_node
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel, Shape
 from priomon_results.plots.custom import has_custom_measures, plot_custom_measures, save_run_plots
 from priomon_results.plots.delivery import (
+    REACTION,
     has_deliveries,
     has_several_priorities,
     plot_compared_priorities,
@@ -110,11 +111,22 @@ def _has_visible_structure(run: RunRows) -> bool:
     return edges > 0 and (nodes <= MAX_COMPLETE_GRAPH_NODES or edges < nodes * (nodes - 1) // 2)
 
 
-def _same_scenario(run_a: RunRows, run_b: RunRows) -> bool:
-    return (run_a.run.mode, run_a.run.scenario_hash) == (run_b.run.mode, run_b.run.scenario_hash)
+def _seeds_of_last(runs: Sequence[RunRows]) -> list[RunRows]:
+    """Return the runs that have the scenario and the mode of the last one."""
+    wanted = runs[-1].run.mode, runs[-1].run.scenario_hash
+    return [rows for rows in runs if (rows.run.mode, rows.run.scenario_hash) == wanted]
 
 
 PLOTS = (
+    Plot(
+        "reaction",
+        (
+            "The further left a curve is, the sooner other nodes know of a change. "
+            "This includes the time for which the filter holds back a low-priority change."
+        ),
+        lambda runs: plot_priorities(_seeds_of_last(runs), REACTION),
+        lambda runs: has_several_priorities(runs[-1], REACTION),
+    ),
     Plot(
         "convergence",
         (
@@ -148,11 +160,11 @@ PLOTS = (
     Plot(
         "priorities",
         (
-            "The further left a curve is, the sooner those updates arrive. "
+            "Unlike the reaction time, the latency starts when an update is published. "
             "An update has the priority of its most urgent changed metric. "
             "The curves move apart when bandwidth is scarce."
         ),
-        lambda runs: plot_priorities([run for run in runs if _same_scenario(run, runs[-1])]),
+        lambda runs: plot_priorities(_seeds_of_last(runs)),
         lambda runs: has_several_priorities(runs[-1]),
     ),
     Plot(
@@ -330,8 +342,11 @@ OVERLAYS: dict[str, Callable[[Groups], Chart]] = {
     "lag": lambda groups: plot_distribution(groups, "lag"),
     "age": lambda groups: plot_distribution(groups, "age"),
     "priorities": plot_compared_priorities,
+    "reaction": lambda groups: plot_compared_priorities(groups, REACTION),
     "traffic": plot_traffic,
 }
+OVERLAY_PLOTS = {"coverage": "convergence", "dissemination": "spread"}
+"""Maps an overlay to the plot of a report that shows the same, where their names differ."""
 
 
 def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
@@ -344,6 +359,9 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
         "custom": has_custom_measures(runs),
         "delivery": has_deliveries(runs),
         "priorities": all(any(map(has_several_priorities, group)) for group in groups.values()),
+        "reaction": all(
+            any(has_several_priorities(run, REACTION) for run in group) for group in groups.values()
+        ),
     }
     files = []
     has_metrics = all(spreads_metrics(run.run.summary) for run in runs)

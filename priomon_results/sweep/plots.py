@@ -13,7 +13,12 @@ from collections.abc import Callable, Iterable, Sequence
 import numpy as np
 
 from priomon_results.formatting import format_count, format_number, with_unit
-from priomon_results.measure.catalog import measure_identifier, measure_label, resolve_measure_name
+from priomon_results.measure.catalog import (
+    COMPUTED_SAVING_ENTRY,
+    measure_identifier,
+    measure_label,
+    resolve_measure_name,
+)
 from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, share_axes
 from priomon_results.plots.colours import assign_colours
 from priomon_results.stats.quantiles import interval_name
@@ -25,6 +30,7 @@ from priomon_results.sweep.table import (
     group_estimates,
     is_number,
     main_measures,
+    varying_measures,
 )
 
 FINISHED_NOTE = "k/n: only k of n runs have a value, and a median needs more than half"
@@ -40,7 +46,8 @@ MEASURE_LOG_FACTOR = 20
 
 def plot_overview(table: SweepTable) -> Chart:
     """Plot the main measures against the settings that vary."""
-    measures = main_measures(table)
+    saving = [] if table.rows_of("saving") else [COMPUTED_SAVING_ENTRY.name]
+    measures = main_measures(table) + varying_measures(table, ["delivery rate", *saving])
     paths = table.dimensions()
     if not measures or not paths:
         return sweep_chart(table, [], reason="No measure varies between complete points.")

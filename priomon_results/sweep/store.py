@@ -20,6 +20,7 @@ from priomon_results.measure.catalog import (
     CHURN_ENTRY,
     COLD_START_ENTRIES,
     COMMON_ENTRIES,
+    COMPUTED_SAVING_ENTRY,
     OPTIONAL_ENTRIES,
     PRIORITIES,
     common_entries,
@@ -29,6 +30,7 @@ from priomon_results.measure.catalog import (
     metric_error_measure,
     metrics_of,
     priority_entries,
+    reaction_entry,
 )
 from priomon_results.measure.curves import MeasureCurve
 from priomon_results.store import Store
@@ -101,10 +103,11 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
         *COLD_START_ENTRIES,
         *COMMON_ENTRIES,
         CHURN_ENTRY,
+        COMPUTED_SAVING_ENTRY,
         *chain(*OPTIONAL_ENTRIES.values()),
     ]
     for priority in PRIORITIES:
-        entries += priority_entries(priority)
+        entries += [*priority_entries(priority), reaction_entry(priority)]
     measures = measures_in(entries)
     measures += [
         metric_error_measure(name, metric.get("unit", ""))

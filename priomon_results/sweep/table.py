@@ -49,6 +49,7 @@ MAIN_MEASURES = (
     "saving",
 )
 PRIORITY_MEASURES = tuple(f"{priority} latency p50" for priority in PRIORITIES)
+REACTION_MEASURES = tuple(f"{priority} reaction time p50" for priority in PRIORITIES)
 MAX_LEVELS = 8  # for sensitivities, a setting with more values is grouped into this many by rank
 
 
@@ -318,8 +319,13 @@ def main_measures(table: SweepTable) -> list[str]:
         or table.rows_of("line utilization")
         or any(path.endswith(".priority") for path in table.paths)
     ):
-        names += PRIORITY_MEASURES
-    names += table.custom
+        # Sweeps from before 0.6.0 have no reaction times.
+        names += [*filter(table.rows_of, REACTION_MEASURES)] or PRIORITY_MEASURES
+    return varying_measures(table, [*names, *table.custom])
+
+
+def varying_measures(table: SweepTable, names: Sequence[str]) -> list[str]:
+    """Return those of the measures whose medians differ between the points of a sweep."""
     return [name for name in names if len({row.median for row in table.rows_of(name)}) > 1]
 
 

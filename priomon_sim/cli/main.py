@@ -78,7 +78,10 @@ RUNS_OPTION = click.option(
     "run_ids",
     type=int,
     multiple=True,
-    help="ID of a run. Repeat it to compare several. [default: the latest complete run]",
+    help=(
+        "ID of a run. Repeat it to compare several. [default: the latest complete run; after a "
+        "live run, that run and its simulation]"
+    ),
 )
 
 
@@ -317,13 +320,14 @@ def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **style:
     \b
     python -m priomon_sim plot results/quick/quick.db --width "85 mm" --no-title
     """
+    from priomon_results.live_runs import default_runs
     from priomon_results.plots.run import draw_all
     from priomon_results.store import Store
 
     folder = output or database.parent / "plots"
     make_folder(folder)
     with Store(database, readonly=True) as store:
-        for path in draw_all(store, run_ids or [store.run().id], folder, **style):
+        for path in draw_all(store, run_ids or default_runs(store), folder, **style):
             click.echo(path)
 
 
@@ -338,14 +342,24 @@ def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **style:
 )
 def report(database: Path, run_ids: tuple[int, ...], output: Path | None) -> None:
     """Write a self-contained HTML report of stored runs."""
+    from priomon_results.compare import CompareError
+    from priomon_results.live_runs import compared_runs, default_runs
     from priomon_results.store import Store
-    from priomon_sim.runner.experiment import write_outputs
+    from priomon_sim.runner.experiment import write_compared_outputs, write_outputs
 
     folder = output or database.parent
     make_folder(folder)
     command = ["python", "-m", "priomon_sim", *sys.argv[1:]]
     with Store(database, readonly=True) as store:
-        click.echo(write_outputs(store, run_ids or [store.run().id], folder, command))
+        runs = run_ids or default_runs(store)
+        if compared := compared_runs(store, runs[-1]):
+            try:
+                write_compared_outputs(store, runs, compared, folder, command)
+            except CompareError as error:
+                click.echo(f"warning: the report has no verdict: {error}", err=True)
+        else:
+            write_outputs(store, runs, folder, command)
+    click.echo(folder / "report.html")
 
 
 @main.command()

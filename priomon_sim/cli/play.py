@@ -90,6 +90,7 @@ def _is_database(path: Path) -> bool:
 
 
 def _replay_stored_run(database: Path, run_id: int | None, output: Path | None) -> Path:
+    from priomon_results.live_runs import default_runs
     from priomon_results.measure.catalog import spreads_metrics
     from priomon_results.recording import write_run_player
     from priomon_results.store import Store
@@ -97,7 +98,7 @@ def _replay_stored_run(database: Path, run_id: int | None, output: Path | None) 
     page = output or database.parent / "play.html"
     make_folder(page.parent)
     with Store(database, readonly=True) as store:
-        run = store.run(run_id)
+        run = store.run(default_runs(store)[-1] if run_id is None else run_id)
         if write_run_player(store, run.id, page) is None:
             if not spreads_metrics(run.summary):
                 raise SettingError(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from textwrap import wrap
+from textwrap import fill, wrap
 from typing import Any
 
 import click
@@ -52,7 +52,7 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
     if len(summaries) > 1:
         print_section(seeds_section(summaries, "All seeds", details=False))
     for note in overview.overview_footnotes(run):
-        click.echo(note)
+        click.echo(fill(note, console.width, break_on_hyphens=False))
     click.echo("Add --details for all measures.")
     _print_notes(summaries)
 
@@ -121,6 +121,7 @@ def print_runs(runs: Sequence[Run]) -> None:
     headings = (
         "run",
         "scenario",
+        "mode",
         "settings",
         "seed",
         "strategy",
@@ -129,12 +130,14 @@ def print_runs(runs: Sequence[Run]) -> None:
         "started",
         "code",
     )
+    has_live_runs = any(run.mode == "live" for run in runs)
     rows = []
     for run, settings in zip(runs, differing_settings(runs), strict=True):
         started = run.started.partition("+")[0]
         cells = (
             run.id,
             run.scenario,
+            run.mode if has_live_runs else "",
             settings,
             run.seed,
             run.strategy,

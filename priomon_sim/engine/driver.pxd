@@ -52,6 +52,7 @@ cdef class Driver(EventDriver):
     cdef readonly long long sample_every
     cdef public object on_send
     cdef readonly list nodes, slots, samples, delivery_logs
+    cdef readonly dict sample_logs
     cdef object nat_groups, legacy_nodes
     cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts, _all_series, _flat_series
     cdef list indexes, _membership_events

@@ -252,6 +252,7 @@ class Driver(EventDriver):
     - `nodes[i]`, `slots[i]`: the core of the latest generation of node i, and its slot.
     - `on_send`: if set, it is called with (node, message, now) before each message is sent.
     - `delivery_logs`: logs that record which updates each message delivered.
+    - `sample_logs`: by node, a list that gets (now, node, version, values) before each sample.
     """
 
     def __init__(
@@ -283,6 +284,7 @@ class Driver(EventDriver):
         self.sample_every = sample_every
         self.on_send: Callable[[int, Message, int], None] | None = None
         self.delivery_logs: list[DeliveryLog] = []
+        self.sample_logs: dict[int, list[tuple[int, int, int, Sequence[float]]]] = {}
         self.traffic = Traffic(budgets or [0] * count)
         self._metrics = metrics
         self._strategy = strategy
@@ -432,7 +434,11 @@ class Driver(EventDriver):
         metrics = self.publications.metrics
         offset = (start + taken % length) * metrics
         node = self.nodes[index]
-        node.sample([self._flat_series[offset + metric] for metric in range(metrics)], now)
+        values = [self._flat_series[offset + metric] for metric in range(metrics)]
+        if index in self.sample_logs:
+            version = node.replica.versions[node.replica.own]
+            self.sample_logs[index].append((self.queue.now, index, version, values))
+        node.sample(values, now)
 
     def prefetch(self, now: int) -> None:
         """Load the nodes that have the next events into the CPU's cache, if that is due."""

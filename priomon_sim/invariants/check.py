@@ -84,18 +84,21 @@ class CheckResult:
         finding: The first violation, or None.
         converged_after: The seconds from the last fault to convergence, or None.
         messages: The number of messages that were sent.
+        had_faults: If false, `converged_after` counts from the start.
     """
 
     finding: Violation | None
     converged_after: float | None
     messages: int
+    had_faults: bool = True
 
     def __str__(self) -> str:
         if self.finding is not None:
             return str(self.finding)
         outcome = "the run ended before it converged"
         if self.converged_after is not None:
-            outcome = f"all nodes agreed {self.converged_after:.1f} s after the last fault"
+            since = "the last fault" if self.had_faults else "the start"
+            outcome = f"all nodes agreed {self.converged_after:.1f} s after {since}"
         return f"ok: {self.messages:,} messages; {outcome}"
 
     def to_dict(self) -> dict[str, Any]:
@@ -138,7 +141,8 @@ class InvariantMonitor:
 
     def result(self) -> CheckResult:
         """Return the first violation, the convergence time and the message count so far."""
-        return CheckResult(self.violation, self._converges.convergence_seconds, self.messages)
+        seconds, had_faults = self._converges.convergence_seconds, self._converges.has_seen_fault
+        return CheckResult(self.violation, seconds, self.messages, had_faults)
 
     def _record(self, checker: Checker, violations: Iterable[str], now: int) -> None:
         if self.violation is not None:

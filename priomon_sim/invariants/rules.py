@@ -254,6 +254,11 @@ class Converges(Checker):
         self.converged_at: int | None = None
 
     @property
+    def has_seen_fault(self) -> bool:
+        """Whether convergence counts from a fault, and not from the start of the run."""
+        return self._fault_free_since != 0
+
+    @property
     def convergence_seconds(self) -> float | None:
         """The time from the last fault to convergence, or None before convergence."""
         if self.converged_at is None or self._fault_free_since is None:

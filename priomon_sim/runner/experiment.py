@@ -20,7 +20,7 @@ from hashlib import blake2b
 from importlib.metadata import version
 from itertools import zip_longest
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 from uuid import uuid4
 
 import yaml
@@ -28,6 +28,7 @@ import yaml
 from priomon_core import IS_COMPILED, __version__
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.files import replace_file
+from priomon_results.live_runs import FOR_LIVE_RUN
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
@@ -44,6 +45,9 @@ from priomon_sim.runner.processes import Cluster, LeanCluster, Processes
 from priomon_sim.runner.progress import print_notes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
+
+if TYPE_CHECKING:
+    from priomon_results.compare import Comparison
 
 PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # the code that results depend on
 LIBRARIES = ("numpy", "simpy", "networkx")
@@ -129,6 +133,7 @@ def execute(
     processes: Processes | None = None,
     keep_state: Callable[[Any], None] | None = None,
     describe: Callable[[Scenario, Literal["sim"], Sequence[str]], RunHeader] | None = None,
+    for_live_run: bool = False,
 ) -> tuple[int, Summary]:
     """Run a scenario to its end, store it, and return the run's ID and summary.
 
@@ -140,6 +145,7 @@ def execute(
     - `processes`: the user's SimPy processes.
     - `keep_state`: called at the end with the state of the protocol; see `Run.state`.
     - `describe`: replaces `run_header`.
+    - `for_live_run`: whether the run only serves as a comparison for a live run.
 
     Raises `InterruptedRunError` after Ctrl-C, and `PriomonError` if the run cannot be built or
     stored.
@@ -177,6 +183,8 @@ def execute(
         if keep_state is not None:
             keep_state(simulation.driver.protocol_state())
         summary = conclude() | simulation.plan.network.summarise() | simulation.plan.measured
+        if for_live_run:
+            summary[FOR_LIVE_RUN] = True
         for note in _describe_coverage(simulation):
             writer.add_note(note)
         if scenario.gossip.strategy in scenario.classes and summary["lost"]["queue"]:
@@ -342,7 +350,13 @@ def write_settings(settings: dict[str, Any], path: Path, about: Iterable[str] = 
     replace_file(path, (comments + text).encode())
 
 
-def write_outputs(store: Store, runs: Sequence[int], folder: Path, command: Sequence[str]) -> Path:
+def write_outputs(
+    store: Store,
+    runs: Sequence[int],
+    folder: Path,
+    command: Sequence[str],
+    comparison: Comparison | None = None,
+) -> Path:
     """Write the runs' plots and report, and the last run's replay. Return the report's path."""
     # These are imported here, because the runs of a sweep do not need them.
     from priomon_results.plots.run import draw_all
@@ -353,8 +367,34 @@ def write_outputs(store: Store, runs: Sequence[int], folder: Path, command: Sequ
     pictures = draw_all(store, runs, folder / "plots", png=False)
     report = folder / "report.html"
     film = write_run_player(store, runs[-1], folder / "play.html")
-    write_report(store, runs, report, pictures=pictures, command=shlex.join(command), film=film)
+    write_report(
+        store,
+        runs,
+        report,
+        pictures=pictures,
+        command=shlex.join(command),
+        film=film,
+        comparison=comparison,
+    )
     return report
+
+
+def write_compared_outputs(
+    store: Store, runs: Sequence[int], compared: Sequence[int], folder: Path, command: Sequence[str]
+) -> Comparison:
+    """Compare the runs in `compared`, and write the outputs of `runs` with that verdict.
+
+    Raises `CompareError` if there is no verdict. The other outputs are written even then.
+    """
+    from priomon_results.compare import CompareError, compare_stores
+
+    try:
+        comparison = compare_stores(store.path, None, compared, folder / "compare")
+    except CompareError:
+        write_outputs(store, runs, folder, command)
+        raise
+    write_outputs(store, runs, folder, command, comparison)
+    return comparison
 
 
 @cache

@@ -23,6 +23,7 @@ from priomon_results.measure.bottleneck import Bandwidth, Line
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.summary import RunFacts, Summary, summarise
+from priomon_results.measure.waiting import Sample
 from priomon_results.measure.warmup import Traffic, Windows
 from priomon_results.store import RunWriter
 from priomon_sim.engine.driver import Driver
@@ -78,7 +79,7 @@ class Prober:
         self._hooks = MeasureHooks(driver, strategy, plan.gossip)
         driver.measures.start(lambda: driver.now, scenario.measure.custom_after)
 
-        # Between probes, log every delivery of the origins whose updates the observer tracks.
+        # Between probes, log every sample and delivery of the origins that the observer tracks.
         origins = self.observer.dissemination.origins
         self._origins = np.array(origins)
         self._tracks = [driver.generations.slots[origin][0] for origin in origins]
@@ -86,6 +87,8 @@ class Prober:
         self._arrivals: list[NDArray[np.int64]] = []
         self._log = DeliveryLog(self._tracks, self._versions, self._buffer_arrivals)
         driver.delivery_logs.append(self._log)
+        self._samples: list[Sample] = []
+        driver.sample_logs.update(dict.fromkeys(origins, self._samples))
         self._track_updates()
 
         # These actions change which nodes an update has to reach.
@@ -139,12 +142,13 @@ class Prober:
     def _track_updates(self) -> ClusterSnapshot:
         """Pass a new cluster snapshot to the observer for update tracking, and return the snapshot.
 
-        The observer also receives the deliveries since the previous snapshot.
+        The observer also receives the deliveries and the samples since the previous snapshot.
         """
         driver = self._simulation.driver
         snapshot = take_snapshot(self._simulation)
         self._log.flush()
-        self.observer.track_updates(snapshot, np.concatenate(self._arrivals))
+        self.observer.track_updates(snapshot, np.concatenate(self._arrivals), self._samples)
+        self._samples.clear()
         self._arrivals.clear()
         # A node loses its versions when it restarts, and the delivery log does not see that.
         self._versions[:] = driver.versions[np.ix_(driver.slots, self._tracks)]
@@ -283,6 +287,7 @@ def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
         bandwidths=line_bandwidths(simulation.scenario, simulation.plan),
         lines=_other_lines(simulation),
         narrowest_line=narrowest_line(simulation.plan),
+        overhead=simulation.plan.overhead,
     )
     return summarise(observer, facts) | {
         "spreads_metrics": _spreads_metrics(simulation),

@@ -47,6 +47,7 @@ def available_measures(scenario: Scenario) -> dict[str, Measure]:
         entries = [*catalog.COLD_START_ENTRIES, *entries]
     for priority in sorted({metric.priority for metric in metrics}):
         entries += catalog.priority_entries(priority.name.lower())
+        entries.append(catalog.reaction_entry(priority.name.lower()))
     if any(metric.alarm is not None for metric in metrics):
         entries += catalog.ALARM_ENTRIES
     if scenario.detection.detector != "none":

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import time
@@ -15,6 +14,7 @@ from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 import pytest
+import yaml
 
 from priomon_lab.orchestrator.validation import RANGE_SEEDS
 from priomon_results.store import Store
@@ -64,14 +64,13 @@ class Project:
             else:
                 shutil.copy(path, folder)
         scenario = folder / "scenarios/live-alarms.yaml"
-        text, changes = re.subn(
-            r"^(nodes: 10|duration: 50 s|  after: 10 s)$",
-            lambda match: {"n": "nodes: 4", "d": "duration: 6 s", " ": "  after: 0 s"}[match[0][0]],
-            scenario.read_text(),
-            flags=re.M,
-        )
-        assert changes == 3
-        scenario.write_text(text)
+        brief = {
+            "nodes": 4,
+            "duration": "6 s",
+            "faults": [],
+            "measure": {"every": "1.9 s", "after": "0 s"},
+        }
+        scenario.write_text(yaml.safe_dump(yaml.safe_load(scenario.read_text()) | brief))
         (folder / "results").mkdir()
         if os.geteuid() == 0:
             os.chown(folder / "results", OWNER, OWNER)

@@ -79,7 +79,7 @@ def start_and_stop(visitor):
 
 
 def watch_a_whole_run(visitor):
-    start(visitor, "nodes=3", "duration=15 s")
+    start(visitor, "nodes=3", "duration=15 s", "faults=[]")
     visitor.until("#title", "live-alarms")
     visitor.until("#phase", "Complete")
     assert visitor.read("#answering") == "3 of 3"

@@ -31,6 +31,14 @@ def test_tutorial(empty_folder):
         assert "alarm" in summary.lower()
         assert "temperature" in read_report(summary)
 
+        lowered = run(commands.take("priority=low"))
+        times = dict(re.findall(r"(critical|high|low) ([\d.]+) s", lowered))
+        assert float(times["critical"]) < float(times["high"]) < 2 < float(times["low"])
+        before, after = (
+            int(read_traffic(each).removesuffix(" B/s")) for each in (summary, lowered)
+        )
+        assert after < before
+
         summary = run(commands.take("bad-day.yaml"))
         assert "Crashes 3 " in summary
         assert "No running, reachable node was declared dead" in summary

@@ -141,6 +141,8 @@ def tables(
     rows["distribution"] += [
         ("spread", "complete high", 0.9, 1.0, 90),
         ("spread", "complete low", 6.9, 7.0, 10),
+        ("spread", "reaction complete high", 0.9, 1.0, 90),
+        ("spread", "reaction complete low", 19.9, 20.0, 10),
     ]
     angle = 2 * np.pi * np.arange(nodes) / nodes
     rows["node"] = [
@@ -227,6 +229,14 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
                 "high": {"count": 3600, "rate": 1.0, "p50": 1.0, "p99": 1.0, "longest": 1.0},
                 "low": {"count": 400, "rate": 0.0, "p50": 7.0, "p99": 7.0, "longest": 7.0},
             },
+        },
+        "priorities": {
+            name: {
+                **{"metrics": [metric], "sent": 100, "skipped": 900, "updates": 10},
+                "shared": shared,
+                "reaction_seconds": {"count": 390, "p50": median, "p99": None, "longest": 25.0},
+            }
+            for name, metric, shared, median in (("high", "cpu", 0, 1), ("low", "storage", 4, 20))
         },
         "busiest_node_bytes_per_second": 3 * bytes_per_second,
         "dissemination_seconds": {"t50": 4.0, "t99": 6.0, "t100": None},

@@ -32,6 +32,7 @@ from priomon_results.measure.catalog import (
     measures_in,
 )
 from priomon_results.plots.chart import Chart
+from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.plots.run import OVERLAYS, draw_comparison
 from priomon_results.schema import Run, RunRows
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
@@ -39,7 +40,11 @@ from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
 MakeRun = Callable[..., RunRows]
 Groups = Mapping[str, Sequence[RunRows]]
 MEASURES = measures_in([*COLD_START_ENTRIES, *COMMON_ENTRIES])
-BANDED = {name: draw for name, draw in OVERLAYS.items() if name not in ("custom", "priorities")}
+BANDED = {
+    name: draw
+    for name, draw in OVERLAYS.items()
+    if name not in ("custom", "priorities", "reaction")
+}
 STORES = ("a.db", "b.db")
 
 
@@ -413,6 +418,23 @@ def test_latest_live_run_is_judged_by_the_widened_range(base_run, traffic, netwo
     runs.append(with_traffic(base_run, 4, traffic, "live", network=network))
     found = row(compare_groups(*select_groups(runs, "")), "bytes per node")
     assert (found.inside, found.intervals[0]) == (inside, (100, 200))
+    assert found.cells()[4] == ("90 to 220" if network else "95 to 210")
+    low, high = found.document()["accepted"]
+    assert (low <= traffic <= high) is inside
+
+
+@pytest.mark.parametrize(
+    ("mode", "accepted", "inside"),
+    [("sim", "0 to 0.14 (25% or 0.1 s)", True), ("live", "0.03 to 0.05 (25% or 0.005 s)", False)],
+)
+def test_only_simulations_may_differ_by_a_tenth_of_a_second(base_run, mode, accepted, inside):
+    def with_latency(seconds, mode):
+        critical = {"by_priority": {"critical": {"count": 1000, "p50": seconds}}}
+        return [with_traffic(base_run, 1, 100, mode, delivery=critical)]
+
+    rows = compare_groups(with_latency(0.04, "sim"), with_latency(0.08, mode))
+    found = row(rows, "critical latency p50")
+    assert (found.cells()[4], found.inside) == (accepted, inside)
 
 
 def test_runs_on_emulated_and_kernel_networks_are_not_pooled(base_run):
@@ -430,11 +452,24 @@ def test_table_has_only_measures_with_a_tolerance_unless_details_are_requested(b
     assert row(comparison.rows, "lag p50").inside is None
 
 
-def test_priorities_have_a_colour_each_and_the_second_group_is_dashed(groups):
-    (panel,) = OVERLAYS["priorities"](groups).panels
-    lines = [shape for shape in panel.shapes if shape.label]
-    assert len({line.colour for line in lines}) == len(lines) / 2 > 1
-    assert all(bool(line.dash) == line.label.endswith("after") for line in lines)
+@pytest.mark.parametrize(("name", "slowest"), [("priorities", 7), ("reaction", 20)])
+def test_priorities_have_a_colour_and_a_marker_and_the_second_group_is_dashed(
+    groups, name, slowest
+):
+    (panel,) = OVERLAYS[name](groups).panels
+    legend = {shape.label: shape for shape in panel.shapes if shape.label}
+    assert legend["high"].marker != legend["low"].marker
+    assert legend["low"].colour == PRIORITY_COLOURS["low"]
+    assert legend["low"].x.max() == slowest
+    lines = [each for each in panel.shapes if each.width and not each.label]
+    assert [line.dash for line in lines] == ["", legend["after"].dash] * 2 != [""] * 4
+
+
+def test_alarm_curve_of_several_seeds_does_not_end_with_the_quickest(make_run):
+    runs = [make_run(seed=seed) for seed in (1, 2, 3)]
+    (panel,) = OVERLAYS["alarms"]({"simulated": runs}).panels
+    (line,) = [shape for shape in panel.shapes if shape.label]
+    assert line.y[-1] == pytest.approx(1)
 
 
 def test_single_run_is_drawn_over_the_whole_range_of_the_other_group(make_run):

@@ -13,7 +13,7 @@ import pytest
 
 from priomon_results.files import OutputError
 from priomon_results.measure.catalog import common_entries
-from priomon_results.overview import overview_rows
+from priomon_results.overview import overview_footnotes, overview_rows
 from priomon_results.plots.run import PLOTS
 from priomon_results.report import sentences, write_report
 from priomon_results.schema import RunRows
@@ -296,15 +296,38 @@ def test_summary_always_mentions_false_deaths(make_run: MakeRun, detection, sent
     assert sentence in sentences(replace(run, summary=summary))
 
 
-def test_overview_leaves_out_a_priority_with_too_few_updates(make_run: MakeRun) -> None:
+def test_overview_of_an_older_run_has_the_latencies_with_enough_updates(make_run: MakeRun) -> None:
     run = make_run().run
     by_priority = {
         name: {"count": updates * (run.nodes - 1), "p50": 0.5, "p99": 1.0}
         for name, updates in (("critical", 10), ("low", 9))
     }
     summary = {**run.summary, "delivery": {"count": 0, "by_priority": by_priority}}
+    del summary["priorities"]
     names = [row.name for row in overview_rows(replace(run, summary=summary))]
     assert "Latency, critical" in names and "Latency, low" not in names
+
+
+def test_overview_gives_no_reaction_time_for_too_few_updates(make_run: MakeRun) -> None:
+    run = make_run().run
+    run.summary["priorities"]["low"]["updates"] = 9
+    (row,) = [row for row in overview_rows(run) if row.name == "  low"]
+    assert not row.value and row.meaning.startswith("9 updates, too few")
+
+
+def test_footnotes_say_which_priorities_shared_datagrams(make_run: MakeRun) -> None:
+    run = make_run(strategy="tree").run
+    notes = " ".join(overview_footnotes(run))
+    assert "high and low updates leave with the same round; 40% of the low updates" in notes
+    run.summary["priorities"]["low"]["shared"] = 0
+    run.summary["bottleneck"] = {"saturated": True}
+    assert "shared" not in " ".join(overview_footnotes(run))
+
+
+@pytest.mark.parametrize(("traffic", "is_explained"), [(2_900, False), (3_100, True)])
+def test_footnotes_explain_a_saving_below_one(make_run: MakeRun, traffic, is_explained) -> None:
+    notes = " ".join(overview_footnotes(make_run(bytes_per_second=traffic).run))
+    assert ("protocol's factor is below 1" in notes) is is_explained
 
 
 CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
@@ -316,7 +339,7 @@ CRASHES = {"crashes": 2, "unnoticed": 1, "seconds": {"t99": {"p50": 6.0}}}
         ({}, "Convergence time", "14 s", "every node"),
         ({}, "Delivery rate", "90%", "within 5 s"),
         ({}, "Lag", "2.5 s", "worst: 9.75 s"),
-        ({}, "Latency, low", "7 s", "p99: 7 s"),
+        ({}, "  low", "20 s", "10 updates, p99: over 25 s; storage: 100 samples sent, 900 skipped"),
         ({}, "Traffic", "1 kB/s", "busiest node: 3 kB/s"),
         ({}, "Bandwidth saving", "90x", "baseline"),
         ({}, "  encoding", "30x", "JSON"),

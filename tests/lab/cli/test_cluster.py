@@ -123,6 +123,8 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
     )
     assert live["lost"]["loss"] == pytest.approx(simulated["lost"]["loss"], abs=10)
     assert live["lost"]["loss"] > 0
+    changes = [each["priorities"]["high"]["updates"] for each in (live, simulated)]
+    assert 0 < changes[0] == pytest.approx(changes[1], abs=6)
     rows = {row["measure"] for row in document["comparison"]["rows"]}
     assert {"convergence", "bytes per node", "lag p99"} <= rows
     assert Path(document["report"]).is_file()

@@ -110,7 +110,7 @@ def valid_history(*actions: TimedAction) -> HistoryBuilder:
 def test_valid_history_passes() -> None:
     result = valid_history().probe_all(3, 3).check("a", "b", "c")
     assert (result.finding, result.converged_after, result.messages) == (None, 1.0, 0)
-    assert str(result) == "ok: 0 messages; all nodes agreed 1.0 s after the last fault"
+    assert str(result) == "ok: 0 messages; all nodes agreed 1.0 s after the start"
     assert HistoryBuilder().check().finding is None  # an empty history
 
 

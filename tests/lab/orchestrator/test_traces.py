@@ -30,9 +30,11 @@ class FakeObserver:
     def __init__(self) -> None:
         self.follows: list[dict[str, Any]] = []
         self.probes: list[dict[str, Any]] = []
+        self.samples: list[Any] = []
         self.dissemination = SimpleNamespace(origins=[0, 1])
 
-    def track_updates(self, snapshot: ClusterSnapshot, arrivals) -> None:
+    def track_updates(self, snapshot: ClusterSnapshot, arrivals, samples) -> None:
+        self.samples.append(samples)
         self.follows.append(to_dict(snapshot))
 
     def probe(self, snapshot: ClusterSnapshot, truth: Any, traffic: Traffic) -> None:
@@ -247,6 +249,14 @@ def test_latest_version_is_derived_from_publish_times_if_the_origin_has_no_snaps
     run.feed(1, run.held(1, 2, 0), run.held(2, 2, 0))
     assert [snapshot["newest"] for snapshot in run.observer.follows] == [[2, 0], [3, 0]]
     assert run.observer.follows[0]["versions"][1] == [2, 0]
+
+
+def test_samples_reach_the_observer_once_it_knows_the_update_before_them() -> None:
+    run = Run()
+    run.feed(0, ["offered", 5, 0, [1.0, 2.0]], published(1, 5), run.held(1, 1, 0))
+    run.feed(0, published(2, FOLLOW + 1), ["offered", FOLLOW + 2, 2, [3.0, 4.0]], run.held(2, 2, 0))
+    run.feed(1, run.held(1, 0, 0), run.held(2, 0, 0))
+    assert run.observer.samples == [[(5, 0, 0, [1.0, 2.0])], [(FOLLOW + 2, 0, 2, [3.0, 4.0])]]
 
 
 def test_unknown_origins_are_ignored() -> None:

@@ -10,7 +10,6 @@ import numpy as np
 import pytest
 
 from priomon_core.metrics import Metric
-from priomon_results.measure.every_update_once import WIRE_OVERHEAD_FACTOR
 from priomon_results.measure.saving import (
     CODEC_IDEA,
     FILTER_IDEA,
@@ -138,6 +137,7 @@ def test_protocol_that_sends_more_has_a_saving_factor_below_one() -> None:
         "4.05 kB/s",
         "0.741x",
     ]
+    assert "protocol's factor is below 1" in found.sections[0].note
     assert found.document["by_filter"] is None
 
 
@@ -153,7 +153,11 @@ def test_prototype_binary_traffic_matches_the_wire_format() -> None:
     levels[1, 2] = 200, 64  # 2 B and 1 B
     table = Publications(newest, np.zeros((2, 3), np.int64), np.zeros((2, 3, 2), np.int64), levels)
     metrics = [Metric("a", "u", 1.0), Metric("b", "u", 1.0, signed=True)]
-    digest, records = 7 + 1 + 4 + 2 + 2 * 1, (4 + 1 + 1 + 1 + 9) + (4 + 1 + 1 + 1 + 3)
-    assert prototype_binary_traffic(table, metrics, 2, 1_000_000_000) == pytest.approx(
-        (digest + records) * WIRE_OVERHEAD_FACTOR
-    )
+    versions, records = 2 * 1, (4 + 1 + 1 + 1 + 9) + (4 + 1 + 1 + 1 + 3)
+    for overhead in (28, 61):
+        headers = 3 * (overhead + 7 + 1 + 4 + 2)
+        traffic = prototype_binary_traffic(table, metrics, 2, 1_000_000_000, overhead)
+        assert traffic == versions + records + headers
+    # The records of 300 nodes need two datagrams in each direction.
+    traffic = prototype_binary_traffic(table, metrics, 300, 1_000_000_000)
+    assert traffic == 3 * (150 * (versions + records) + 5 * (28 + 14))

@@ -199,7 +199,7 @@ def test_overview_layout_depends_on_the_settings(
         )
     )
     chart = plot_overview(table)
-    assert len(chart.panels) == panels
+    assert len(chart.panels) == 2 * panels  # of the traffic, and of the saving
     assert {shape.label for shape in chart.panels[0].shapes} == labels
     assert len(chart.panels[0].notes) == (49 if len(axes["a"]) == 7 else 0)
 
@@ -222,7 +222,8 @@ def test_sweep_plot_shows_median_and_range_and_connects_points_on_a_numeric_axis
             seeds=6,
         )
     )
-    (panel,) = plot_overview(found).panels
+    panel, saving = plot_overview(found).panels
+    assert saving.y.label == "saving over the prototype (times)"
     assert [shape.y.tolist() for shape in panel.shapes] == [
         [[5, 10], [6, 11]],
         [[7.5], [8.5]],

@@ -1,6 +1,7 @@
 """Tests of the short summary that a run prints, and of the measures in it."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -51,14 +52,15 @@ def test_summary_shows_conditions_bandwidth_saving_and_accuracy_in_a_few_lines(t
         "Convergence time",
         "Delivery rate",
         "Lag",
-        "Latency, high",
+        "Reaction time",
+        "samples sent",
         "Bandwidth saving",
         "from the encoding",
         "Accuracy",
     ):
         assert part in text
     assert "Crashes" not in text and " - " not in text
-    assert len(screen.splitlines()) < 28
+    assert len(screen.splitlines()) < 30
     html = (tmp_path / "report.html").read_text()
     order = [
         html.index(part)
@@ -88,7 +90,7 @@ def test_details_option_prints_all_summary_rows(tmp_path):
 
 @pytest.mark.verify
 def test_critical_updates_arrive_before_low_priority_ones_under_a_data_budget(tmp_path):
-    assert "Latency, critical" in run(tmp_path, BUDGET)
+    assert re.search(r"critical +[\d.]+ s", run(tmp_path, BUDGET))
     assert "critical" in (tmp_path / "plots/priorities.svg").read_text()
     known = goals.available_measures(sim.load(tmp_path / "it.yaml"))
     with Store(tmp_path / "it.db", readonly=True) as store:
@@ -156,4 +158,4 @@ def test_sweep_output_shows_percentages_and_latency_by_priority(tmp_path):
     sweep = "sweep: {seeds: 1, grid: {" + grid + "}}\n"
     screen = run(tmp_path, SMALL + sweep, "--on", "serial", command="sweep")
     assert "│ 20% " in screen
-    assert "critical latency p50" in (tmp_path / "plots/sweep.svg").read_text()
+    assert "critical reaction time p50" in (tmp_path / "plots/sweep.svg").read_text()

@@ -1,0 +1,125 @@
+"""Describes what each priority gets and costs, for the overview and the report."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from priomon_results.formatting import (
+    PLACEHOLDER,
+    Section,
+    format_count,
+    format_percent,
+    format_seconds,
+)
+from priomon_results.measure.bottleneck import is_congested
+from priomon_results.measure.delivery import (
+    MIN_UPDATES_PER_PRIORITY,
+    comparable_priorities,
+    reacting_priorities,
+)
+from priomon_results.schema import Run
+
+REACTION_MEANING = "median time from a value leaving its bound until another node knows"
+HEADINGS = (
+    "Priority",
+    "Metrics",
+    "Samples sent",
+    "Samples skipped",
+    "Reaction time",
+    "Latency",
+)
+TABLE_NOTE = (
+    "The reaction time starts when a value leaves its error bound or crosses its alarm threshold. "
+    "The latency starts when an update is published, so it misses the time for which the filter "
+    "held the change back, and it includes refreshes of unchanged values. Both end when another "
+    "node has the update. Samples are counted on all nodes, and updates on the tracked ones."
+)
+
+
+def format_latency(latencies: Mapping[str, Any], name: str) -> str:
+    """Format a latency percentile, or a lower bound on it if too few deliveries completed."""
+    if latencies[name] is None:
+        return f"over {format_seconds(latencies['longest'])}"
+    return format_seconds(latencies[name])
+
+
+def priority_rows(run: Run) -> list[tuple[str, str, str]]:
+    """Return the name, value and meaning of the overview's rows about priorities."""
+    if "priorities" not in run.summary:  # stored before 0.6.0
+        return [_latency_row(run, name) for name in comparable_priorities([run])]
+    rows = [("Reaction time", "", REACTION_MEANING)]
+    for name, results in run.summary["priorities"].items():
+        value, basis = "", format_count(results["updates"], "update")
+        if results["updates"] >= MIN_UPDATES_PER_PRIORITY:
+            value = format_latency(results["reaction_seconds"], "p50")
+            basis += f", p99: {format_latency(results['reaction_seconds'], 'p99')}"
+        else:
+            basis += ", too few to tell"
+        rows.append((f"  {name}", value, f"{basis}; {_describe_samples(results)}"))
+    return rows
+
+
+def describe_sharing(run: Run) -> str:
+    """Say which priorities shared their datagrams, or return "" if none did."""
+    names, reasons = reacting_priorities([run]), []
+    routine = [name for name in names if name != "critical"]
+    if len(routine) > 1 and run.strategy == "tree" and not is_congested(run.summary):
+        listed = f"{', '.join(routine[:-1])} and {routine[-1]}"
+        reasons.append(f"with bandwidth to spare, {listed} updates leave with the same round")
+    shares = [
+        f"{format_percent(results['shared'] / results['updates'])} of the {name}"
+        for name in names
+        if (results := run.summary["priorities"][name])["shared"]
+    ]
+    if shares:
+        reasons.append(f"{', '.join(shares)} updates also carried a more urgent change")
+    return f"Priorities shared datagrams: {'; '.join(reasons)}." if reasons else ""
+
+
+def priority_section(run: Run) -> Section:
+    """Return the report's table of priorities. It has no rows for a run of an earlier release."""
+    rows = []
+    for name, results in run.summary.get("priorities", {}).items():
+        latencies = run.summary["delivery"]["by_priority"][name]
+        counts = [f"{results[key]:,}" for key in ("sent", "skipped")]
+        rows.append(
+            [
+                name,
+                ", ".join(results["metrics"]) or "alarms",
+                *(counts if results["metrics"] else ["all", "none"]),
+                _format_times(
+                    results["reaction_seconds"], format_count(results["updates"], "update")
+                ),
+                _format_times(latencies, _estimate_updates(run, latencies)),
+            ]
+        )
+    return Section("Priorities", HEADINGS, rows, TABLE_NOTE)
+
+
+def _describe_samples(results: Mapping[str, Any]) -> str:
+    if not results["metrics"]:
+        return "alarms, which are never skipped"
+    sent = format_count(results["sent"], "sample")
+    return f"{', '.join(results['metrics'])}: {sent} sent, {results['skipped']:,} skipped"
+
+
+def _format_times(times: Mapping[str, Any], updates: str) -> str:
+    if not times["count"]:
+        return PLACEHOLDER
+    return f"{format_latency(times, 'p50')} (p99: {format_latency(times, 'p99')}), {updates}"
+
+
+def _estimate_updates(run: Run, latencies: Mapping[str, Any]) -> str:
+    """Convert deliveries to updates, which is exact unless a node was down."""
+    updates = format_count(round(latencies["count"] / max(run.nodes - 1, 1)), "update")
+    return f"about {updates}" if run.summary.get("faults") else updates
+
+
+def _latency_row(run: Run, name: str) -> tuple[str, str, str]:
+    latencies = run.summary["delivery"]["by_priority"][name]
+    meaning = (
+        f"median time for a {name}-priority update to reach a node; "
+        f"{_estimate_updates(run, latencies)}, p99: {format_latency(latencies, 'p99')}"
+    )
+    return f"Latency, {name}", format_latency(latencies, "p50"), meaning
