@@ -8,10 +8,8 @@ busy, and the fourth idle.
 """
 
 import asyncio
-import fcntl
 import os
 import socket
-import struct
 import sys
 from collections import defaultdict
 from collections.abc import Iterator
@@ -21,6 +19,7 @@ from random import Random
 from statistics import fmean
 
 from benchmarks.tables import format_table
+from benchmarks.tun import open_tun
 from priomon_lab.kernel.namespaces import Namespace
 from priomon_results.stats.quantiles import median
 from tests.support.probing import time_messages_in_turn
@@ -32,7 +31,6 @@ CONNECTIONS = {0.0: 9, 0.01: 80}  # by loss
 STAGGER_SECONDS_PER_BYTE = 1e-6  # between connections, so that the emulated path keeps up
 
 NEAR, FAR = "192.0.2.1", "192.0.2.2"
-TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x0001, 0x1000
 MAX_CONTROL_BYTES = 80  # a packet without data
 
 
@@ -95,10 +93,7 @@ async def time_linux(size: int, latency: float, bandwidth: float, loss: float) -
     """Return the seconds of each message, by connection."""
     namespace, loop = Namespace(), asyncio.get_running_loop()
     with namespace.entered(), punctual_timers():
-        device = os.open("/dev/net/tun", os.O_RDWR)
-        fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH", b"path", IFF_TUN | IFF_NO_PI))
-        namespace.run(f"ip address add {NEAR}/24 dev path")
-        namespace.run("ip link set path up txqueuelen 10000")
+        device = open_tun(namespace, NEAR)
         Path("/proc/sys/net/ipv4/tcp_no_metrics_save").write_text("1")
         loop.add_reader(device, EmulatedPath(device, latency, bandwidth, loss).carry_packet)
         delays = [turn * size * STAGGER_SECONDS_PER_BYTE for turn in range(CONNECTIONS[loss])]

@@ -7,7 +7,7 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -130,9 +130,9 @@ class Machine:
 
 
 class Testbed(ExitStack):
-    """Machines that each replay the recording from a different offset."""
+    """Machines that replay their `traces`, or else the recording from different offsets."""
 
-    def __init__(self, size: int) -> None:
+    def __init__(self, size: int, traces: Sequence[list[Usage]] = ()) -> None:
         super().__init__()
         folder, trace, switch = Path(mkdtemp(dir="/run")), read_trace(), Namespace()
         self.callback(switch.close)
@@ -142,7 +142,8 @@ class Testbed(ExitStack):
         self.machines: list[Machine] = []
         for index in range(size):
             offset = index * len(trace) // size
-            machine = Machine(index + 1, folder, trace[offset:] + trace[:offset], switch)
+            rows = traces[index] if traces else trace[offset:] + trace[:offset]
+            machine = Machine(index + 1, folder, rows, switch)
             self.callback(machine.namespace.close)
             self.callback(machine.kill)
             self.machines.append(machine)

@@ -1,0 +1,1 @@
+"""Compares the predictions of an exported scenario with real agents."""
