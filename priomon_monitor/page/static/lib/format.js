@@ -102,14 +102,30 @@ export function formatLatest([value, , high], metric, compact = false) {
 }
 
 /**
+ * Round a value to the digits that `formatQuantity` shows, in a chosen direction.
+ * @param {number} value
+ * @param {Metric} metric
+ * @param {(steps: number) => number} round
+ */
+function roundAsShown(value, metric, round) {
+  let step = 10 ** -decimalPlaces(value, metric);
+  if (metric.unit.startsWith("B")) {
+    const [factor] = BYTE_PREFIXES.find(([each]) => value >= each) ?? [1];
+    step = value < 10 * factor ? factor / 10 : factor;
+  }
+  // Twelve digits leave out the error of floating-point arithmetic.
+  return round(Number((value / step).toPrecision(12))) * step;
+}
+
+/**
  * Format the error bound of a reading, such as "between 1.2 and 1.8 MB/s", or "" if it has none.
  * @param {Reading} reading
  * @param {Metric} metric
  */
 export function formatInterval([, low, high], metric) {
   if (low === null || high === null || metric.unit === CHECK_UNIT) return "";
-  const from = formatQuantity(low, metric);
-  const to = formatQuantity(high, metric);
+  const from = formatQuantity(roundAsShown(low, metric, Math.floor), metric);
+  const to = formatQuantity(roundAsShown(high, metric, Math.ceil), metric);
   const [fromNumber, fromUnit] = from.split(" ");
   const hasSameUnit = fromUnit === to.split(" ")[1];
   return `between ${hasSameUnit ? fromNumber : from} and ${to}`;
