@@ -23,6 +23,7 @@ BOOT = """set -e
 hostname "$0"
 mount --bind stat /proc/stat
 mount --bind meminfo /proc/meminfo
+mount -t tmpfs tmpfs /sys/fs/cgroup  # agents prefer it to a replaced /proc/stat, as under LXC
 mount --bind ../hosts /etc/hosts
 mount --bind ../nsswitch.conf /etc/nsswitch.conf
 exec "$@"
