@@ -14,6 +14,7 @@ from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.state.description import standard_metric
 from priomon_results.formatting import Findings, Section, format_count, format_number
 from priomon_results.measure.catalog import Measure, format_quantity, measure_identifier
 from priomon_results.stats.quantiles import Estimate, finite_or_none
@@ -27,6 +28,7 @@ from priomon_sim.tune.rollout import (
     chooses_detector,
     cluster_settings,
     find_machine_changes,
+    is_detected,
 )
 from priomon_sim.tune.search import Trial, TuningProblem
 
@@ -314,6 +316,10 @@ def agent_settings(scenario: Scenario) -> dict[str, Any]:
             disabled.append(built_in.name)
         elif changes := _metric_changes(enabled[built_in.name], built_in):
             metrics[built_in.name] = changes
+    for name, metric in enabled.items():
+        standard = standard_metric(name)
+        if standard and is_detected(metric) and (changes := _metric_changes(metric, standard)):
+            metrics[name] = changes
     if metrics:
         settings["metrics"] = metrics
     if disabled:
@@ -350,7 +356,8 @@ def _describe_omissions(scenario: Scenario) -> list[str]:
         comments.append(f"The scenario sets {', '.join(unsupported)}, which agents do not support.")
     built_in = {metric.name for metric in BUILT_IN}
     for metric in scenario.enabled_metrics():
-        if metric.name not in built_in:
+        # The agents of a recorded cluster have their custom metrics already.
+        if not (metric.name in built_in or is_detected(metric) or scenario.measured):
             comments.append(
                 f"Add the custom metric {metric.name} ({metric.unit}, "
                 f"bound {metric.bound:g}) together with its source."

@@ -41,12 +41,15 @@ def chooses_detector(scenario: Scenario) -> bool:
     return "detector" in scenario.detection.model_fields_set
 
 
+def is_detected(metric: Metric) -> bool:
+    """Return whether agents measure a metric by themselves, and in this unit and scale."""
+    default = default_metric(metric.name)
+    return default is not None and (metric.unit, metric.scale) == (default.unit, default.scale)
+
+
 def _list_shared_keys(metric: Metric) -> tuple[str, ...]:
     """Return the keys of a metric that any cluster accepts."""
-    default = default_metric(metric.name)
-    if default is None or (metric.unit, metric.scale) != (default.unit, default.scale):
-        return ()
-    return "bound", "priority"
+    return ("bound", "priority") if is_detected(metric) else ()
 
 
 def _dump_metric(metric: Metric) -> dict[str, Any]:

@@ -117,6 +117,13 @@ def test_generated_agent_config_has_comments_about_omitted_settings(
     assert "# The agents will also detect failures" in text
 
 
+def test_detected_metric_needs_no_source(scenario, tmp_path):
+    gpu = "metrics.gpu={unit: '%', bound: 2}", "workload.gpu={model: constant, value: 4}"
+    write_agent_file(scenario(*gpu), path := tmp_path / "agent.yaml")
+    assert "custom" not in path.read_text()
+    assert load_agent({}, {}, path)[0].declared[-1].bound == 2
+
+
 def test_defaults_of_the_simulator_change_no_setting_of_an_agent(scenario, tmp_path):
     write_agent_file(scenario(), tmp_path / "tuned.yaml")
     (tmp_path / "empty.yaml").write_text("{}")
