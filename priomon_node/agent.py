@@ -159,6 +159,8 @@ class Agent(asyncio.DatagramProtocol):
         """Called when a new description would not leave the node without values."""
         self.start_deferred = False
         """If true, the agent does not gossip until `start` is called."""
+        self.may_delay: Callable[[Metric], bool] = lambda metric: True
+        """The latest argument of `allow_delay`."""
         self.tracers: tuple[Tracer, ...] = () if tracer is None else (tracer,)
         self._sender = DatagramSender(
             seal,
@@ -305,6 +307,11 @@ class Agent(asyncio.DatagramProtocol):
             self.former_names[self.identity.key] = self.identity.name
             self._resolver.set_description(about, self.now_ns())
             self._report("description changed", generation=self.identity.generation)
+
+    def allow_delay(self, may_delay: Callable[[Metric], bool]) -> None:
+        """Choose the low-priority metrics whose changes may wait, until the next description."""
+        self.may_delay = may_delay
+        self.publisher.allow_delay(may_delay)
 
     def set_address(self, address: Address) -> None:
         """Announce a new address for this node."""

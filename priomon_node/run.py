@@ -208,7 +208,7 @@ class Program:
         )
         agent.on_error = self.supervisor.record_failure
         agent.start_deferred = True
-        agent.publisher.allow_delay(may_delay)
+        agent.allow_delay(may_delay)
         agent.before_sampling = MetricUpdater(agent, lambda: self.samples.settings).poll
         return agent
 

@@ -40,9 +40,10 @@ def export_scenario(agent: Client, folder: Path, seconds: float, as_json: bool) 
     with closing(Session(agent, seconds)) as session:
         try:
             session.wait()
+            cluster = session.collect()
         except KeyboardInterrupt:
             click.echo("\nInterrupted. Writing what has been recorded.", err=True)
-        cluster = session.collect()
+            cluster = session.collect()
     export = ScenarioExport(cluster)
     _write_files(folder, export.format_files(folder.resolve().name))
 

@@ -16,7 +16,6 @@ from priomon_monitor.recording.result import Recording
 from priomon_monitor.recording.round_trips import RoundTrips
 from priomon_monitor.recording.traffic import TrafficCounter
 from priomon_node.agent import Agent, Tracer
-from priomon_node.cluster.readings import may_delay
 from priomon_node.runtime.types import Json
 from priomon_node.settings.agent import AgentSettings
 
@@ -83,12 +82,19 @@ class Recorder(Tracer):
             gossip=_find_changed(self._settings.gossip),
             detection=_find_changed(self._settings.detection),
             is_sealed=self._is_sealed,
-            metrics=[_with_actual_filter(metric) for metric in self._metrics],
+            metrics=[self._with_actual_filter(metric) for metric in self._metrics],
             samples=[cells[start : start + width] for start in range(0, len(cells), width)],
             paths=self._round_trips.read(),
             gossip_bytes=self._traffic.gossip_bytes,
             other_bytes=self._traffic.other_bytes,
         )
+
+    def _with_actual_filter(self, metric: Metric) -> Metric:
+        """Account for the alert rules, which keep the agent from delaying what they watch."""
+        could_wait = metric.filter == "weighted" and metric.priority == Priority.LOW
+        if could_wait and not self._agent.may_delay(metric):
+            return replace(metric, filter="bounded")
+        return metric
 
 
 def _find_changed(settings: GossipSettings | DetectionSettings) -> Json:
@@ -97,10 +103,3 @@ def _find_changed(settings: GossipSettings | DetectionSettings) -> Json:
         for field in fields(settings)
         if (value := getattr(settings, field.name)) != field.default
     }
-
-
-def _with_actual_filter(metric: Metric) -> Metric:
-    """Account for the alert rules, which keep an agent from delaying a metric such as storage."""
-    if metric.filter == "weighted" and metric.priority == Priority.LOW and not may_delay(metric):
-        return replace(metric, filter="bounded")
-    return metric

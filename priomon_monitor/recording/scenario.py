@@ -213,7 +213,7 @@ def _format_share(share: float) -> str:
 
 
 def _format_latency(median_ms: float, jitter: float) -> Json | str:
-    median = f"{round(median_ms, 4):g} ms"
+    median = f"{round(median_ms, 3):g} ms"
     sigma = round(math.sqrt(math.log1p(jitter**2)), 2)
     return {"kind": "lognormal", "median": median, "sigma": sigma} if sigma else median
 

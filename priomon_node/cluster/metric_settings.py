@@ -73,7 +73,7 @@ def announce_metrics(agent: Agent, settings: AgentSettings, drop_values: bool = 
     about = replace(settings, metrics=metrics).about
     if drop_values or (metrics, about) != (agent.metrics, agent.identity.about):
         agent.set_description(metrics, about, drop_values)
-        agent.publisher.allow_delay(may_delay)
+        agent.allow_delay(may_delay)
     items = {
         key: StatusItem(" ".join(names), IMPORTANCE)
         for key in PUBLISHED_KEYS

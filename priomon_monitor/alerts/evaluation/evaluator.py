@@ -234,7 +234,7 @@ class AlertEvaluator:
         inputs = tracker.member_changes, rulebook.changes, status.changes, agent.publisher
         if inputs != self._rule_inputs:
             rulebook.publish(now)
-            agent.publisher.allow_delay(rulebook.unwatched(self.machines))
+            agent.allow_delay(rulebook.unwatched(self.machines))
             self._rule_inputs = inputs
 
     def _build_view(self, now: int) -> View:

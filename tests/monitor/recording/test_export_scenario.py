@@ -109,6 +109,7 @@ def test_loss_between_sites_stays_between_them(cluster):
     assert loss["site1"] == {"site1": 0, "site2": pytest.approx(0.2, abs=0.06)}
 
 
+@pytest.mark.verify
 def test_settings_in_effect_are_written_without_secrets(cluster):
     queue = {"unit": "jobs", "bound": 3, "command": "count --password hunter2"}
     memory = {"bound": 0.5, "priority": "high", "silence": 20}
@@ -127,6 +128,8 @@ def test_settings_in_effect_are_written_without_secrets(cluster):
     written = "".join(file.read_text() for file in Path("mine").iterdir())
     assert not [secret for secret in ("hunter2", cluster.keys[0], "127.1.") if secret in written]
     assert "# Not measured: the speed of the lines" in written
+    summary = simulate()
+    assert 0 < 2 * summary["filtered"]["queue"] < summary["filtered"]["storage"]
 
 
 @pytest.mark.verify
@@ -157,6 +160,14 @@ def test_machines_that_cannot_record_are_named_and_the_rest_is_written(cluster):
         assert re.search(f"{name} is not recorded: .*{reason}", "\n".join(plan.notes))
     assert result["sites"]["site2"] == ["b-closed"]
     assert sorted(plan.budgets) == [0, 0, 0, 0, 0, 10**9]
+
+
+def test_metric_that_a_rule_watches_is_not_delayed_in_the_model(cluster):
+    metrics = {"cpu": {"priority": "low"}, "network": {"priority": "low"}}
+    cluster.start("a1", metrics=metrics, alerts={"busy": {"metric": "cpu", "above": 99}})
+    export(cluster)
+    exported = load(SCENARIO).metrics
+    assert (exported["cpu"].filter, exported["network"].filter) == ("bounded", "weighted")
 
 
 def test_ctrl_c_writes_what_has_been_recorded(cluster):
