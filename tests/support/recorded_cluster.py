@@ -6,10 +6,10 @@ name is its site.
 
 import json
 import math
-import time
 from collections import defaultdict
 from functools import partial
 from random import Random
+from types import SimpleNamespace
 from urllib.parse import urlsplit
 
 from click.testing import CliRunner
@@ -62,7 +62,7 @@ class RecordedCluster(Cluster):
             (Sampler, "__call__", lambda *_: current_host.get().sample()),
             (Client, "request", lambda *arguments, **_: self._request(*arguments)),
             (command, "PARALLEL_REQUESTS", 1),  # one thread at a time can run the event loop
-            (time, "sleep", self._sleep),
+            (command, "time", SimpleNamespace(sleep=self._sleep, monotonic=self.loop.time)),
         ]
 
     def _sleep(self, seconds):
