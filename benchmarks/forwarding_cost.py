@@ -11,6 +11,7 @@ from time import process_time
 from benchmarks.tables import format_table
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Priority
+from priomon_core.state.dense import NARROW_SLACK
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.replica import AgentReplica
@@ -61,7 +62,7 @@ def measure(size: int) -> tuple[float, float]:
             publish(sender, slot, random.randrange(200), now)
 
         start = process_time()
-        parts = flow.pending(children, Priority.LOW, now, False)
+        parts = flow.pending(children, Priority.LOW, now, False, slack=NARROW_SLACK)
         sent = [
             [CODEC.encode(push, sender, now) for push in flow.build_pushes(parts, link, 1)]
             for link in CHILD_LINKS

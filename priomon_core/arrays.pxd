@@ -23,6 +23,10 @@ cdef inline wide round_nearest(double number) noexcept:
 
 cdef extern from *:
     int __builtin_ctzll(unsigned long long bits) noexcept
+    int __builtin_clzll(unsigned long long bits) noexcept
+
+cdef inline int bit_length(wide number) noexcept:
+    return 64 - __builtin_clzll(number)
 
 cdef inline int lowest_set_bit(wide bits) noexcept:
     return __builtin_ctzll(bits)

@@ -14,6 +14,7 @@ from typing import Any
 logarithm = math.log
 exponential = math.exp
 truncate = int
+bit_length = int.bit_length  # the C version takes only positive numbers
 
 
 def round_nearest(number: float) -> int:

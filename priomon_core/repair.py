@@ -41,6 +41,7 @@ from collections.abc import Iterable, Sequence
 
 from priomon_core.config import NEVER, NO_LIMIT, SECOND, GossipSettings
 from priomon_core.state import table
+from priomon_core.state.dense import DENSE_FORMAT, can_expand_selection
 from priomon_core.state.identity import KEY_BITS, KEY_BYTES
 from priomon_core.state.messages import (
     DELTA_HEADER_BYTES,
@@ -509,20 +510,30 @@ class Repair(Scuttlebutt):
             replica.present(), replica.values.keys, KEY_BITS - bits, marks, row
         )
         positional = self._core_shares_roster or self.is_stable()
-        size = selection_size(bits, known, size, positional)
+        dense = (
+            positional
+            and size > known
+            and not replica.metered  # a node with a data budget may be many versions behind
+            and replica.format_with(theirs.sender) >= DENSE_FORMAT
+        )
+        size = selection_size(bits, known, known if dense else size, positional)
         if size > self._limit or not differing:
             self.send_digest((peer,))
         else:
             roster = replica.roster if positional else None
             self.outbox.append(
-                (peer, Selection(replica.key, bits, marks, row, known, roster, size))
+                (peer, Selection(replica.key, bits, marks, row, known, roster, size, dense=dense))
             )
 
     def _answer_selection(self, selection: Selection, peer: Peer, now: int) -> None:
         """Answer a `Selection` like a digest, assuming that the other buckets match."""
         replica, row = self.replica, selection.row
         count = replica.versions.length
-        if row is None or (selection.roster is not None and selection.roster != replica.roster):
+        if (
+            row is None
+            or (selection.roster is not None and selection.roster != replica.roster)
+            or (selection.dense and not can_expand_selection(row, replica.versions))
+        ):
             self._answer_digest(
                 Digest(selection.sender, 0, count, None, selection.roster, selection.size),
                 peer,

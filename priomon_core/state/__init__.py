@@ -4,8 +4,10 @@ Each line below imports only from the lines under it:
 
     replica                 `Replica`: one node's copy of the cluster state
     peers                   the types of addresses and of the outbox
+    dense                   the sizes of messages in the dense format, and who can read them
     messages                the messages, with their sizes in bytes
     update_log              the recent updates that a node pushes
+    codes                   the prefix codes and truncated versions of the dense format
     table, nat_addresses    version vectors and values; placeholder addresses behind NAT
     identity                a node's name, generation, address and key
     description             a node's metrics, tags and release, as text

@@ -70,7 +70,7 @@ class Release(NamedTuple):
 
 
 UNKNOWN_RELEASE = Release("", 1, 1)
-THIS_RELEASE = Release(__version__, 1, 3)
+THIS_RELEASE = Release(__version__, 1, 4)
 
 
 class Description(NamedTuple):

@@ -85,6 +85,7 @@ cdef class Buckets(Message):
 
 cdef class Selection(Message):
     cdef public int bits, known
+    cdef public bint dense
     cdef public Row marks, row
     cdef public tuple roster
 

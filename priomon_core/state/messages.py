@@ -386,7 +386,8 @@ class Selection(Message):
     """A digest of only those buckets (key ranges) whose entry in `marks` is not 0.
 
     `row` has a version for every origin, and `known` of these versions are not 0. `row` is None if
-    the receiver could not read it. `roster` is as in a `Digest`, and covers all origins.
+    the receiver could not read it. `roster` is as in a `Digest`, and covers all origins. A
+    `dense` selection is positional, and sends one byte of each version; see dense.py.
     """
 
     def __init__(
@@ -399,8 +400,10 @@ class Selection(Message):
         roster: tuple[int, int] | None,
         size: int,
         claims: tuple[Claim, ...] = (),
+        dense: bool = False,
     ) -> None:
         super().__init__(sender, size, False, claims)
+        self.dense = dense
         self.bits = bits
         self.marks = marks
         self.row = row
@@ -456,7 +459,7 @@ class Push(Message):
     Attributes:
         entries: The updates; see update_log.py. The constructor calls them `told`.
         updates: Their decoded values by slot, or None in a simulation.
-        checksum: The checksum of the sender's set of known origins.
+        checksum: The checksum of the sender's set of known origins, or `dense.UNKNOWN_ROSTER`.
         positional: Whether entries identify their origins by rank instead of by key.
 
     Attributes that only the tree uses:

@@ -34,7 +34,6 @@ from priomon_core.state.table import (
     Row,
     Update,
     Values,
-    level_size,
     uninitialized_row,
     zero_row,
 )
@@ -395,7 +394,6 @@ class LatestValues(Values):
         self.recorder: Callable[[int, Sequence[Change], int], None] | None = None
         self._sampled = LongRow(0)  # by slot and metric
         self._moved = LongRow(0)  # likewise; see `moved_at`
-        self._levels: list[list[int]] = []
         self._identities: list[Identity | None] = []
         self._by_name: dict[str, Identity] = {}  # the newest generation, by name and full name
         self._by_address: dict[Address, int] = {}
@@ -478,7 +476,6 @@ class LatestValues(Values):
         slot = bisect_left(self.keys, key)
         self._resize(slot, 1)
         self.keys[slot] = key
-        self._levels.insert(slot, [0] * self.metrics)
         self._identities.insert(slot, None)
         return slot
 
@@ -488,7 +485,6 @@ class LatestValues(Values):
             self.identity_changes += 1
         self._unindex(slot)
         self._resize(slot, -1)
-        del self._levels[slot]
         del self._identities[slot]
 
     def _resize(self, slot: int, by: int) -> None:
@@ -496,24 +492,20 @@ class LatestValues(Values):
         self.layout += 1
         for row in (self.keys, self.introduction, self.budget, self.published, self.crossed):
             row.resize(slot, by)
-        for row in (self.priority, self.changed, self.width, self._sampled, self._moved):
+        for row in self._rows_by_metric():
             row.resize(slot * self.metrics, by * self.metrics)
+
+    def _rows_by_metric(self) -> tuple[Row | LongRow, ...]:
+        return self.priority, self.changed, self.level, self.width, self._sampled, self._moved
 
     def _add_metric_columns(self, count: int) -> None:
         """Make space for `count` more metrics of every origin."""
         for slot in reversed(range(len(self.keys))):
-            self._levels[slot] += [0] * count
-            for row in (self.priority, self.changed, self.width, self._sampled, self._moved):
+            for row in self._rows_by_metric():
                 row.resize((slot + 1) * self.metrics, count)
         self.metrics += count
 
     # Values
-
-    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """See `Values.changes`. `version` must be the newest one."""
-        first = slot * self.metrics
-        levels = enumerate(self._levels[slot])
-        return tuple([change for change in levels if self.changed[first + change[0]] > since])
 
     def sampled(self, slot: int, version: int) -> Sequence[int]:
         """See `Values.sampled`. `version` must be the newest one."""
@@ -532,20 +524,20 @@ class LatestValues(Values):
             )
         for metric, level in changes:
             self._note_move(slot, metric, level, version, now)
-        self._apply(slot, version, changes, now)
+        self._apply(slot, self.identity(slot).metrics, version, changes, now)
 
     def store(self, slot: int, update: Update, now: int, base: int | None = None) -> None:
         """See `Values.store`."""
         sampled_at = now - decode_age(update.age)
-        described = len(self.identity(slot).metrics)
+        metrics = self.identity(slot).metrics
         changes = []
         for metric, level in update.levels:
-            if metric >= described:  # a metric of a later release
+            if metric >= len(metrics):  # a metric of a later release
                 continue
             self._note_move(slot, metric, level, update.version, sampled_at)
             if base is None or not self._is_repeated(slot, metric, level, base, sampled_at):
                 changes.append((metric, level))
-        self._apply(slot, update.version, tuple(changes), sampled_at)
+        self._apply(slot, metrics, update.version, tuple(changes), sampled_at)
 
     def _note_move(self, slot: int, metric: int, level: int, version: int, sampled_at: int) -> None:
         """Record the time of a new low-priority value, unless it only refreshes the stored one."""
@@ -555,31 +547,35 @@ class LatestValues(Values):
         # In a version that this node has skipped, the value may have moved away and back.
         newest = max([self.changed[cell] for cell in range(first, first + self.metrics)])
         is_next = self.changed[first + metric] and version == newest + 1
-        if not is_next or abs(level - self._levels[slot][metric]) >= STEPS_PER_BOUND:
+        if not is_next or abs(level - self.level[first + metric]) >= STEPS_PER_BOUND:
             self._moved[first + metric] = sampled_at
 
     def _is_repeated(self, slot: int, metric: int, level: int, base: int, sampled_at: int) -> bool:
         """Return whether an update only repeats a value that this node has stored since `base`."""
         cell = slot * self.metrics + metric
-        if self.changed[cell] <= base or self._levels[slot][metric] != level:
+        if self.changed[cell] <= base or self.level[cell] != level:
             return False
         # An unchanged value may have been republished, and then its new sample time matters.
         silence = self.identity(slot).metrics[metric].longest_silence * SECOND
         return sampled_at - self._sampled[cell] < silence / 2
 
-    def _apply(self, slot: int, version: int, changes: Sequence[Change], sampled_at: int) -> None:
-        metrics = self.identity(slot).metrics
-        levels = self._levels[slot]
+    def _apply(
+        self,
+        slot: int,
+        metrics: Sequence[Metric],
+        version: int,
+        changes: Sequence[Change],
+        sampled_at: int,
+    ) -> None:
         self.published[slot] = sampled_at
         for metric, level in changes:
-            if metrics[metric].is_above(level) != metrics[metric].is_above(levels[metric]):
+            cell = slot * self.metrics + metric
+            is_above = metrics[metric].is_above
+            if metrics[metric].alarm is not None and is_above(level) != is_above(self.level[cell]):
                 self.crossed[slot] = version
                 self.has_crossed = True
-            levels[metric] = level
-            cell = slot * self.metrics + metric
+            self.set_level(cell, level, version)
             self._sampled[cell] = sampled_at
-            self.changed[cell] = version
-            self.width[cell] = level_size(level)
         if self.recorder is not None:
             self.recorder(slot, changes, sampled_at)
 

@@ -141,12 +141,15 @@ cdef class Values:
     cdef readonly Py_ssize_t step
     cdef public long layout
     cdef public bint has_budgets, has_critical, has_crossed
-    cdef public LongRow keys, published, budget
+    cdef public LongRow keys, published, budget, level
     cdef public Row priority, introduction, changed, width, recent, crossed, younger, older
     cdef public tuple uniform
     cdef public object workspace
 
     cpdef publish(self, Py_ssize_t slot, long long version, object changes, long long now)
+    cpdef set_level(self, Py_ssize_t cell, long long level, int version)
+    @cython.locals(first=cython.Py_ssize_t, changed="int*", metric=int)
+    cpdef tuple changes(self, Py_ssize_t slot, long long since, Py_ssize_t version)
     cpdef find(self, long long key)
     cpdef int budget_rank(self, long long key) except -1
     cpdef long long time(self, long long now) except -1

@@ -547,7 +547,8 @@ class Values:
 
     Attributes by record index and metric:
         changed: The version at which the value last changed.
-        width: The size of the quantized value on the wire.
+        level: The quantized value.
+        width: Its size as a varint.
 
     Other attributes:
         has_budgets, has_critical, has_crossed: Whether any origin ever had a data budget, had a
@@ -571,6 +572,7 @@ class Values:
         self.published = LongRow(0)
         self.crossed = Row(0)
         self.changed = Row(0)
+        self.level = LongRow(0)
         self.width = Row(0)
         self.has_budgets = False
         self.has_critical = False
@@ -593,10 +595,6 @@ class Values:
         """
         raise NotImplementedError
 
-    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """Return (metric, quantized value at `version`) for each metric changed after `since`."""
-        raise NotImplementedError
-
     def sampled(self, slot: int, version: int) -> Sequence[int]:
         """Return the time (ns) at which each metric's value at `version` was sampled."""
         raise NotImplementedError
@@ -604,6 +602,14 @@ class Values:
     def identity(self, slot: int) -> Identity:
         """Return the `Identity` (name, generation and address) of the node at index `slot`."""
         raise NotImplementedError
+
+    # For subclasses
+
+    def set_level(self, cell: int, level: int, version: int) -> None:
+        """Record that a value changed at `version`. `cell` is its index in `level`."""
+        self.level.cells[cell] = level
+        self.changed.cells[cell] = version
+        self.width.cells[cell] = level_size(level)
 
     # Lookups
 
@@ -613,6 +619,18 @@ class Values:
         if slot < len(self.keys) and self.keys[slot] == key:
             return slot
         return None
+
+    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
+        """Return (metric, quantized value at `version`) for each metric changed after `since`."""
+        first = (slot * self.depth + version * self.step) * self.metrics
+        if not 0 <= first < self.changed.length:
+            raise IndexError(f"no version {version} in slot {slot}")
+        changed = self.changed.cells
+        changes = []
+        for metric in range(self.metrics):
+            if changed[first + metric] > since:
+                changes.append((metric, self.level.cells[first + metric]))
+        return tuple(changes)
 
     def budget_rank(self, key: int) -> int:
         """Return a rank that is 0 without a data budget, and grows as the budget gets smaller.

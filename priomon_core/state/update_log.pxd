@@ -6,9 +6,11 @@ from priomon_core.arrays cimport (
     alloc_uninitialized, copy_ints, count_nonzero, first_above, free_cells, lowest_set_bit,
     view_from,
 )
+from priomon_core.state.codes cimport Code
 from priomon_core.state.table cimport LongRow, Row, Values, varint_size, zero_row
 
-cdef int KEY_BYTES, REQUEST_FLAG
+cdef Code SKIPPED
+cdef int KEY_BYTES, REQUEST_FLAG, _DENSE_HEADER_BITS
 cdef long long _NEVER
 cdef int _INTRODUCED, _PRIORITY_CLASSES, _STALE, _GAP, _SMALL_LOG, _MAX_UNACKED_PER_ORIGIN
 
@@ -44,12 +46,14 @@ cdef class Entries:
     cdef int* sizes
     cdef int* sources
     cdef int* before
-    cdef public int count
-    cdef public long long size, number
+    cdef public int count, slack, age_shift
+    cdef public long long size, number, newest
     cdef public bint keyed
 
     cdef allocate(self, int capacity)
     cdef void clear(self, bint keyed) noexcept
+    @cython.locals(entries=Entries)
+    cdef Entries _new_like(self, int capacity)
     cdef tuple _as_tuple(self, int index)
     @cython.locals(index=int)
     cpdef void put(

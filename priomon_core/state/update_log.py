@@ -20,6 +20,7 @@ from types import SimpleNamespace
 
 from priomon_core.config import NEVER
 from priomon_core.metrics import Priority
+from priomon_core.state.codes import SKIPPED
 from priomon_core.state.identity import KEY_BYTES
 from priomon_core.state.table import REQUEST_FLAG, LongRow, Row, Values, varint_size, zero_row
 
@@ -40,9 +41,11 @@ if not cython.compiled:
     )
 
 INTRODUCED = -1  # the base of an entry that also carries the origin's identity
+DENSE_HEADER_BITS = 8 + 3  # before dense entries: the newest one's age, and the unit of the others
 
 # update_log.pxd declares the following names as C integers.
 _INTRODUCED = INTRODUCED
+_DENSE_HEADER_BITS = DENSE_HEADER_BITS
 _NEVER = NEVER
 _PRIORITY_CLASSES = len(Priority)
 _STALE = -1  # in `Entries.before`: the receiver already had this version
@@ -391,10 +394,15 @@ class Entries:
     `size` is their size on the wire. `keyed` entries identify their origins by key. If all
     recipients know the same origins, ranks identify them instead.
 
+    Attributes of the dense format (see dense.py), which are 0 in any other list:
+        slack: Sets how many bits of each version are sent.
+        newest, age_shift: Ages count from the time `newest`, in units of 2^`age_shift` ns.
+
     Columns:
         slots, ranks: The origin's slot, and its index among the known origins.
         versions, bases: The entry carries the changes after the base, up to the version.
-        sizes: The entry's size in bytes, with one byte for its rank.
+        sizes: The entry's size in bytes, with one byte for its rank. In a dense list, its size in
+            bits, without its rank.
         sources: The link on which the sender received the version, or 0.
         before: The version that the receiver had before, or `_STALE` or `_GAP`.
     """
@@ -423,6 +431,18 @@ class Entries:
         self.size = 0
         self.number = 0
         self.keyed = keyed
+        self.slack = 0
+        self.newest = 0
+        self.age_shift = 0
+
+    def _new_like(self, capacity: int) -> Entries:
+        """Return an empty list in the same format."""
+        entries = new_entries(capacity)
+        entries.keyed = self.keyed
+        entries.slack = self.slack
+        entries.newest = self.newest
+        entries.age_shift = self.age_shift
+        return entries
 
     def __iter__(self) -> Iterator[tuple[int, int, int, int, int, int]]:
         """Iterate over (slot, rank, version, base, size, source)."""
@@ -463,22 +483,23 @@ class Entries:
         )
 
     def update_size(self) -> None:
-        """Recompute `size`, including the extra bytes for long distances between ranks."""
+        """Recompute `size`, including the distances between ranks."""
         size = 0
         previous_rank = -1
         for index in range(self.count):
             size += self.sizes[index]
             skipped = self.ranks[index] - previous_rank - 1
-            if not self.keyed and skipped >= 64:  # the wire has twice this number, as a varint
+            if self.slack:
+                size += SKIPPED.size(skipped)
+            elif not self.keyed and skipped >= 64:  # the wire has twice this number, as a varint
                 size += varint_size(skipped * 2) - 1
             previous_rank = self.ranks[index]
-        self.size = size
+        self.size = (_DENSE_HEADER_BITS + size + 7) >> 3 if self.slack else size
 
     def part(self, begin: int, count: int) -> Entries:
         """Return a copy of `count` entries from index `begin` on."""
-        part = new_entries(count)
+        part = self._new_like(count)
         part.count = count
-        part.keyed = self.keyed
         for column in range(6):  # all but `before`
             copy_ints(self.slots, column * self.capacity + begin, count, part.slots, column * count)
         part.update_size()
@@ -491,9 +512,8 @@ class Entries:
             count += self.sources[index] != link
         if count == self.count:
             return self
-        rest = new_entries(count)
+        rest = self._new_like(count)
         rest.number = self.number
-        rest.keyed = self.keyed
         for index in range(self.count):
             if self.sources[index] != link:
                 rest.put_from(self, index)

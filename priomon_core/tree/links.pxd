@@ -4,6 +4,7 @@ cimport cython
 
 from priomon_core.state cimport update_log
 from priomon_core.data_budget cimport Backoff, TokenBucket
+from priomon_core.state.dense cimport make_dense, take_dense_part
 from priomon_core.state.messages cimport Delta, Pulse, Push, decode_age, encode_age, new_push
 from priomon_core.state.replica cimport Replica
 from priomon_core.state.table cimport hash_version, varint_size, zero_row
@@ -23,13 +24,13 @@ cdef class Flow:
     cdef long long _max_payload, _burst, _ageing
     cdef bint _burst_grows
     @cython.locals(updates=Entries)
-    cpdef list pending(self, PeerGroup group, int lowest, long long now, bint keyed, long long ageing=*)
+    cpdef list pending(self, PeerGroup group, int lowest, long long now, bint keyed, long long ageing=*, int slack=*)
     @cython.locals(parts=list, part=Entries)
-    cpdef list split_into_pushes(self, Entries updates, long long now, long long ageing)
+    cpdef list split_into_pushes(self, Entries updates, long long now, long long ageing, int slack=*)
     @cython.locals(updates=Entries, parts=list, part=Entries)
-    cpdef list retransmission(self, PeerGroup group, long long acked, long long after, long long upto, bint keyed, int used=*)
+    cpdef list retransmission(self, PeerGroup group, long long acked, long long after, long long upto, bint keyed, int used=*, int slack=*)
     @cython.locals(parts=list, part=Entries, payload=cython.longlong, known=int, burst_bytes=cython.longlong, begin=int)
-    cdef list _split(self, Entries updates, long long now, long long ageing)
+    cdef list _split(self, Entries updates, long long now, long long ageing, int slack)
     @cython.locals(pushes=list, part=Entries, rest=Entries, previous=Entries)
     cpdef list build_pushes(self, list parts, int link, long long since)
     cpdef Push empty_push(self, long long number, long long since)
@@ -46,6 +47,7 @@ cdef class Link:
     cdef readonly int index
     cdef readonly object peer
     cdef readonly long long key
+    cdef public int format
     cdef public long long roster_checksum, created_at, round_trip, ack_timeout, lossy_until
     cdef public int copies_left, answers
     cdef long long _loss_expires, _earlier_loss_expires

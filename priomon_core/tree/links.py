@@ -19,6 +19,7 @@ from priomon_core.config import NEVER, SECOND, AutomaticBurst, GossipSettings
 from priomon_core.data_budget import LINK_ALARM_BURST, Backoff, TokenBucket
 from priomon_core.metrics import Priority
 from priomon_core.state import update_log
+from priomon_core.state.dense import make_dense, take_dense_part
 from priomon_core.state.identity import KEY_BYTES
 from priomon_core.state.messages import (
     PUSH_HEADER_BYTES,
@@ -65,6 +66,8 @@ _NO_ENTRIES = new_entries(0)
 class Flow:
     """A builder that turns a node's unsent updates into numbered `Push` messages for the tree.
 
+    With a nonzero `slack`, the methods return entries in the dense format, unless they are keyed.
+
     Attributes:
         parent: The log of updates to send to the parent, or None until the node first has a parent.
         children: The log of updates to send to the children, or None while there are no children.
@@ -83,7 +86,13 @@ class Flow:
         self._max_payload = settings.datagram_limit - overhead
 
     def pending(
-        self, group: PeerGroup, lowest: Priority, now: int, keyed: bool, ageing: int = 0
+        self,
+        group: PeerGroup,
+        lowest: Priority,
+        now: int,
+        keyed: bool,
+        ageing: int = 0,
+        slack: int = 0,
     ) -> list[Entries]:
         """Return a group's unsent updates of priority `lowest` or higher, up to one burst.
 
@@ -93,18 +102,27 @@ class Flow:
             return []
         ageing = ageing or self._ageing
         updates = group.pending(self.replica.withheld, lowest, now, ageing, keyed)
-        return self.split_into_pushes(updates, now, ageing)
+        return self.split_into_pushes(updates, now, ageing, slack)
 
-    def split_into_pushes(self, updates: Entries, now: int, ageing: int) -> list[Entries]:
+    def split_into_pushes(
+        self, updates: Entries, now: int, ageing: int, slack: int = 0
+    ) -> list[Entries]:
         """Split updates into parts that fit a datagram, and give each part a push number."""
-        parts = self._split(updates, now, ageing)
+        parts = self._split(updates, now, ageing, slack)
         for part in parts:
             self.number += 1
             part.number = self.number
         return parts
 
     def retransmission(
-        self, group: PeerGroup, acked: int, after: int, upto: int, keyed: bool, used: int = 0
+        self,
+        group: PeerGroup,
+        acked: int,
+        after: int,
+        upto: int,
+        keyed: bool,
+        used: int = 0,
+        slack: int = 0,
     ) -> list[Entries]:
         """Return one or more datagram-sized parts that replace the lost pushes in (after, upto].
 
@@ -113,13 +131,13 @@ class Flow:
         already taken. Updates beyond that limit stay missing until the peer reports them again.
         """
         updates = group.retransmission(self.replica.withheld, acked, after, upto, keyed)
-        parts = self._split(updates, 0, 0) or [new_entries(0)]
+        parts = self._split(updates, 0, 0, slack) or [new_entries(0)]
         middle = group.middle_push(after, upto) if len(parts) > 1 else 0
         if middle:
-            parts = self.retransmission(group, acked, after, middle, keyed, used)
+            parts = self.retransmission(group, acked, after, middle, keyed, used, slack)
             used += len(parts)
             if used < self._burst:
-                parts += self.retransmission(group, acked, middle, upto, keyed, used)
+                parts += self.retransmission(group, acked, middle, upto, keyed, used, slack)
             return parts
         # A single push may have outgrown its datagram. Only its last part then closes the gap.
         for part in parts:
@@ -127,7 +145,7 @@ class Flow:
         part.number = upto
         return parts
 
-    def _split(self, updates: Entries, now: int, ageing: int) -> list[Entries]:
+    def _split(self, updates: Entries, now: int, ageing: int, slack: int) -> list[Entries]:
         """Split updates into parts that fit a datagram, leaving out any beyond the burst limit.
 
         With `ageing`, the least urgent updates are the ones that are left out.
@@ -149,9 +167,14 @@ class Flow:
             else:
                 classes = zero_row(updates.count)
             update_log.trim_to_budget(updates, classes, burst_bytes)
+        if slack and updates.count and not updates.keyed:
+            make_dense(updates, self.replica.values, slack)
         begin = 0
         while begin < updates.count:
-            part = update_log.take_part(updates, begin, payload)
+            if updates.slack:
+                part = take_dense_part(updates, begin, self._max_payload)
+            else:
+                part = update_log.take_part(updates, begin, payload)
             parts.append(part)
             begin += part.count
         return parts
@@ -279,6 +302,7 @@ class Link:
         self.peer = peer
         self.key = key
         self.roster_checksum = -1  # hash of the peer's known origins; -1 until a push arrives
+        self.format = 0  # the highest wire format of both ends; 0 until the peer is known
         self.created_at = now
         self.round_trip = 0  # 0 before the first answer; an upper bound unless `is_timed`
         self.is_timed = False

@@ -87,12 +87,13 @@ class MeteredSender(Sender):
             return
         group.acknowledge(link.acked)
         keyed = not neighbours.shares_roster(link)
-        critical = flow.pending(group, _CRITICAL, now, keyed, NEVER) if may_alarm else []
+        slack = neighbours.choose_slack(link, False)
+        critical = flow.pending(group, _CRITICAL, now, keyed, NEVER, slack) if may_alarm else []
         parts = critical
         # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
         turn = neighbours.pulses.pulse.number + (link is neighbours.parent)
         if is_due and turn % self._strategy._core_throttle_factor == 0:
-            parts = flow.pending(group, _LOW, now, keyed, NEVER)
+            parts = flow.pending(group, _LOW, now, keyed, NEVER, slack)
         pushes = flow.build_pushes(parts, link.index, link.sent)
         self._push(link, pushes, is_due or always, now)
         flow.mark_sent(parts, group)

@@ -6,6 +6,7 @@ from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Flow, Link, PulseTracker
 from priomon_core.state.update_log cimport PeerGroup
 
+cdef int DENSE_FORMAT, NARROW_SLACK, WIDE_SLACK
 cdef int COMPARISON_ROUND_TRIPS
 
 cdef class Neighbours:
@@ -22,6 +23,7 @@ cdef class Neighbours:
     cdef object unreachable
     cdef bint is_blocked
     cdef bint shares_roster(self, Link link) except -1
+    cdef int choose_slack(self, Link link, bint is_resent) except -1
     cdef PeerGroup private_group(self, Link link)
     cdef long long round_trip(self) except -1
     cdef bint is_learning(self, long long now) except -1

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core.repair import Repair
+from priomon_core.state.dense import DENSE_FORMAT, NARROW_SLACK, WIDE_SLACK
 from priomon_core.state.update_log import PeerGroup
 from priomon_core.strategy import Peer
 from priomon_core.tree.intervals import LinkIntervals
@@ -49,6 +50,15 @@ class Neighbours:
         if link.roster_checksum < 0:
             return self.repair.is_stable()
         return link.roster_checksum == self.replica.roster_checksum
+
+    def choose_slack(self, link: Link, is_resent: bool) -> int:
+        """Return the slack of a dense push over a link, or 0 if the peer lacks that format."""
+        if not link.format and self.replica.known(link.key) is not None:
+            link.format = self.replica.format_with(link.key)
+        if link.format < DENSE_FORMAT:
+            return 0
+        keeps_up = link.group is None and link.is_open() and not link.needs_sync()
+        return NARROW_SLACK if keeps_up and not is_resent else WIDE_SLACK
 
     def private_group(self, link: Link | None) -> PeerGroup | None:
         """Return the peer group whose only member is the neighbour on `link`, or None."""

@@ -200,7 +200,8 @@ class Sender:
         neighbours.note_loss(now)
         group = neighbours.private_group(link) or self._flow.start_child_log()
         keyed = not neighbours.shares_roster(link)
-        parts = self._flow.retransmission(group, link.acked, after, upto, keyed)
+        slack = neighbours.choose_slack(link, True)
+        parts = self._flow.retransmission(group, link.acked, after, upto, keyed, 0, slack)
         pushes = self._flow.build_pushes(parts, link.index, after)
         if not pushes:  # the peer still needs a push that closes its gap
             pushes = [self._flow.empty_push(parts[-1].number, after)]

@@ -17,9 +17,9 @@ cdef class SharedSender(Sender):
     cdef object _credit
     cdef bint _repeats_high
     cdef plan_copies(self, bint has_room, long long now)
-    @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, link=Link, children=PeerGroup)
+    @cython.locals(neighbours=Neighbours, acked=cython.longlong, has_children=bint, keyed=bint, all_dense=bint, widest=int, slack=int, link=Link, children=PeerGroup)
     cdef list pending_for_children(self, int lowest, long long now)
-    @cython.locals(neighbours=Neighbours, flow=Flow, parts=list, usual_periods=int, needs_keepalive=bint)
+    @cython.locals(neighbours=Neighbours, flow=Flow, slack=int, parts=list, usual_periods=int, needs_keepalive=bint)
     cdef push_up(self, Link link, int lowest, long long now)
     cdef push_down(self, Link link, list parts, bint has_pulse, long long now)
     cdef acknowledge(self, Push push, Link link, long long now)

@@ -41,18 +41,23 @@ class SharedSender(Sender):
         acked = NO_LIMIT
         has_children = False
         keyed = False
+        all_dense = True
+        widest = 0
         for link in neighbours.links.values():
             if link is not neighbours.parent and link.group is None and link.is_open():
                 has_children = True
                 if link.acked < link.sent:
                     acked = min(acked, link.acked)
                 keyed = keyed or not neighbours.shares_roster(link)
+                slack = neighbours.choose_slack(link, False)
+                all_dense = all_dense and slack > 0
+                widest = max(widest, slack)
         if not has_children:
             self._flow.stop_child_log()
             return []
         children = self._flow.start_child_log()
         children.acknowledge(acked)
-        return self._flow.pending(children, lowest, now, keyed)
+        return self._flow.pending(children, lowest, now, keyed, 0, widest if all_dense else 0)
 
     def push_up(self, link: Link, lowest: Priority, now: int) -> None:
         """Push the updates of priority `lowest` or higher to the parent, or a due keepalive."""
@@ -60,7 +65,8 @@ class SharedSender(Sender):
         flow = self._flow
         assert flow.parent is not None
         flow.parent.acknowledge(link.acked)
-        parts = flow.pending(flow.parent, lowest, now, not neighbours.shares_roster(link))
+        slack = neighbours.choose_slack(link, False)
+        parts = flow.pending(flow.parent, lowest, now, not neighbours.shares_roster(link), 0, slack)
         usual_periods = KEEPALIVE_PERIODS if neighbours.pulses.pulse.busy else IDLE_PULSE_PERIODS
         needs_keepalive = 2 * (now - link.sent_at) > (2 * usual_periods - 1) * neighbours.period
         self._push(link, flow.build_pushes(parts, link.index, link.sent), needs_keepalive, now)

@@ -3,6 +3,7 @@
 cimport cython
 
 from priomon_core.data_budget cimport RateLimit
+from priomon_core.state.dense cimport as_decoded
 from priomon_core.state.messages cimport Message, Pulse, Push, Summary
 from priomon_core.repair cimport Repair
 from priomon_core.state.replica cimport Replica
@@ -18,6 +19,7 @@ from priomon_core.state.update_log cimport has_alarm
 
 cdef int MAX_EARLY_SENDS, MAX_SLOW_EARLY_SENDS, MAX_ALARM_SENDS, MAX_TRICKLE_ORIGINS, MAX_WAIT_DIVISOR, _LOW, _CRITICAL
 cdef long long NEVER
+cdef long long UNKNOWN_ROSTER
 
 cdef class Tree(Strategy):
     cdef readonly dict links

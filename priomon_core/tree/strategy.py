@@ -18,6 +18,7 @@ from priomon_core.config import NEVER, GossipSettings
 from priomon_core.data_budget import RateLimit
 from priomon_core.metrics import Priority
 from priomon_core.repair import Repair
+from priomon_core.state.dense import UNKNOWN_ROSTER, as_decoded
 from priomon_core.state.messages import Message, Push, Summary
 from priomon_core.state.replica import Replica
 from priomon_core.state.update_log import has_alarm
@@ -287,7 +288,8 @@ class Tree(Strategy):
             link = None
 
         # Positional entries name origins by their rank, so both nodes must know the same origins.
-        is_readable = (
+        push = as_decoded(push, self.replica.versions, self.replica.roster_checksum)
+        is_readable = push.checksum != UNKNOWN_ROSTER and (
             not push.entries.count
             or not push.positional
             or push.checksum == self.replica.roster_checksum

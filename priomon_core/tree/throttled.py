@@ -162,7 +162,8 @@ class ThrottledSender(Sender):
             updates = throttle.select(group, not neighbours.shares_roster(link), is_due, now)
             if updates is None and not is_due:
                 return
-            parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0)
+            slack = neighbours.choose_slack(link, False)
+            parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0, slack)
             self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
             self._flow.mark_sent(parts, group)
         throttle.pulse = neighbours.pulses.pulse

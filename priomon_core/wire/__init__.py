@@ -11,6 +11,8 @@ Each line below imports only from the lines under it, and from `priomon_core.enc
 
     codec                             `Codec`: the header, and the table of message kinds
     push, repair, requests, shared    the bodies of the messages
+    dense                             the entries of dense pushes
+    bits                              fields that do not fill whole bytes
     fields                            updates and pulses, which several messages have
 """
 

@@ -129,3 +129,5 @@ _FORMS: dict[type[Message], _Form] = {
 }
 _READERS = {form.kind: form.read for form in _FORMS.values()}
 _READERS.update(dict.fromkeys((0x44, 0x45, 0x46), requests.read_call))
+_READERS[push.DENSE_PUSH] = push.read_dense_push
+_READERS[repair.DENSE_SELECTION] = repair.read_dense_selection

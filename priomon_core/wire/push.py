@@ -13,6 +13,7 @@ from priomon_core.encoding import (
     put_varint,
 )
 from priomon_core.errors import WireError
+from priomon_core.state.dense import NARROW_SLACK, UNKNOWN_ROSTER, WIDE_SLACK
 from priomon_core.state.identity import Identity
 from priomon_core.state.messages import (
     Feedback,
@@ -22,15 +23,31 @@ from priomon_core.state.messages import (
 from priomon_core.state.replica import AgentReplica, Replica
 from priomon_core.state.table import row_of
 from priomon_core.state.update_log import INTRODUCED, Entries
+from priomon_core.wire.dense import DenseEncoder, expand_entries, read_dense_entries
 from priomon_core.wire.fields import put_changes, put_pulse, read_pulse, read_update
 
+DENSE_PUSH = 0x60  # the kind of message
 _MIN_PUSH_ENTRY_BYTES = 4
+_NO_ENTRIES = Entries(0)
 
 
 def put_push(out: bytearray, push: Push, replica: Replica, now: int) -> None:
+    entries = push.entries
+    if entries.slack:
+        out[0] = DENSE_PUSH
+        check, data = _dense_encoder(replica.values, now).encode(entries, push.checksum)
+        _put_header(out, push, entries.slack == WIDE_SLACK, check)
+        out += data
+    else:
+        _put_header(out, push, push.positional, push.checksum)
+        out += _entry_encoder(replica, now, push.positional).encode(entries)
+
+
+def _put_header(out: bytearray, push: Push, first_flag: bool, checksum: int) -> None:
+    """Append the fields before the entries. The last two arguments depend on the kind of push."""
     has_pulse = push.pulse is not None
-    put_bits(out, (push.positional, has_pulse, push.begin, push.prune, push.missing, push.asks))
-    put_integer(out, push.checksum)
+    put_bits(out, (first_flag, has_pulse, push.begin, push.prune, push.missing, push.asks))
+    put_integer(out, checksum)
     put_varint(out, push.number)
     put_varint(out, push.number - push.since)
     put_varint(out, push.got)
@@ -38,7 +55,6 @@ def put_push(out: bytearray, push: Push, replica: Replica, now: int) -> None:
         put_varint(out, push.missing)
     put_pulse(out, push.pulse)
     put_varint(out, push.entries.count)
-    out += _entry_encoder(replica, now, push.positional).encode(push.entries)
 
 
 class _EntryEncoder:
@@ -89,6 +105,7 @@ class _EntryEncoder:
 
 
 _entry_encoder = lru_cache(maxsize=2)(_EntryEncoder)  # one for keyed pushes, one for positional
+_dense_encoder = lru_cache(maxsize=1)(DenseEncoder)
 
 
 # An entry of a push: the origin's rank or key, the number of versions covered, and the update.
@@ -96,7 +113,35 @@ _PushEntry = tuple[int, int, Update]
 
 
 def read_push(reader: Reader, sender: int, replica: AgentReplica) -> Push:
-    positional, has_pulse, begin, prune, has_missing, asks = reader.bits(6, "flags of a push")
+    push, positional = _read_header(reader, sender)
+    count = reader.count(_MIN_PUSH_ENTRY_BYTES, "entries")
+    identities: list[Identity] = []
+    if positional:
+        parsed = _read_positional_entries(reader, count)
+    else:
+        parsed, identities = _read_keyed_entries(reader, count)
+    push.claims = reader.finish()
+
+    push.positional = positional
+    push.entries, push.updates = _resolve_entries(replica, parsed, identities, positional)
+    return push
+
+
+def read_dense_push(reader: Reader, sender: int, replica: AgentReplica) -> Push:
+    push, is_wide = _read_header(reader, sender)
+    slack = WIDE_SLACK if is_wide else NARROW_SLACK
+    truncated = read_dense_entries(reader, slack)
+    push.claims = reader.finish()
+
+    parsed = expand_entries(truncated, slack, push.checksum, replica)
+    push.checksum = replica.roster_checksum if parsed else UNKNOWN_ROSTER
+    push.entries, push.updates = _resolve_entries(replica, parsed, (), positional=True)
+    return push
+
+
+def _read_header(reader: Reader, sender: int) -> tuple[Push, bool]:
+    """Return a positional push without entries, and the flag that depends on the kind of push."""
+    first_flag, has_pulse, begin, prune, has_missing, asks = reader.bits(6, "flags of a push")
     checksum = reader.integer("roster")
     number = reader.varint("number")
     distance = reader.varint("distance")
@@ -107,20 +152,8 @@ def read_push(reader: Reader, sender: int, replica: AgentReplica) -> Push:
     if has_missing and not missing:
         raise WireError("a request for retransmission must name at least one number")
     pulse = read_pulse(reader) if has_pulse else None
-    count = reader.count(_MIN_PUSH_ENTRY_BYTES, "entries")
-    identities: list[Identity] = []
-    if positional:
-        parsed = _read_positional_entries(reader, count)
-    else:
-        parsed, identities = _read_keyed_entries(reader, count)
-    claims = reader.finish()
-
-    entries, updates = _resolve_entries(replica, parsed, identities, positional)
-    since = number - distance
-    header = (sender, number, since, got, checksum, positional)
-    return Push(
-        *header, entries, reader.length, pulse, begin, prune, missing, asks, updates, claims
-    )
+    header = (sender, number, number - distance, got, checksum, True)
+    return Push(*header, _NO_ENTRIES, reader.length, pulse, begin, prune, missing, asks), first_flag
 
 
 def _read_positional_entries(reader: Reader, count: int) -> list[_PushEntry]:

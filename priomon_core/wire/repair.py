@@ -14,6 +14,8 @@ from priomon_core.encoding import (
     put_versions,
 )
 from priomon_core.errors import WireError
+from priomon_core.state.codes import expand_version
+from priomon_core.state.dense import SELECTION_WIDTH, UNKNOWN_ROSTER
 from priomon_core.state.identity import KEY_BITS, KEY_BYTES, Identity
 from priomon_core.state.messages import (
     BUCKET_BYTES,
@@ -27,8 +29,10 @@ from priomon_core.state.messages import (
 )
 from priomon_core.state.replica import AgentReplica, Replica
 from priomon_core.state.table import MAX_VERSION, REQUEST_FLAG, Row, copy_marked, row_of
+from priomon_core.wire.dense import compute_check
 from priomon_core.wire.fields import put_changes, put_pulse, put_update, read_pulse, read_update
 
+DENSE_SELECTION = 0x61  # the kind of message
 KEY_END = 1 << KEY_BITS
 MAX_BUCKET_BITS = 16
 _POSITIONAL_FLAG = 128  # set in the byte that holds `Selection.bits`
@@ -238,6 +242,9 @@ def read_buckets(reader: Reader, sender: int, replica: AgentReplica) -> Buckets:
 
 
 def put_selection(out: bytearray, selection: Selection, replica: Replica, now: int) -> None:
+    if selection.dense:
+        _put_dense_selection(out, selection, replica)
+        return
     out.append(selection.bits | (_POSITIONAL_FLAG if selection.roster else 0))
     put_bits(out, selection.marks)
     put_versions(out, selection.row, selection.roster, replica.values.keys, 0)
@@ -265,6 +272,53 @@ def read_selection(reader: Reader, sender: int, replica: AgentReplica) -> Select
         if roster == replica.roster and known == len(versions):
             row = _row_by_rank(selected, versions)
     return Selection(sender, bits, marks, row, len(versions), roster, reader.length, claims)
+
+
+def _put_dense_selection(out: bytearray, selection: Selection, replica: Replica) -> None:
+    assert selection.row is not None and selection.roster is not None
+    keys, versions = _list_known(selection.row, replica)
+    out[0] = DENSE_SELECTION
+    out.append(selection.bits)
+    put_bits(out, selection.marks)
+    put_integer(out, compute_check(selection.roster[1], keys, versions))
+    put_varint(out, len(versions))
+    out += bytes([version % (1 << SELECTION_WIDTH) for version in versions])
+
+
+def read_dense_selection(reader: Reader, sender: int, replica: AgentReplica) -> Selection:
+    bits = reader.byte("exponent")
+    _check_bucket_bits(bits)
+    marks = row_of(reader.bits(1 << bits, "marks"))
+    check = reader.integer("check")
+    count = reader.varint("versions")
+    truncated = reader.raw(count, "versions")
+    claims = reader.finish()
+
+    selected = Row(len(replica.versions))
+    copy_marked(replica.present(), replica.values.keys, KEY_BITS - bits, marks, selected)
+    row = _expand_versions(truncated, selected, check, replica)
+    roster = (0, UNKNOWN_ROSTER) if row is None else replica.roster
+    return Selection(sender, bits, marks, row, count, roster, reader.length, claims, dense=True)
+
+
+def _expand_versions(truncated: bytes, selected: Row, check: int, replica: Replica) -> Row | None:
+    """Return the sender's versions of the `selected` origins, or None unless `check` agrees."""
+    keys, own = _list_known(selected, replica)
+    if len(own) != len(truncated):
+        return None
+    pairs = zip(truncated, own, strict=True)
+    versions = [expand_version(theirs, SELECTION_WIDTH, mine) for theirs, mine in pairs]
+    if not all(1 <= version <= MAX_VERSION for version in versions):
+        return None
+    if compute_check(replica.roster_checksum, keys, versions) != check:
+        return None
+    return _row_by_rank(selected, versions)
+
+
+def _list_known(row: Row, replica: Replica) -> tuple[list[int], list[int]]:
+    """Return the keys and the versions of the origins whose version in a row is not 0."""
+    keys = [replica.values.keys[slot] for slot, version in enumerate(row) if version]
+    return keys, [version for version in row if version]
 
 
 def _check_bucket_bits(bits: int) -> None:

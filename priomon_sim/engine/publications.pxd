@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.state.table cimport LongRow, Row, Values, level_size
+from priomon_core.state.table cimport LongRow, Row, Values
 from priomon_sim.engine.clock cimport EventQueue
 
 cdef int AGE_BYTES, MAX_VERSION
@@ -12,14 +12,14 @@ cdef class PublicationLog(Values):
     cdef readonly object newest, times, last_change, levels
     cdef object _widths, _crossings
     cdef list _metrics_with_alarm
-    cdef LongRow _newest, _levels
+    cdef LongRow _newest
     cdef EventQueue _event_queue
     cdef dict _slots
     cdef bint _may_be_uniform
     cpdef find(self, long long key)
     cpdef long long time(self, long long now) except -1
     @cython.locals(
-        row=cython.Py_ssize_t, offset=cython.Py_ssize_t, cell=cython.Py_ssize_t, changed="int*", width="int*", levels="long long*", total=int, mask_bytes=int, size=int, metric=int, level=cython.longlong
+        row=cython.Py_ssize_t, offset=cython.Py_ssize_t, cell=cython.Py_ssize_t, changed="int*", width="int*", levels="long long*", total=int, mask_bytes=int, metric=int, level=cython.longlong
     )
     cpdef publish(self, Py_ssize_t slot, long long version, object changes, long long now)
     cdef _update_uniform_size(self, int changes, int size)

@@ -24,7 +24,6 @@ from priomon_core.state.table import (
     LongRow,
     Row,
     Values,
-    level_size,
     long_row_of,
     row_of,
 )
@@ -100,7 +99,7 @@ class PublicationLog(Values):
 
         # Start from a copy of the previous version.
         offset = row * self.metrics
-        changed, width, levels = self.changed.cells, self.width.cells, self._levels.cells
+        changed, width, levels = self.changed.cells, self.width.cells, self.level.cells
         for cell in range(offset, offset + self.metrics):
             changed[cell] = changed[cell - self.metrics]
             width[cell] = width[cell - self.metrics]
@@ -114,11 +113,8 @@ class PublicationLog(Values):
             if alarm is not None and alarm.is_above(levels[cell]) != alarm.is_above(level):
                 self.crossed.cells[row] = version
                 self.has_crossed = True
-            size = level_size(level)
-            changed[cell] = version
-            width[cell] = size
-            levels[cell] = level
-            total += size
+            self.set_level(cell, level, version)
+            total += width[cell]
         self.cache_sizes(slot, version)
         if self._may_be_uniform:
             mask_bytes = 1 + (self.metrics - 1) // 7
@@ -145,18 +141,10 @@ class PublicationLog(Values):
         self.crossed = Row(self._crossings.size, self._crossings)
         self.changed = Row(self.last_change.size, self.last_change)
         self.width = Row(self._widths.size, self._widths)
-        self._levels = LongRow(self.levels.size, self.levels)
+        self.level = LongRow(self.levels.size, self.levels)
 
     def store(self, slot: int, update: object, now: int, base: int | None = None) -> None:
         """Do nothing, because the publishing node has already put the update in this shared log."""
-
-    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """Return (metric, quantised value) for each metric changed in (`since`, `version`]."""
-        changed = self.last_change[slot, version].tolist()
-        levels = self.levels[slot, version].tolist()
-        return tuple(
-            (metric, levels[metric]) for metric in range(self.metrics) if changed[metric] > since
-        )
 
     def time(self, now: int) -> int:
         """Return the simulation time, or the node's time `now` if the log has no clock."""
