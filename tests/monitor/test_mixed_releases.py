@@ -1,4 +1,4 @@
-"""Upgrades clusters of releases 0.1.0 and 0.2.0 one machine at a time, using the real releases."""
+"""Upgrades clusters of earlier releases one machine at a time, using the real releases."""
 
 from __future__ import annotations
 
@@ -185,6 +185,30 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
             name for name in counters if name.startswith("dropped") or name == "noticed_died"
         ] == [], agent.log
     assert machines.messages() == firing
+
+
+@pytest.mark.verify
+def test_values_stay_current_during_an_upgrade_to_the_dense_format(machines: Machines) -> None:
+    def all_show(value: int) -> bool:
+        nodes = [node for agent in machines.agents.values() for node in agent.nodes().values()]
+        return all(node["metrics"]["queue"]["value"] == pytest.approx(value) for node in nodes)
+
+    earlier = release_environment("069c1afb", machines.folder)
+    for name in NAMES:
+        machines.start(name, earlier)
+    until(machines.see_each_other)
+    for name in NAMES:
+        machines.start(name, {})
+        until(machines.see_each_other)
+        for value in (30, 400, 5000, 20):
+            (machines.folder / "next").write_text(f"{value}\n")
+            (machines.folder / "next").replace(machines.folder / "queue")
+            until(lambda: machines.see_each_other() and all_show(value))  # noqa: B023
+        for agent in machines.agents.values():
+            counters = agent.get("/v1/status")["counters"]
+            assert not any(each.startswith(("dropped", "noticed_died")) for each in counters), (
+                agent.log
+            )
 
 
 @pytest.mark.verify

@@ -7,6 +7,7 @@ again at convergence.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
@@ -16,10 +17,13 @@ from random import Random
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.node import GossipNode
+from priomon_core.state.dense import DENSE_FORMAT, UNKNOWN_ROSTER
+from priomon_core.state.description import THIS_RELEASE, Release, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.replica import AgentReplica, Replica
 from priomon_core.strategy import Strategy
 from priomon_core.wire import Codec
+from priomon_core.wire.push import DENSE_PUSH
 
 METRICS = (*BUILT_IN, Metric("temperature", "K", 0.5, Priority.CRITICAL, signed=True))
 NO_DETECTION = DetectionSettings(detector="none")
@@ -48,7 +52,8 @@ class LossyNetwork:
     """A cluster in virtual time. If `rough` is true, datagrams are duplicated and reordered.
 
     `history[key][version - 1]` maps each metric to the quantized value that the origin had
-    published at that version. `sent` lists the kind and size of every message.
+    published at that version. `sent` lists the kind and size of every message. `dense` counts
+    the dense pushes that were "read" and "unreadable".
     """
 
     def __init__(
@@ -70,13 +75,18 @@ class LossyNetwork:
         self.nodes: dict[Address, LossyNode] = {}
         self.history: dict[int, list[dict[int, int]]] = {}
         self.sent: list[tuple[str, int]] = []
+        self.dense: Counter[str] = Counter()
         self._due: list[tuple[int, int, Callable[[], None]]] = []
         self._number = count()
         for i in range(names):
             self.start(f"n{i}")
 
     def start(
-        self, name: str, generation: int = 1, metrics: Sequence[Metric] = METRICS
+        self,
+        name: str,
+        generation: int = 1,
+        metrics: Sequence[Metric] = METRICS,
+        release: Release = THIS_RELEASE,
     ) -> LossyNode:
         """Start a node whose address all other nodes know, replacing any node of that name."""
         for address in [
@@ -84,7 +94,10 @@ class LossyNetwork:
         ]:
             self.nodes.pop(address).alive = False
         identity = Identity(
-            name, generation, Address(f"10.0.{generation}.{int(name[1:]) + 1}", 7946)
+            name,
+            generation,
+            Address(f"10.0.{generation}.{int(name[1:]) + 1}", 7946),
+            format_description(metrics, release=release),
         )
         replica = AgentReplica(identity, metrics)
         identity = replica.identity
@@ -193,6 +206,9 @@ class LossyNetwork:
         if member is not None and member.alive:
             before = member.versions()
             message = CODEC.decode(payload, member.replica)
+            if payload[0] == DENSE_PUSH:
+                assert member.identity.release.highest >= DENSE_FORMAT
+                self.dense["unreadable" if message.checksum == UNKNOWN_ROSTER else "read"] += 1
             member.node.receive(message, source, self.now)
             if member.versions() != before:
                 self._check(member)

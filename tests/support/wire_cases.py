@@ -16,6 +16,7 @@ from priomon_core.reads import NUMBER_END
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.ranges import Range
 from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync
+from priomon_core.state.dense import UNKNOWN_ROSTER
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import MAX_GENERATION, Address, Identity
 from priomon_core.state.messages import (
@@ -157,6 +158,8 @@ class Case:
         Return None if the message could not be fully decoded because sender and receiver know
         different nodes.
         """
+        if isinstance(message, Push) and message.checksum == UNKNOWN_ROSTER:
+            return None
         heard = {}
         if isinstance(message, (Delta, Push)):
             heard = {
@@ -337,10 +340,12 @@ def cases(draw: st.DrawFn) -> Case:
     return case
 
 
-FILES = sorted((Path(__file__).parent.parent / "core/wire").glob("format_*.txt"))
-RECORDED = [
-    line.split(": ")
-    for file in FILES
-    for line in file.read_text("utf-8").splitlines()
-    if not line.startswith("#")
-]
+def read_recorded(pattern: str) -> list[list[str]]:
+    """Return the description and the hexadecimal bytes of each datagram in some files."""
+    files = sorted((Path(__file__).parent.parent / "core/wire").glob(pattern))
+    lines = [line for file in files for line in file.read_text("utf-8").splitlines()]
+    return [line.split(": ") for line in lines if not line.startswith("#")]
+
+
+RECORDED = read_recorded("format_[1-3]*.txt")
+RECORDED_DENSE = read_recorded("format_4.txt")  # only a node with similar versions can read these

@@ -14,6 +14,7 @@ PAGE = Path(__file__).parent.parent.parent / "docs/reference/wire.md"
 COUNTED = re.compile("(ones of |2\\^)?(.+) \N{MULTIPLICATION SIGN} (.+)")
 SIZED = re.compile(r"(\d+|varint|text|long text) (.+)")
 OPTIONAL = re.compile(r"(.+) (if|unless) (.+?)(?: is ([\d or]+))?")
+RANGE = re.compile(r"(-?\d+):(\d+)")
 
 Fields = dict[str, Any]
 
@@ -22,7 +23,7 @@ class Layout:
     """The tables of docs/reference/wire.md, parsed.
 
     `kinds` maps a datagram's first byte to its message kind. `flags` maps (message or part, field,
-    bit) to the name of a flag.
+    bit) to the name of a flag. `codes` has the ranges of each prefix code.
     """
 
     def __init__(self, page: str) -> None:
@@ -39,9 +40,15 @@ class Layout:
             row[0]: row[1] for row in rows if len(row) == 2
         }
         self.flags = {
-            (row[0], row[1], int(row[2])): row[3]
+            (whose, row[1], int(row[2])): row[3]
             for row in rows
             if len(row) == 5 and row[2].isdigit()
+            for whose in row[0].split(", ")
+        }
+        self.codes = {
+            row[0]: [(int(first), int(width)) for first, width in RANGE.findall(row[1])]
+            for row in rows
+            if len(row) == 3 and RANGE.match(row[1])
         }
         self._data = b""
         self._at = 0
@@ -91,6 +98,8 @@ class Layout:
                 if item == "bit"
                 else [self._item(of, item, found) for _ in range(count)]
             )
+        elif field == "dense entries":
+            found[field] = self._dense_entries(found["count"], 2048 if found["wide"] else 4)
         elif field == "flags":
             self._flagged(of, field, self._integer(1), found)
         elif match := SIZED.fullmatch(field):
@@ -108,6 +117,31 @@ class Layout:
                 )
         else:
             self._part(field, found)
+
+    def _dense_entries(self, count: int, slack: int) -> list[tuple[tuple[int, int], ...]]:
+        """Return the (metric, level) pairs of each entry."""
+        unread = ""
+
+        def bits(width: int) -> int:
+            nonlocal unread
+            while len(unread) < width:
+                unread += f"{self._integer(1):08b}"
+            taken, unread = unread[:width], unread[width:]
+            return int("0" + taken, 2)
+
+        def number(code: str) -> int:
+            return next(first + bits(width) for first, width in self.codes[code] if bits(1))
+
+        bits(8 + 3)
+        entries = []
+        for _ in range(count):
+            number("skipped")
+            bits((number("between") + 1 + slack).bit_length())
+            number("older")
+            changed = number("changed")
+            entries.append(tuple((i, number("level")) for i in range(64) if changed >> i & 1))
+        assert entries and "1" not in unread
+        return entries
 
     def _item(self, of: str, item: str, found: Fields) -> Fields:
         inner = dict(found)

@@ -119,7 +119,7 @@ def test_mutated_datagram_is_rejected_or_reencodes_to_the_same_bytes(
     check_refused_or_canonical(case, bytes(data))
 
 
-@given(st.integers(1, 20), st.sampled_from((4, 5)), st.integers(0, 15), st.binary(max_size=80))
+@given(st.integers(1, 20), st.sampled_from((4, 5, 6)), st.integers(0, 15), st.binary(max_size=80))
 def test_datagram_with_a_random_body_is_rejected_or_reencodes_to_the_same_bytes(
     metrics: int, form: int, kind: int, body: bytes
 ) -> None:

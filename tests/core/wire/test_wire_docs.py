@@ -21,7 +21,7 @@ from priomon_core.state.replica import AgentReplica
 from priomon_node.network import handshake, other_releases
 from priomon_node.network import nat as sightings
 from priomon_node.network import nat as ways
-from tests.support.wire_cases import ME, RECORDED, Case, cases
+from tests.support.wire_cases import ME, RECORDED, RECORDED_DENSE, Case, cases
 from tests.support.wire_layout import PAGE, Layout
 
 LAYOUT = Layout(PAGE.read_text("utf-8"))
@@ -39,8 +39,7 @@ NAMES_IN_CODE = {  # for the fields that have other names in the docs
 
 
 def test_docs_list_exactly_the_message_kinds_of_the_codec() -> None:
-    kinds = {first + (call - messages.Ask.PING) for first in (0x43,) for call in messages.Ask}
-    assert LAYOUT.kinds.keys() == kinds | {first for first, _, _ in wire.codec._FORMS.values()}
+    assert LAYOUT.kinds.keys() == wire.codec._READERS.keys()
     assert LAYOUT.formats == {*range(1, THIS_RELEASE.highest + 1)}
 
 
@@ -72,7 +71,7 @@ def test_every_message_has_the_documented_fields_and_flags(case: Case) -> None:
 
 def test_every_kind_and_flag_has_a_recorded_datagram() -> None:
     """If this fails for a new format N, add a datagram to tests/core/wire/format_N.txt."""
-    found = [LAYOUT.read(bytes.fromhex(data)) for _, data in RECORDED]
+    found = [LAYOUT.read(bytes.fromhex(data)) for _, data in RECORDED + RECORDED_DENSE]
     assert {each["kind"] for each in found} == {*LAYOUT.kinds}
     text = str(found)
     assert [flag for flag in LAYOUT.flags.values() if f"'{flag}': True" not in text] == []
@@ -95,9 +94,8 @@ def test_every_kind_and_flag_has_a_recorded_datagram() -> None:
     ],
 )
 def test_documented_limits_match_the_code(what: str, limit: int) -> None:
-    (documented,) = re.findall(
-        rf"^\| {what} \| ([\d^ -]*\d)", PAGE.read_text("utf-8"), re.MULTILINE
-    )
+    limits = PAGE.read_text("utf-8").partition("\n## Limits")[2]
+    (documented,) = re.findall(rf"^\| {what} \| ([\d^ -]*\d)", limits, re.MULTILINE)
     assert eval(documented.replace("^", "**")) == limit
 
 
@@ -141,6 +139,7 @@ def test_documented_keys_and_hashes_match_the_code(versions: dict[int, int], exp
     )
     table.hash_buckets(held, keys, 32 - exponent, sums)
     assert page["roster"]([*versions]) == table.compute_roster(held, keys, 0)[1]
+    assert page["check"](7, keys, held) == wire.dense.compute_check(7, [*keys], [*held])
     assert page["hash_of_versions"](versions) == table.compute_checksum(held, keys)
     assert [page["bucket"](versions, exponent, number) for number in range(1 << exponent)] == [
         *sums
