@@ -51,8 +51,12 @@ class Code:
         return len(self.encode(number))
 
 
-# The number of origins between two entries. In a busy cluster, every second origin has an entry.
-SKIPPED = Code("skipped", 1 << 24, [(0, 0), (1, 1), (3, 2), (7, 4), (23, 7), (151, 11), (2199, 24)])
+# The number of origins between two entries. In a busy cluster, 10 to 40% of them have an entry.
+SKIPPED = Code(
+    "skipped",
+    1 << 24,
+    [(0, 2), (4, 2), (8, 3), (16, 4), (32, 5), (64, 6), (128, 8), (384, 11), (2432, 24)],
+)
 # The number of versions between an entry's base and its version.
 BETWEEN = Code("between", MAX_VERSION, [(0, 0), (1, 0), (2, 1), (4, 4), (20, 10), (1044, 30)])
 # How much older an entry is than the newest one, in the push's unit of time.

@@ -194,7 +194,7 @@ def test_tree_leaf_on_a_lossy_link_still_delivers_its_updates_on_time() -> None:
 def test_split_pushes_do_not_fragment_further_down_the_tree() -> None:
     cluster = make_driver(
         Tree,
-        150,
+        280,
         GossipSettings(datagram_limit=256),
         LinkModel(uniform(SECOND // 1000, SECOND // 1000)),
         BUILT_IN,
