@@ -16,7 +16,7 @@ def test_all_nodes_join_through_overloaded_seeds():
     assert network.count_events(Died) == 0
 
 
-@pytest.mark.parametrize("seed", [2, 19])
+@pytest.mark.parametrize("seed", [3, 19])
 def test_joining_node_does_not_declare_its_overloaded_seed_dead(seed):
     network = SlowNetwork(size=20, rate=1000, seed=seed)
     network.run_until(20)
