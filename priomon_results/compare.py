@@ -444,7 +444,7 @@ def _judge_by_range(row: ComparisonRow, simulated: Sequence[Summary]) -> Compari
     """Apply a row's tolerance to the nearest value in the range of the `simulated` runs."""
     values = [math.inf if value is None else value for value in map(row.measure.read, simulated)]
     low, high, live = min(values), max(values), row.b.median
-    measure = with_live_tolerance(row.measure)
+    measure = with_live_tolerance(row.measure, uses_range=True)
     tolerance = measure.tolerance
     inside = None if tolerance is None else tolerance.accepts(min(max(live, low), high), live)
     intervals = [(low, high), row.intervals[1]]

@@ -23,6 +23,8 @@ PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
 # A floor of 0.1 s would accept any latency on a fast network. For real agents, the floor covers
 # only the time that they need to process an update, which the simulator leaves out.
 LIVE_PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.005)
+# The range of many seeds already covers most of what differs by chance.
+PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets
 # These tables replace the tolerances of the catalog, by the name of the measure.
 TOLERANCES = {
@@ -68,11 +70,12 @@ def compared_measures(summaries: Sequence[Summary]) -> list[Measure]:
     return [replace(each, tolerance=tolerances.get(each.name, each.tolerance)) for each in measures]
 
 
-def with_live_tolerance(measure: Measure) -> Measure:
-    """Return the measure with the tolerance that applies if one of the groups ran live."""
-    if measure.tolerance == PRIORITY_LATENCY:
-        return replace(measure, tolerance=LIVE_PRIORITY_LATENCY)
-    return measure
+def with_live_tolerance(measure: Measure, uses_range: bool = False) -> Measure:
+    """Return the measure with its tolerance for live runs, around a median or a range."""
+    if measure.tolerance != PRIORITY_LATENCY:
+        return measure
+    tolerance = PRIORITY_LATENCY_BEYOND_RANGE if uses_range else LIVE_PRIORITY_LATENCY
+    return replace(measure, tolerance=tolerance)
 
 
 def _has_enough_updates(summary: Summary, priority: str) -> bool:

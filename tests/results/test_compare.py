@@ -424,17 +424,21 @@ def test_latest_live_run_is_judged_by_the_widened_range(base_run, traffic, netwo
 
 
 @pytest.mark.parametrize(
-    ("mode", "accepted", "inside"),
-    [("sim", "0 to 0.14 (25% or 0.1 s)", True), ("live", "0.03 to 0.05 (25% or 0.005 s)", False)],
+    ("mode", "seeds", "accepted"),
+    [
+        ("sim", 1, "0 to 0.14 (25% or 0.1 s)"),
+        ("live", 1, "0.03 to 0.05 (25% or 0.005 s)"),
+        ("live", 2, "0.034 to 0.046"),
+    ],
 )
-def test_only_simulations_may_differ_by_a_tenth_of_a_second(base_run, mode, accepted, inside):
+def test_only_simulations_may_differ_by_a_tenth_of_a_second(base_run, mode, seeds, accepted):
     def with_latency(seconds, mode):
         critical = {"by_priority": {"critical": {"count": 1000, "p50": seconds}}}
         return [with_traffic(base_run, 1, 100, mode, delivery=critical)]
 
-    rows = compare_groups(with_latency(0.04, "sim"), with_latency(0.08, mode))
+    rows = compare_groups(with_latency(0.04, "sim") * seeds, with_latency(0.08, mode))
     found = row(rows, "critical latency p50")
-    assert (found.cells()[4], found.inside) == (accepted, inside)
+    assert (found.cells()[4], found.inside) == (accepted, mode == "sim")
 
 
 def test_runs_on_emulated_and_kernel_networks_are_not_pooled(base_run):
