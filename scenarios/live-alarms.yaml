@@ -4,7 +4,7 @@
 description: Ten real agents with 20% packet loss, alarms and a crash.
 seed: 1
 nodes: 10
-duration: 50 s
+duration: 40 s
 
 gossip:
   period: 500 ms          # also the time between two samples
@@ -33,9 +33,9 @@ workload:
   storage: {model: random-walk, deviation: 0.5, low: 30, high: 80}
 
 faults:
-  - {kind: crash, at: 25 s, nodes: 1}
+  - {kind: crash, at: 20 s, nodes: 1}
 fault_seed: 1             # the same node crashes with every seed
 
 measure:
   every: 1.9 s
-  after: 10 s
+  after: 5 s
