@@ -113,7 +113,7 @@ def _format_times(times: Mapping[str, Any], updates: str) -> str:
 def _estimate_updates(run: Run, latencies: Mapping[str, Any]) -> str:
     """Convert deliveries to updates, which is exact unless a node was down."""
     updates = format_count(round(latencies["count"] / max(run.nodes - 1, 1)), "update")
-    return f"about {updates}" if run.summary.get("faults") else updates
+    return f"at least {updates}" if run.summary.get("faults") else updates
 
 
 def _latency_row(run: Run, name: str) -> tuple[str, str, str]:

@@ -76,8 +76,11 @@ def plot_delivery(groups: Groups) -> Chart:
 
 
 def plot_priorities(runs: Sequence[RunRows], timing: Timing = LATENCY) -> Chart:
-    """Plot one delivery curve per priority, for runs that differ only in their seed."""
-    return plot_compared_priorities({"": runs}, timing)
+    """Plot one curve per priority for the last run's scenario, simulated and live if both ran."""
+    same = [rows for rows in runs if rows.run.scenario_hash == runs[-1].run.scenario_hash]
+    simulated, live = ([rows for rows in same if rows.run.mode == mode] for mode in ("sim", "live"))
+    groups = {"simulated": simulated, "live": live} if simulated and live else {"": same}
+    return plot_compared_priorities(groups, timing)
 
 
 def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:

@@ -111,12 +111,6 @@ def _has_visible_structure(run: RunRows) -> bool:
     return edges > 0 and (nodes <= MAX_COMPLETE_GRAPH_NODES or edges < nodes * (nodes - 1) // 2)
 
 
-def _seeds_of_last(runs: Sequence[RunRows]) -> list[RunRows]:
-    """Return the runs that have the scenario and the mode of the last one."""
-    wanted = runs[-1].run.mode, runs[-1].run.scenario_hash
-    return [rows for rows in runs if (rows.run.mode, rows.run.scenario_hash) == wanted]
-
-
 PLOTS = (
     Plot(
         "reaction",
@@ -124,7 +118,7 @@ PLOTS = (
             "The further left a curve is, the sooner other nodes know of a change. "
             "This includes the time for which the filter holds back a low-priority change."
         ),
-        lambda runs: plot_priorities(_seeds_of_last(runs), REACTION),
+        lambda runs: plot_priorities(runs, REACTION),
         lambda runs: has_several_priorities(runs[-1], REACTION),
     ),
     Plot(
@@ -164,7 +158,7 @@ PLOTS = (
             "An update has the priority of its most urgent changed metric. "
             "The curves move apart when bandwidth is scarce."
         ),
-        lambda runs: plot_priorities(_seeds_of_last(runs)),
+        plot_priorities,
         lambda runs: has_several_priorities(runs[-1]),
     ),
     Plot(

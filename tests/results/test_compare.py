@@ -33,6 +33,7 @@ from priomon_results.measure.catalog import (
 )
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.colours import PRIORITY_COLOURS
+from priomon_results.plots.delivery import plot_priorities
 from priomon_results.plots.run import OVERLAYS, draw_comparison
 from priomon_results.schema import Run, RunRows
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
@@ -467,6 +468,11 @@ def test_priorities_have_a_colour_and_a_marker_and_the_second_group_is_dashed(
     assert legend["low"].x.max() == slowest
     lines = [each for each in panel.shapes if each.width and not each.label]
     assert [line.dash for line in lines] == ["", legend["after"].dash] * 2 != [""] * 4
+
+
+def test_priorities_of_a_live_run_are_drawn_beside_its_simulation(make_run):
+    (panel,) = plot_priorities([make_run(), make_run(mode="live")]).panels
+    assert {"simulated", "live"} < {shape.label for shape in panel.shapes}
 
 
 def test_alarm_curve_of_several_seeds_does_not_end_with_the_quickest(make_run):
