@@ -28,9 +28,9 @@ metrics:
 workload:
   kind: synthetic
   cpu: {model: ornstein-uhlenbeck, mean: 74, deviation: 6, relaxation: 8 s}
-  memory: {model: random-walk, deviation: 0.2, low: 20, high: 90}
+  memory: {model: random-walk, deviation: 0.5, low: 20, high: 90}
   network: {model: bursts, base: 20000, peak: 5000000, spread: 0.1}
-  storage: {model: random-walk, deviation: 0.5, low: 30, high: 80}
+  storage: {model: random-walk, deviation: 0.7, low: 30, high: 80}
 
 faults:
   - {kind: crash, at: 20 s, nodes: 1}

@@ -48,7 +48,8 @@ def test_verdict_rejects_a_world_that_differs_from_the_model():
 
 
 def test_lower_priority_shows_in_the_reaction_time():
-    summary = simulate(metrics={"cpu": {"priority": "low"}, "storage": {"enabled": False}}).summary
+    metrics = {"cpu": {"priority": "low", "alarm": "none"}, "storage": {"enabled": False}}
+    summary = simulate(metrics=metrics).summary
     reaction = summary["priorities"]["low"]["reaction_seconds"]["p50"]
     assert reaction > 3 * summary["delivery"]["by_priority"]["low"]["p50"]
 
