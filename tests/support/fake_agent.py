@@ -71,6 +71,7 @@ class FakeAgent:
     def now_ns(self) -> int:
         return self.now
 
+    allow_delay = Agent.allow_delay
     cluster_clock = Agent.cluster_clock
     unix_time = Agent.unix_time
     store_time = Agent.store_time
