@@ -130,7 +130,10 @@ def compare_with_cluster(summary: Summary) -> list[str]:
         difference = f" ({model / real - 1:+.0%})" if real else ""
         result = [f"Your cluster {sent}; {sends}{difference}."]
         if abs(model - real) > MODEL_TOLERANCE * real:
-            result.append("That is a poor match, so treat its predictions as rough.")
+            result.append(
+                "That is a poor match. Unless other seeds (--seeds 1..5) come closer, "
+                "treat the model's predictions as rough."
+            )
     if cluster["recorded_machines"] < cluster["machines"]:
         result.append(
             f"The measurement covers {cluster['recorded_machines']:,} of {cluster['machines']:,} "
