@@ -59,7 +59,7 @@ def explain_state(
     explanation["state"] = membership.state(key).name.lower()
     explanation["incarnation"] = 0
     explanation["contacts"] = _last_contacts(detection, key, now, former)
-    if _only_sends(detection, key, now):
+    if only_sends(detection, key, now):
         explanation["only_sends"] = True
     return explanation | _state_details(membership, key, now, former)
 
@@ -82,7 +82,7 @@ def _newest_generation(replica: Replica, name: str) -> Identity | None:
     return max(generations, key=lambda identity: identity.generation, default=None)
 
 
-def _only_sends(detection: FailureDetection, key: int, now: int) -> bool:
+def only_sends(detection: FailureDetection, key: int, now: int) -> bool:
     """Return whether an accused node has recently sent a message that should have refuted."""
     peer = detection.membership.peer_state(key)
     heard_at = detection.direct.get(key)

@@ -93,6 +93,8 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
     if not machine.version:
         return Reason.MISSING, Statement("", "has not come back")
     details = []
+    if machine.only_sends:
+        details.append("It sends, but does not answer, so check its firewall.")
     if machine.accuser_count > 1:
         details.append(f"{machine.accuser_count} machines could not reach it.")
     load = [

@@ -13,6 +13,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core.config import SECOND
+from priomon_core.failure.explain import only_sends
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.checks import read_check_failures
 from priomon_core.shared.filesystems import FileSystem, get_filesystems
@@ -46,6 +47,8 @@ class Machine(NamedTuple):
     """For a dead machine, the number of nodes that could not reach it."""
     host_responds: bool = False
     """Whether the host rejects datagrams, which means that it is up but its agent is not."""
+    only_sends: bool = False
+    """Whether a dead machine still sends to this agent, which means that it receives nothing."""
     filesystems: tuple[FileSystem, ...] = ()
     check_failures: tuple[tuple[str, str], ...] = ()
     """The name and reason of each failing local check."""
@@ -64,8 +67,8 @@ class Machine(NamedTuple):
 # A node's key, or the name of a member that has not been heard from since this agent started.
 MachineKey = int | str
 Machines = Mapping[MachineKey, Machine]
-Liveness = tuple[State, int | None, int, bool]  # the fields from `state` to `host_responds`
-NEVER_SUSPECTED: Liveness = State.ALIVE, None, 0, False
+Liveness = tuple[State, int | None, int, bool, bool]  # the fields from `state` to `only_sends`
+NEVER_SUSPECTED: Liveness = State.ALIVE, None, 0, False, False
 
 
 def collect_machines(
@@ -126,15 +129,17 @@ def read_liveness(agent: Agent, slot: int, now: int) -> Liveness | None:
     """Return the state of the machine in a slot of the replica, or None if it was removed."""
     values, detection = agent.replica.values, agent.watch
     peer = None if detection is None else detection.membership.peer_states.get(values.keys[slot])
-    if peer is None:
+    if detection is None or peer is None:
         return NEVER_SUSPECTED
     if peer.state < State.DEAD:
-        return peer.state, peer.since, 0, False
+        return peer.state, peer.since, 0, False, False
     identity = values.identity(slot)
     if agent.registry.is_removed(identity.name, now):
         return None
     accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
-    return peer.state, peer.since, accuser_count, agent.is_port_closed(str(identity.address))
+    host_responds = agent.is_port_closed(str(identity.address))
+    is_deaf = only_sends(detection, identity.key, now)
+    return peer.state, peer.since, accuser_count, host_responds, is_deaf
 
 
 def read_machine(agent: Agent, slot: int, previous: Machine | None, now: int) -> Machine | None:

@@ -204,6 +204,19 @@ def test_pending_disk_and_threshold_alerts_are_displayed_but_not_sent(still_agen
     assert not observer.alerts.ledger.firing and not any(observer.alerts.verdicts.values())
 
 
+def test_down_alert_says_that_a_machine_only_sends_until_it_stops(observer: Observer) -> None:
+    observer.publish("db-1", network=1e6)
+    observer.wait(1)
+    observer.crash("db-1")
+    observer.wait(0.1)
+    observer.agent.watch.note_sender(origin_key("db-1", 1), observer.agent.now)
+    observer.wait(0.1)
+    hint = "It sends, but does not answer, so check its firewall."
+    assert f"db-1 is down. {hint}" in observer.notice_texts()
+    observer.wait(1)
+    assert "db-1 is down." in observer.notice_texts()
+
+
 def test_down_alert_fires_immediately_and_includes_last_known_resource_usage(
     observer: Observer,
 ) -> None:

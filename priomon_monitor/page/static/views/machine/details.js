@@ -16,9 +16,10 @@ import { useApi } from "../../lib/use_api.js";
 
 /**
  * Turn a response of /v1/why into sentences that explain the machine's state.
- * @param {{ state: string, accusers?: Json[], contacts?: Json[], returns?: number, answers?: boolean }} why
+ * @param {{ state: string, accusers?: Json[], contacts?: Json[], returns?: number, answers?: boolean, only_sends?: boolean }} why
  */
-function explainState({ state, accusers = [], contacts = [], returns, answers }) {
+function explainState(why) {
+  const { state, accusers = [], contacts = [], returns, answers } = why;
   const ago = (/** @type {number} */ seconds) => `${formatDuration(seconds)} ago`;
   const lines = [];
   if (answers) {
@@ -28,8 +29,12 @@ function explainState({ state, accusers = [], contacts = [], returns, answers })
     const recovery = state === "alive" ? ", but it has responded since" : "";
     lines.push(`${names} could not reach it ${ago(accusers[0].seconds_ago)}${recovery}.`);
   }
-  for (const { path, seconds_ago: seconds } of contacts) {
-    lines.push(`${path === "direct" ? "This machine" : path} reached it ${ago(seconds)}.`);
+  if (why.only_sends) {
+    lines.push("It sends, but does not answer, so check its firewall.");
+  } else {
+    for (const { path, seconds_ago: seconds } of contacts) {
+      lines.push(`${path === "direct" ? "This machine" : path} reached it ${ago(seconds)}.`);
+    }
   }
   if (returns) {
     lines.push(
