@@ -57,15 +57,24 @@ def is_congested(controller: Controller, key: int, now: int) -> bool:
     return has_queue > 0 or not controller.budget.is_free(key, now) or controller.is_blocked(now)
 
 
+def _may_have_full_queue(controller: Controller, key: int) -> bool:
+    """Return whether the latest report about a node shows a queue that may have grown since.
+
+    Fast peers fill a slow node's queue within seconds, and its newer reports wait in that queue.
+    """
+    report = controller.reports.limited.get(key)
+    if report is None:
+        return False
+    has_queue = decode_age(report.round_trip) > BURST_DELAY_NS
+    return report.number == HEARSAY or (has_queue and controller.sharing.are_slow_lines_rare())
+
+
 def suspicion_factor(controller: Controller, key: int, period: int, now: int) -> float:
     """Return how many times longer than usual a node gets to refute a suspicion."""
     if may_be_stuck(controller, key, now):
         return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
-    report = controller.reports.limited.get(key)
-    if report is not None and report.number == HEARSAY:
-        # The suspect has no rate limit yet. The accusation and the refutation may each have
-        # to cross a full queue.
-        return MAX_BLOCKED_SUSPICION_FACTOR
+    if _may_have_full_queue(controller, key):
+        return MAX_BLOCKED_SUSPICION_FACTOR  # the accusation and the refutation must each cross it
     # The accusation or the refutation may cross any queue, not only one on the direct path.
     if controller.paths.longest_round_trip > MAX_ANSWER_TIME_NS:
         return MAX_BLOCKED_SUSPICION_FACTOR

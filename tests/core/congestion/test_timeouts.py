@@ -36,6 +36,7 @@ SITUATIONS = {
     "queue on another path": (measured(2, 10, 1510), 1.5, True, False, 3),
     "endless queue on another path": (measured(2, 10, 4001), 4, True, False, 15),
     "it has a limit": (reported(1, rate=600, round_trip=encode_age(SECOND)), 2, True, False, 4),
+    "it has a queue": (reported(1, round_trip=encode_age(2 * SECOND)), 2.6, True, False, 15),
     "it waits for long": (reported(1, round_trip=encode_age(5 * SECOND)), 4, True, True, 15),
     "another node has a limit": (reported(2), 0, False, False, 0),
     "guess about it": (guessed(1), 0.6, True, False, 15),
