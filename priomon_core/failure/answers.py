@@ -1,15 +1,15 @@
 """Tells answers from the messages that a node sends unasked.
 
 A node that receives nothing, for example because of a firewall rule, keeps sending. Only an answer
-shows that a node can be reached. Digests, deltas and the messages of custom strategies can be of
-either kind, so both functions return False for them.
+shows that a node can be reached. Digests, requests for updates and the messages of custom
+strategies can be of either kind, so both functions return False for them.
 """
 
 from __future__ import annotations
 
 from priomon_core.congestion.echoes import Echo
 from priomon_core.shared.sync import Sync
-from priomon_core.state.messages import Ask, Buckets, Call, Message, Push, Selection, Summary
+from priomon_core.state.messages import Ask, Buckets, Call, Delta, Message, Push, Selection, Summary
 
 
 def is_answer(message: Message) -> bool:
@@ -20,6 +20,10 @@ def is_answer(message: Message) -> bool:
         return message.is_answer
     if isinstance(message, Summary):
         return not (message.asks or message.forced or message.probe)
+    if isinstance(message, Push):
+        return message.begin and not message.grafts()
+    if isinstance(message, Delta):
+        return bool(message.news or message.introductions) and not message.probe
     return isinstance(message, (Buckets, Selection))
 
 

@@ -4,31 +4,24 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.events import Died
-from priomon_core.failure.detection import START_ROUNDS
+from priomon_core.failure.answers import is_answer
 from priomon_core.failure.explain import explain_state, format_explanation
-from priomon_core.state.messages import Ask, State
+from priomon_core.repair import Scuttlebutt
+from priomon_core.state.messages import Ask, Delta, Push, State
 from priomon_core.tree import Tree
 from tests.support.core_cluster import CoreCluster, seeds
 from tests.support.lone_node import Prober
 
 
-@pytest.fixture
-def node():
-    """Return a node that has run long enough to know its paths."""
-    node = Prober()
-    for _ in range(START_ROUNDS):
-        node.detection.on_round_started([], node.now)
-    return node
-
-
+@pytest.mark.parametrize(("uptime", "seconds"), [(3, 25), (20, 20)])
 @pytest.mark.parametrize("seed", seeds(4))
-def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed):
+def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed, uptime, seconds):
     cluster = CoreCluster(4, seed, strategy=Tree)
-    cluster.run(20)
+    cluster.run(uptime)
     healthy = cluster.live()
     deaf = healthy.pop(seed)
     cluster.cut = lambda source, target: target == deaf
-    cluster.until(lambda: cluster.all_hold(State.DEAD, deaf), 20)
+    cluster.until(lambda: cluster.all_hold(State.DEAD, deaf), seconds)
     cluster.run(5)
     assert {event.name for by, event in cluster.events(Died) if by != deaf} == {deaf}
     for member in map(cluster.members.get, healthy):
@@ -37,11 +30,33 @@ def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed):
         assert "it sends, but does not answer" in lines[1]
 
 
+@pytest.mark.parametrize("strategy", [Tree, Scuttlebutt])
+def test_node_sends_answers_only_while_it_receives(strategy, monkeypatch):
+    cluster = CoreCluster(4, strategy=strategy)
+    answers = set()
+    flush = cluster._flush
+
+    def record(member):
+        if member is cluster.members["n0"]:
+            answers.update(type(sent) for _, sent in member.node.outbox if is_answer(sent))
+        flush(member)
+
+    monkeypatch.setattr(cluster, "_flush", record)
+    cluster.run(5)
+    assert answers >= ({Delta, Push} if strategy is Tree else {Delta})
+    cluster.cut = lambda source, target: target == "n0"
+    cluster.run(0.5)
+    answers.clear()
+    cluster.run(30)
+    assert not answers
+
+
 @pytest.mark.parametrize(
     ("kind", "has_queue", "ends"),
     [(Ask.ACK, False, True), (Ask.PING, False, False), (Ask.PING, True, True)],
 )
-def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(node, kind, has_queue, ends):
+def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(kind, has_queue, ends):
+    node = Prober()
     if has_queue:
         node.slow_down(1)
     node.detection.probe(node.keys[1], node.now)
@@ -50,7 +65,8 @@ def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(node, kind, has
 
 
 @pytest.mark.parametrize(("kind", "is_slow"), [(Ask.ACK, True), (Ask.PING, False)])
-def test_suspect_gets_more_time_only_for_a_late_answer(node, kind, is_slow):
+def test_suspect_gets_more_time_only_for_a_late_answer(kind, is_slow):
+    node = Prober()
     node.detection.accuse(node.keys[1], node.now, "no answer")
     node.now += 2 * SECOND
     node.receive(1, kind)
