@@ -47,6 +47,7 @@ MAX_MISSING = 35  # the most pushes that one ack can list as missing, in a 5-byt
 IDLE_PULSE_PERIODS = 4  # the interval between pulses while there are no updates
 PARENT_TIMEOUT_PERIODS = 2  # a node looks for a new parent once a pulse is this late
 ROOT_TIMEOUT_PERIODS = 6  # a node gives up on the root once a pulse is this late
+RUNNING_PULSES = 7  # from this pulse on, a tree counts as running; see shape.py
 SLACK_DIVISOR = 32  # updates should reach the parent at least 1/32 of a period early
 MAX_SLACK_DIVISOR = 8  # late updates make children push earlier by at most 1/8 of a period
 PHASE_STEP_DIVISOR = 256  # one late pulse delays a node's schedule by at most 1/256 of a period
@@ -517,6 +518,8 @@ class PulseTracker:
                 if self._replica.known(root) is not None
             }
             self._expired[old.root] = old.number
+            # The successor of a running tree is running too, so the old root has to join it.
+            self._number = max(self._number, min(old.number, RUNNING_PULSES))
             self._reset_pulse()
             self._lead = 0
             self._root_since = now

@@ -26,7 +26,7 @@ from priomon_core.data_budget import RateLimit
 from priomon_core.state.messages import Pulse, Push, Summary
 from priomon_core.state.table import varint_size
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.tree.links import NO_FREE_LINK_HOPS, Link
+from priomon_core.tree.links import NO_FREE_LINK_HOPS, RUNNING_PULSES, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.senders import Senders
 from priomon_core.tree.sites import Sites
@@ -101,7 +101,7 @@ class Shape:
 
     def _is_running(self, pulse: Pulse) -> bool:
         """Return whether a pulse belongs to a tree that a lone node must not take over."""
-        return pulse.number > EXPLORE_PERIODS and not self._neighbours.replica.metered
+        return pulse.number >= RUNNING_PULSES and not self._neighbours.replica.metered
 
     # Searching for a parent
 
@@ -233,7 +233,7 @@ class Shape:
         can_judge = round_trip > 0 or not is_backing_off
         if self._intervals.own or (can_judge and self._sites.is_quick(round_trip)):
             return True
-        if offered.number > EXPLORE_PERIODS and self._sites.is_new():
+        if offered.number >= RUNNING_PULSES and self._sites.is_new():
             return False  # the node's whole site may have restarted, and needs only one such link
         for link in neighbours.links.values():
             if not link.is_open():

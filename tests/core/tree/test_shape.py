@@ -4,7 +4,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.state.messages import Pulse
-from priomon_core.tree.links import NO_FREE_LINK_HOPS, NO_ROOT
+from priomon_core.tree.links import NO_FREE_LINK_HOPS, NO_ROOT, RUNNING_PULSES
 from tests.support.lone_node import MS
 from tests.support.lone_tree import CRITICAL, ROOT, LoneTree
 
@@ -295,6 +295,16 @@ def test_unreachable_root_and_neighbour_are_dropped_in_the_next_round(node):
     assert list(node.tree.links) == [CHILD]
     assert node.offer(OTHER, Pulse(ROOT, 5, 0), asks=True) == [(OTHER, "answer")]
     assert node.last(OTHER, "answer").pulse.root == node.replica.key
+
+
+def test_successor_of_a_running_root_does_not_yield_when_that_root_returns_alone(node):
+    node.push(PARENT, pulse=Pulse(ROOT, 100, 3, busy=True))
+    unreachable = {ROOT, node.keys[PARENT]}
+    node.tree._core_avoid(unreachable)
+    node.run(1)
+    unreachable.clear()
+    assert node.offer(OTHER, Pulse(ROOT, 0, 0), asks=True) == [(OTHER, "answer")]
+    assert node.last(OTHER, "answer").pulse.number >= RUNNING_PULSES  # so the old root joins
 
 
 @pytest.mark.parametrize("is_deaf", [False, True])

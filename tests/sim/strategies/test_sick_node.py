@@ -12,11 +12,16 @@ FAULTS = {
     "cannot receive": [{"kind": "partition", "at": 15, "direction": "in"}],
 }
 ROOT, *OTHERS = [identity.name for identity in node_identities(NODES)]  # sorted by key
-TAKES_6_S = pytest.mark.xfail(strict=True, reason="see `Joining` in docs/design/algorithm.md")
+CLUSTER = {
+    "nodes": NODES,
+    "start": "known",
+    "detection": {"detector": "swim"},
+    "network": {"latency": "20 ms"},
+    "measure": {"every": "9.9 s", "spread_origins": 1},
+    "quiet": True,
+}
 CASES = [
-    (ROOT, "crashes"),
-    (ROOT, "cannot receive"),
-    pytest.param(ROOT, "flaps", marks=TAKES_6_S),
+    *((ROOT, fault) for fault in FAULTS),
     *(pytest.param(node, fault, marks=pytest.mark.verify) for node in OTHERS for fault in FAULTS),
 ]
 
@@ -34,17 +39,27 @@ def test_alarms_raised_7_s_after_a_fault_reach_all_healthy_nodes_within_5_s(sick
         views.extend(cluster.view(node, origin)["cpu"] for node in healthy for origin in healthy)
 
     sim.run(
-        nodes=NODES,
         seed=int(sick.removeprefix("node")),
         duration="28 s",
-        start="known",
-        detection={"detector": "swim"},
-        network={"latency": "20 ms"},
         metrics={"cpu": {"alarm": 99}},
-        measure={"every": "9.9 s", "spread_origins": 1},
         faults=[each | {"nodes": sick} for each in FAULTS[fault]],
         processes=[raise_alarms],
         restarts=0,
-        quiet=True,
+        **CLUSTER,
     )
     assert views == [100] * (NODES - 1) ** 2
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("deaf_from", [1, 15])
+def test_node_that_cannot_receive_does_not_delay_the_detection_of_a_crash(deaf_from):
+    def time_detection(*faults):
+        crash = {"kind": "crash", "at": deaf_from + 12, "nodes": OTHERS[0]}
+        runs = [
+            sim.run(seed=seed, duration=deaf_from + 25, faults=[*faults, crash], **CLUSTER)
+            for seed in (1, 2, 3)
+        ]
+        return sum(run.detection["seconds"]["t50"]["p50"] for run in runs)
+
+    deaf = {"kind": "partition", "at": deaf_from, "nodes": OTHERS[1], "direction": "in"}
+    assert time_detection(deaf) <= 1.3 * time_detection()
