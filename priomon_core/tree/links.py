@@ -512,18 +512,22 @@ class PulseTracker:
             return True
         old = self.pulse
         if old.root in departed or self.lateness(now) > _ROOT_TIMEOUT_PERIODS * self.period:
-            self._expired = {
-                root: number
-                for root, number in self._expired.items()
-                if self._replica.known(root) is not None
-            }
-            self._expired[old.root] = old.number
+            self.give_up_on_root()
             # The successor of a running tree is running too, so the old root has to join it.
             self._number = max(self._number, min(old.number, RUNNING_PULSES))
             self._reset_pulse()
             self._lead = 0
             self._root_since = now
         return self.is_root()
+
+    def give_up_on_root(self) -> None:
+        """Ignore offers of the current root from now on, unless it sends a newer pulse."""
+        self._expired = {
+            root: number
+            for root, number in self._expired.items()
+            if self._replica.known(root) is not None
+        }
+        self._expired[self.pulse.root] = self.pulse.number
 
     def beat(self, has_updates: bool, now: int) -> bool:
         """Create the root's next heartbeat (pulse) if due, and return whether one was created."""

@@ -11,7 +11,8 @@ its ancestor, nor the same pulse with fewer hops, so a graft cannot close a cycl
 A working tree is worth more than a root with a smaller key. A *lone* node, which is a root without
 neighbours, therefore joins any tree that has been *running* for a few pulses. It advertises the
 pulse number 0, which such a tree ignores. Nodes also drop a neighbour or a root that has probably
-failed (`Neighbours.unreachable`), without waiting for its death.
+failed (`Neighbours.unreachable`), without waiting for its death. A node that gives up on the root
+takes its subtree with it.
 
 If most nodes have no rate limit, a slow node steps down: it prunes its children and declines to be
 the root.
@@ -284,6 +285,14 @@ class Shape:
             self._pulses.follow(pulse, link.round_trip, now)
         elif is_same_root:
             self._prune(link)  # the pulse is a duplicate
+        elif is_parent and self._is_successor(pulse):
+            self._exploring_since = now
+            self._pulses.give_up_on_root()
+            self._pulses.follow(pulse, link.round_trip, now)
+
+    def _is_successor(self, pulse: Pulse) -> bool:
+        """Return whether to follow the parent to a worse root, so that the subtree stays whole."""
+        return self._is_running(pulse) and self._pulses.is_alive(pulse, self._avoided())
 
     def _is_better(self, offered: Pulse, sender: int, now: int) -> bool:
         """Return whether the heartbeat (pulse) from `sender` offers a better tree root or path."""

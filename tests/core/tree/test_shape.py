@@ -307,6 +307,17 @@ def test_successor_of_a_running_root_does_not_yield_when_that_root_returns_alone
     assert node.last(OTHER, "answer").pulse.number >= RUNNING_PULSES  # so the old root joins
 
 
+@pytest.mark.parametrize(("number", "follows"), [(1, False), (RUNNING_PULSES, True)])
+def test_subtree_follows_its_parent_to_a_successor_until_the_old_root_pulses(node, number, follows):
+    node.push(PARENT, pulse=Pulse(ROOT, 100, 3))
+    node.push(PARENT, pulse=Pulse(ROOT + 1, number, 0))
+    assert node.offer(OTHER, Pulse(ROOT, 100, 3), asks=True) == [(OTHER, "answer")]
+    assert node.last(OTHER, "answer").pulse.root == (ROOT + 1 if follows else ROOT)
+    node.push(PARENT, pulse=Pulse(ROOT, 101, 3))
+    node.offer(OTHER, Pulse(ROOT, 101, 3), asks=True)
+    assert node.last(OTHER, "answer").pulse.root == ROOT
+
+
 @pytest.mark.parametrize("is_deaf", [False, True])
 def test_parent_that_sends_pulses_but_acknowledges_nothing_is_probed(node, is_deaf):
     got = node.tree.links[PARENT].sent + 1 if is_deaf else None
