@@ -46,7 +46,7 @@ class Congestion(Activity, ControllerAttributes):
         self.controller.note_reply(key, round_trip, now)
 
     def note_slow_suspect(self, key: int, since: int, now: int) -> None:
-        """Report that a suspect has answered a request from before the time `since`."""
+        """Report that a suspect seems slow, and that its answer was delayed from `since` on."""
         since = max(since, now - LONG_DELAY_NS)  # the answer was not timed
         self.controller.note_overdue(key, since, now)
         timeouts.note_slow_suspect(self.controller, key, now)

@@ -504,7 +504,12 @@ class FailureDetection(Receiver):
         """Return whether a message ends a probe. Any does if the real answer may be held back."""
         if not is_unasked(message) or self.replica.pace(message.sender):
             return True
-        return bool(self._congestion.is_congested(message.sender, now))
+        key = message.sender
+        return self._may_be_slow(key) or bool(self._congestion.is_congested(key, now))
+
+    def _may_be_slow(self, key: int) -> bool:
+        """Return whether the path to a node has a rate limit, or this node is too new to know."""
+        return self._rounds < START_ROUNDS or bool(self._congestion.line_rate(key))
 
     def _find_contested(self, message: Message) -> None:
         """Find departed nodes that a message's sender considers alive, and resend their claims.
@@ -596,12 +601,13 @@ class FailureDetection(Receiver):
         peer = self.membership.peer_state(sender)
         if peer is None or peer.state != State.SUSPECT:
             return
-        if not (is_answer(message) or self._congestion.line_rate(sender)):
+        if not (is_answer(message) or self._may_be_slow(sender)):
             return  # the suspect may receive nothing
         if self.membership.doubts_itself:
             return  # this node withholds its accusations, so the suspect may not know of this one
         if 2 * (now - peer.since) > self.membership.period:
-            self._congestion.note_slow_suspect(sender, peer.since, now)
+            asked_by = peer.since if is_answer(message) else now  # only an answer shows a delay
+            self._congestion.note_slow_suspect(sender, asked_by, now)
 
     def _confirm_new_suspects(self, now: int) -> None:
         """Probe each new suspect at random, so that about `CONFIRMING_NODES` nodes probe it."""

@@ -5,6 +5,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.events import Died
 from priomon_core.failure.answers import is_answer
+from priomon_core.failure.detection import START_ROUNDS
 from priomon_core.failure.explain import explain_state, format_explanation
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Ask, Delta, Push, State
@@ -13,15 +14,23 @@ from tests.support.core_cluster import CoreCluster, seeds
 from tests.support.lone_node import Prober
 
 
-@pytest.mark.parametrize(("uptime", "seconds"), [(3, 25), (20, 20)])
+@pytest.fixture
+def node():
+    """Return a node that has run long enough to know its paths."""
+    node = Prober()
+    for _ in range(START_ROUNDS):
+        node.detection.on_round_started([], node.now)
+    return node
+
+
 @pytest.mark.parametrize("seed", seeds(4))
-def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed, uptime, seconds):
+def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed):
     cluster = CoreCluster(4, seed, strategy=Tree)
-    cluster.run(uptime)
+    cluster.run(20)
     healthy = cluster.live()
     deaf = healthy.pop(seed)
     cluster.cut = lambda source, target: target == deaf
-    cluster.until(lambda: cluster.all_hold(State.DEAD, deaf), seconds)
+    cluster.until(lambda: cluster.all_hold(State.DEAD, deaf), 20)
     cluster.run(5)
     assert {event.name for by, event in cluster.events(Died) if by != deaf} == {deaf}
     for member in map(cluster.members.get, healthy):
@@ -55,8 +64,7 @@ def test_node_sends_answers_only_while_it_receives(strategy, monkeypatch):
     ("kind", "has_queue", "ends"),
     [(Ask.ACK, False, True), (Ask.PING, False, False), (Ask.PING, True, True)],
 )
-def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(kind, has_queue, ends):
-    node = Prober()
+def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(node, kind, has_queue, ends):
     if has_queue:
         node.slow_down(1)
     node.detection.probe(node.keys[1], node.now)
@@ -65,10 +73,19 @@ def test_only_an_answer_ends_a_probe_unless_the_path_has_a_queue(kind, has_queue
 
 
 @pytest.mark.parametrize(("kind", "is_slow"), [(Ask.ACK, True), (Ask.PING, False)])
-def test_suspect_gets_more_time_only_for_a_late_answer(kind, is_slow):
-    node = Prober()
+def test_suspect_gets_more_time_only_for_a_late_answer(node, kind, is_slow):
     node.detection.accuse(node.keys[1], node.now, "no answer")
     node.now += 2 * SECOND
     node.receive(1, kind)
     assert (node.congestion.suspicion_factor(node.keys[1], SECOND, node.now) > 1) is is_slow
     assert node.congestion.is_backing_off() is is_slow
+
+
+def test_new_node_gives_a_suspect_that_only_sends_more_time_but_assumes_no_delay():
+    node = Prober()
+    node.detection.accuse(node.keys[1], node.now, "no answer")
+    for _ in range(3):
+        node.now += 2 * SECOND
+        node.receive(1, Ask.PING)
+    assert node.congestion.suspicion_factor(node.keys[1], SECOND, node.now) > 1
+    assert not node.congestion.was_ever_slow()

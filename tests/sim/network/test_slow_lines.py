@@ -45,6 +45,7 @@ def test_cold_start_on_slow_links_converges_without_false_deaths(strategy):
     ("seed", "nodes", "latency", "queue"),
     [
         (750, 16, "100 ms", "4 kB"),  # gossip does not tell every node that the suspect is slow
+        (754, 16, "100 ms", "4 kB"),  # its queue holds requests, and hardly any answers
         (65, 16, "100 ms", "8 kB"),
         (6, 12, "2 ms", "8 kB"),  # the refutation takes 20 s
     ],

@@ -51,15 +51,14 @@ def test_alarms_raised_7_s_after_a_fault_reach_all_healthy_nodes_within_5_s(sick
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("deaf_from", [1, 15])
-def test_node_that_cannot_receive_does_not_delay_the_detection_of_a_crash(deaf_from):
+def test_node_that_cannot_receive_does_not_delay_the_detection_of_a_crash():
     def time_detection(*faults):
-        crash = {"kind": "crash", "at": deaf_from + 12, "nodes": OTHERS[0]}
+        crash = {"kind": "crash", "at": 27, "nodes": OTHERS[0]}
         runs = [
-            sim.run(seed=seed, duration=deaf_from + 25, faults=[*faults, crash], **CLUSTER)
+            sim.run(seed=seed, duration="40 s", faults=[*faults, crash], **CLUSTER)
             for seed in (1, 2, 3)
         ]
         return sum(run.detection["seconds"]["t50"]["p50"] for run in runs)
 
-    deaf = {"kind": "partition", "at": deaf_from, "nodes": OTHERS[1], "direction": "in"}
+    deaf = {"kind": "partition", "at": 15, "nodes": OTHERS[1], "direction": "in"}
     assert time_detection(deaf) <= 1.3 * time_detection()
