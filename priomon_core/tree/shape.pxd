@@ -83,7 +83,6 @@ cdef class Shape:
     # Grafts and prunes
     @cython.locals(link=Link)
     cdef Link accept_graft(self, Push push, object peer, Link old, long long now)
-    cdef bint _refuses(self, Push graft) except -1
     cdef receive_prune(self, Link link, long long now)
     cdef drop(self, Link link)
     @cython.locals(links=dict, link=Link)

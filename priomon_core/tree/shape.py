@@ -35,7 +35,6 @@ from priomon_core.tree.sites import Sites
 EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long
 MEASURE_PERIODS = 30  # limits the offers that only measure; releases before 0.4.0 do not answer
 FIRST_SEARCH_DIVISOR = 16  # a parentless node retries after 1/16 of a period, then backs off
-RUNNING_PUSHES = 32  # a peer that has sent more pushes has not just started
 PRUNE_COPIES = 3  # prunes sent on a metered link, where noticing a lost one takes minutes
 MIN_LINKS = 3  # a node accepts this many links even in the smallest cluster
 MIN_LINK_RATE = 400  # the minimum rate that each tree link should get, in bytes per second
@@ -411,7 +410,8 @@ class Shape:
 
     def accept_graft(self, push: Push, peer: Peer, old: Link | None, now: int) -> Link | None:
         """Accept a link request if a link is free. Otherwise send a prune and return None."""
-        if not push.grafts() or (old is None and self._refuses(push)):
+        has_room = old is not None or self._strategy.guests or self._free_links() > 0
+        if not (push.grafts() and has_room):
             self._send_prune(peer, 0)
             return None
         link = self._add_link(peer, push.sender, push.number + 1, now)
@@ -421,18 +421,6 @@ class Shape:
             self._neighbours.parent = link
         self._senders.of(link).begin(link, now)
         return link
-
-    def _refuses(self, graft: Push) -> bool:
-        """Return whether the node has no room for another link.
-
-        Each link from a running cluster brings a new node all of the cluster's state. So it takes
-        only one until it knows that its line is fast.
-        """
-        if self._strategy.guests:
-            return False
-        if graft.number > RUNNING_PUSHES and self._neighbours.links and self._sites.is_new():
-            return not self._sites.is_quick(0) or self._free_links() <= 0
-        return self._free_links() <= 0
 
     def receive_prune(self, link: Link, now: int) -> None:
         """Drop a link at the peer's request, and look for a new parent if necessary."""

@@ -261,14 +261,6 @@ def test_answer_after_many_seconds_reveals_a_queue():
     assert node.congestion.may_be_stuck(node.keys[OTHER], node.now)
 
 
-def test_new_node_accepts_a_single_link_from_a_running_cluster():
-    node = LoneTree()
-    answers = [node.push(peer, lost=100, got=0, begin=True) for peer in (CHILD, OTHER)]
-    assert answers == [[(CHILD, "accept")], [(OTHER, "prune")]]
-    node.run(1)
-    assert node.add_child(OTHER)
-
-
 @pytest.mark.parametrize(("number", "joins"), [(6, False), (7, True)])
 def test_lone_node_joins_a_running_tree_although_its_own_key_is_smaller(number, joins):
     node = LoneTree()
