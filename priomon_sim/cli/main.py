@@ -209,6 +209,7 @@ def run(
     scenarios = load_scenarios(scenario, overrides, seeds)
     compile_if_quicker(scenarios[0], len(scenarios), quiet)
 
+    from priomon_sim.cli.huge_pages import in_huge_pages
     from priomon_sim.runner.experiment import run_all
     from priomon_sim.runner.garbage import gc_disabled
     from priomon_sim.runner.progress import run_progress
@@ -232,7 +233,11 @@ def run(
 
     with gc_disabled():
         summaries = run_all(
-            scenarios, baselines, folder, lambda each: run_progress(each, quiet), command
+            scenarios,
+            baselines,
+            folder,
+            lambda each: in_huge_pages(each.nodes, run_progress(each, quiet)),
+            command,
         )
         if scenarios[-1].nodes >= MANY_NODES:
             gc.freeze()  # the process is about to exit, so do not spend seconds on freeing them
