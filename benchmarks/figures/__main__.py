@@ -53,6 +53,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "gossip": {
         "demo": simulations.demo,
         "accuracy": table_from("accuracy"),
+        "ideal-tree": table_from("ideal_tree"),
         "filter-saving": simulations.filter_saving,
         "priorities": simulations.priorities,
         "convergence": table_from("convergence"),
