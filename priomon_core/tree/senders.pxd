@@ -9,6 +9,8 @@ from priomon_core.tree.sender cimport Sender
 from priomon_core.tree.shared cimport SharedSender
 from priomon_core.tree.throttled cimport ThrottledSender
 
+cdef long long NEVER
+
 cdef class Senders:
     cdef SharedSender shared
     cdef MeteredSender metered
@@ -22,3 +24,5 @@ cdef class Senders:
     cdef push_parts(self, list parts, bint has_pulse, long long now)
     @cython.locals(link=Link, is_overdue=bint)
     cdef retransmit_overdue(self, long long now)
+    @cython.locals(link=Link, earliest=cython.longlong)
+    cdef long long next_ack_timeout(self, long long now) except -1

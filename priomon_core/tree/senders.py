@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from priomon_core.config import NEVER
 from priomon_core.metrics import Priority
 from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
@@ -49,6 +50,14 @@ class Senders:
         neighbours.flow.mark_sent(parts, neighbours.flow.children)
         if self.throttled.has_links:
             self.throttled.serve(now)
+
+    def next_ack_timeout(self, now: int) -> int:
+        """Return when the next push that asked for an acknowledgement becomes overdue."""
+        earliest = NEVER
+        for link in self._neighbours.links.values():
+            if link.wants_ack and link.acked < link.sent and link.sent_at + link.ack_timeout > now:
+                earliest = min(earliest, link.sent_at + link.ack_timeout)
+        return earliest
 
     def retransmit_overdue(self, now: int) -> None:
         """Retransmit the pushes that asked for an acknowledgement and got none in time."""

@@ -105,6 +105,9 @@ class Tree(Strategy):
         if self.replica.metered:
             self._senders.metered.push_alarms(now)
         self._schedule(now)
+        if self._neighbours.parent is not None and now < self._neighbours.parent.lossy_until:
+            # A recent flush for retransmissions must not take the place of this one.
+            self.deadline = self._flush_at = now
 
     def step(self, due: int) -> int:
         """Align the round with the push to the parent, so that the push carries a fresh sample."""
@@ -238,7 +241,7 @@ class Tree(Strategy):
         needs_repair = must_sync_with_parent(neighbours) or self._has_lossy_link(now)
         if needs_repair and not neighbours.is_blocked:
             pause = neighbours.ack_timeout if parent is None else parent.ack_timeout
-            self.deadline = min(self.deadline, now + pause)
+            self.deadline = min(self.deadline, now + pause, self._senders.next_ack_timeout(now))
         self._flush_at = self.deadline
         if self._senders.throttled.has_links:
             self.deadline = min(self.deadline, self._senders.throttled.next_tick(now))

@@ -167,3 +167,43 @@ def test_hub_of_a_star_answers_each_node_a_few_times_per_round():
     network.run(10)
     assert network.converged()
     assert len(network.sent) < 4 * 10 * len(rim)
+
+
+def busy_lossy_chain():
+    """Return four nodes in a row, whose links count as lossy and time out after 0.3 s."""
+    network = LossyNetwork(4, Tree, GossipSettings())
+    network.delay = lambda source, target: SECOND // 10
+    members = network.living()
+    for index, member in enumerate(members):
+        beside = members[max(index - 1, 0) : index] + members[index + 1 : index + 2]
+        member.node.peers = [other.identity.address for other in beside]
+    for _ in range(30):
+        for member in members:
+            network.publish(member, [0])
+            for link in member.node.strategy.links.values():
+                link.lossy_until = network.now + LOSSY_NS
+        network.run(1)
+    return network
+
+
+def test_checks_for_lost_pushes_do_not_delay_the_push_of_a_round():
+    network = busy_lossy_chain()
+    for member in network.living():
+        network.run((member.node.round_due - network.now) / SECOND - 0.001)
+        network.publish(member, [0])
+        network.run(0.11)
+        version = member.replica.versions[member.replica.own]
+        informed = [m for m in network.living() if m.versions()[member.replica.key] == version]
+        assert len(informed) > 1
+        network.run(1)
+
+
+def test_node_wakes_when_an_acknowledgement_is_overdue():
+    network = busy_lossy_chain()
+    tree = network.living()[1].node.strategy
+    tree.flush(network.now)
+    link = next(iter(tree.links.values()))
+    link.wants_ack, link.acked = True, link.sent - 1
+    link.sent_at = network.now - link.ack_timeout + 1000
+    tree.flush(network.now)
+    assert tree.deadline == network.now + 1000
