@@ -7,7 +7,6 @@ round trip. An update goes up to the root and down again. Both copies of a push 
 """
 
 from pathlib import Path
-from statistics import median
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,6 +16,7 @@ from benchmarks.tables import format_table
 from priomon_core.config import SECOND
 from priomon_core.filter import Publisher
 from priomon_core.metrics import CPU
+from priomon_results.stats.quantiles import median
 
 SCENARIOS = Path(__file__).parent.parent / "scenarios"
 SEEDS = (701, 702, 703)
@@ -76,10 +76,10 @@ def simulated_row(priority: str) -> list[str]:
     runs = [sim.run(SCENARIOS / "loss20.yaml", seed=s, metrics=metrics, quiet=True) for s in SEEDS]
     return [
         f"PrioMon, CPU at {priority} priority",
-        f"{median(run.within_bound['by_metric']['cpu'] for run in runs):.1%}",
-        f"{median(run.delivery['p50'] for run in runs):.2f} s",
-        f"{median(run.lag_seconds['p99'] for run in runs):.2f} s",
-        f"{median(run.bytes_per_node_per_second for run in runs):,.0f} B/s",
+        f"{median([run.within_bound['by_metric']['cpu'] for run in runs]):.1%}",
+        f"{median([run.delivery['p50'] for run in runs]):.2f} s",
+        f"{median([run.lag_seconds['p99'] for run in runs]):.2f} s",
+        f"{median([run.bytes_per_node_per_second for run in runs]):,.0f} B/s",
     ]
 
 

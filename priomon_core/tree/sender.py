@@ -136,7 +136,8 @@ class Sender:
     ) -> None:
         """Repeat a high-priority push once, and a critical one once for each recent loss."""
         copies = link.recent_losses(now)
-        if copies and self._repeat_if_high(push, link, is_last, now):
+        is_repeated = copies > 0 and self._repeat_if_high(push, link, is_last, now)
+        if is_repeated:
             copies -= 1
         if not copies or push.entries.size > MAX_COPY_BYTES or self._neighbours.is_blocked:
             return
@@ -146,8 +147,9 @@ class Sender:
         redundancy.note_push(is_resent, now)
         if redundancy.is_paused(now):
             return
-        # A copy asks for nothing, because the peer would answer each one.
         copy = self._flow.new_push(push.entries, push.number, push.since)
+        # If only one ack were sent, its loss would look like the loss of all copies.
+        copy.asks = link.wants_ack and not is_repeated
         copy.got = push.got
         copy.size += varint_size(copy.got)
         while copies and self._try_copy(link, now):
