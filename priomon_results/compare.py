@@ -136,8 +136,9 @@ class ComparisonRow:
         tolerance = None
         if self.measure.tolerance is not None:
             tolerance = asdict(self.measure.tolerance)
-            if not tolerance["min_seconds"]:
-                del tolerance["min_seconds"]
+            for floor in ("min_seconds", "late_seconds"):
+                if not tolerance[floor]:
+                    del tolerance[floor]
         return {
             "measure": self.measure.name,
             "unit": self.measure.unit,

@@ -21,8 +21,9 @@ from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
 
 PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
 # A floor of 0.1 s would accept any latency on a fast network. For real agents, the floor covers
-# only the time that they need to process an update, which the simulator leaves out.
-LIVE_PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.005)
+# only the time that they need to process an update, which the simulator leaves out. With ten agents
+# on two cores, that is about 12 ms.
+LIVE_PRIORITY_LATENCY = Tolerance(0.25, late_seconds=0.015)
 # The range of many seeds already covers most of what differs by chance.
 PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
 CUSTOM_MEASURE = Tolerance(0.10)  # for a user's protocol on real sockets

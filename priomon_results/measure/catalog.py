@@ -34,21 +34,24 @@ SINGULAR_UNITS = {"bounds": "bound", "rounds": "round", "times": "time"}
 class Tolerance:
     """The allowed difference between two values: absolute if `unit` is set, else relative.
 
-    A difference of up to `min_seconds` is always allowed.
+    A difference of up to `min_seconds` is always allowed, and so is an increase of up to
+    `late_seconds`.
     """
 
     limit: float
     unit: str = ""
     min_seconds: float = 0.0
+    late_seconds: float = 0.0
 
     def accepts(self, a: float, b: float) -> bool:
         """Return whether `b` is close enough to `a`. Infinity is close only to infinity."""
-        return a == b or abs(b - a) <= self._margin(a)
+        return a == b or abs(b - a) <= self._margin(a) or 0 < b - a <= self.late_seconds
 
     def widen(self, low: float, high: float) -> tuple[float, float]:
         """Return the interval of the values that are close enough to one from `low` to `high`."""
         lowest = low - self._margin(low)
-        return max(lowest, 0.0) if low >= 0 else lowest, high + self._margin(high)
+        highest = high + max(self._margin(high), self.late_seconds)
+        return max(lowest, 0.0) if low >= 0 else lowest, highest
 
     def _margin(self, value: float) -> float:
         if math.isinf(value):
@@ -57,6 +60,8 @@ class Tolerance:
 
     def __str__(self) -> str:
         text = f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g}%"
+        if self.late_seconds:
+            text += f" or +{self.late_seconds:g} s"
         return f"{text} or {self.min_seconds:g} s" if self.min_seconds else text
 
 

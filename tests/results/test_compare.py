@@ -75,6 +75,8 @@ def row(rows: list[ComparisonRow], name: str) -> ComparisonRow:
         (Tolerance(1, "round"), 4, 2.9, False),
         (Tolerance(0.25, min_seconds=0.1), 0.02, 0.11, True),
         (Tolerance(0.25, min_seconds=0.1), 0.02, 0.13, False),
+        (Tolerance(0.15, late_seconds=0.015), 0.02, 0.03, True),
+        (Tolerance(0.15, late_seconds=0.015), 0.02, 0.01, False),
         (Tolerance(0.15), 0, 0, True),
         (Tolerance(0.15), 0, 1e-9, False),
         (Tolerance(1, "round"), math.inf, math.inf, True),
@@ -428,8 +430,8 @@ def test_latest_live_run_is_judged_by_the_widened_range(base_run, traffic, netwo
     ("mode", "seeds", "accepted"),
     [
         ("sim", 1, "0 to 0.14 (25% or 0.1 s)"),
-        ("live", 1, "0.03 to 0.05 (25% or 0.005 s)"),
-        ("live", 2, "0.034 to 0.046"),
+        ("live", 1, "0.03 to 0.055 (25% or +0.015 s)"),
+        ("live", 2, "0.034 to 0.055"),
     ],
 )
 def test_only_simulations_may_differ_by_a_tenth_of_a_second(base_run, mode, seeds, accepted):
