@@ -26,6 +26,7 @@ from priomon_sim.scenario.workload import (
     Workload,
 )
 
+SPARE_SAMPLES = 2  # a node may sample slightly ahead of its schedule
 LARGE_FILE_BYTES = 50_000_000
 LARGE_FILE_MAX_LINES = 100_000
 
@@ -37,7 +38,7 @@ def true_values(
 
     Each series is float64 [samples, metrics], with one sample per `every` ns. Raises `TraceError`.
     """
-    steps = scenario.duration // every + 2
+    steps = scenario.duration // every + SPARE_SAMPLES
     if isinstance(workload, Synthetic):
         models = [workload.metrics[metric.name] for metric in metrics]
         generated = [

@@ -203,7 +203,8 @@ def _find_degrades(
 
 def _note_idle_faults(scenario: Scenario, timeline: Timeline) -> Iterator[str]:
     for number, fault in enumerate(scenario.faults):
-        if number not in timeline.first_actions:
+        is_spiking = any(spike is fault for spike, *_ in timeline.spikes)
+        if number not in timeline.first_actions and not is_spiking:
             yield f"faults[{number}] has no effect, because it changes no node during the run"
         elif isinstance(fault, Degrade) and not fault.conditions.given:
             yield f"faults[{number}] has no effect, because it sets no condition"

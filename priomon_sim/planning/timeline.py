@@ -48,6 +48,7 @@ from priomon_sim.scenario.faults import (
     Pause,
     Restart,
     Skew,
+    Spike,
     Starve,
     TimedFault,
 )
@@ -90,7 +91,8 @@ class Timeline:
 
     The attribute `actions` has (time in ns, action) pairs in time order, and the attribute
     `generations` has the number of times that each node starts. `first_actions` has the first
-    action of each fault that has any, by the fault's index.
+    action of each fault that has any, by the fault's index. Spikes change samples and need no
+    action, so `spikes` lists each with a node and its end (ns).
 
     With `streams_churn`, `actions` leaves out churn, which comes from `stream_churn` instead. With
     a `step` (ns) as well, it comes in batches.
@@ -120,6 +122,7 @@ class Timeline:
         )
         expansion = self._expand()
         self.generations = expansion.generations
+        self.spikes = expansion.spikes
         self.departures = Departures(expansion.churn_starts)
         # Streamed churn matters here for as long as other faults depend on which nodes are running.
         for now, index, action in expansion.run():
@@ -164,6 +167,7 @@ class _Expansion:
         step: int | None,
     ) -> None:
         self.generations = [1] * len(names)
+        self.spikes: list[tuple[Spike, int, int]] = []
         self.findings: dict[int, str] = {}
         self.churn_starts: dict[int, ChurnStart] = {}
         self.stored_steps = 0  # the pending steps of the faults that are not streamed
@@ -272,6 +276,8 @@ class _Expansion:
             case Skew():
                 for node in nodes:
                     self._emit(SkewClock(node, fault.rate), now)
+            case Spike():
+                self.spikes += [(fault, node, end) for node in nodes]
 
     def _expand_on_edge(self, fault: NetworkFault, now: int, end: int) -> None:
         if self._find_edge is None:

@@ -23,10 +23,11 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
-from priomon_sim.engine.workload import true_values
+from priomon_sim.engine.workload import SPARE_SAMPLES, true_values
 from priomon_sim.faults.actions import (
     TimedAction,
 )
+from priomon_sim.faults.spikes import SpikedSamples
 from priomon_sim.network import links
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.timeline import Timeline
@@ -177,7 +178,7 @@ def build_simulation(
         partial(create_strategy, cls=scenario.gossip.load_class()),
         plan.peers,
         plan.create_links(),
-        series,
+        _with_spikes(series, plan_spikes(plan)),
         plan.sample_every,
         scenario.seed,
         scenario.together,
@@ -247,6 +248,27 @@ def _check_series(series: Series, nodes: int, metrics: int) -> None:
             f"series: found {len(series)}{detail}; "
             f"expected one for each of {nodes} nodes, with at least one sample of {metrics} metrics"
         )
+
+
+def plan_spikes(plan: ClusterPlan) -> list[SpikedSamples]:
+    """Return the samples that the scenario's `spike` faults replace."""
+    names = [metric.name for metric in plan.metrics]
+    spikes = []
+    for fault, node, until in plan.timeline.spikes:
+        first = fault.at // plan.sample_every
+        end = max(first + 1, until // plan.sample_every)
+        if fault.lasts is None:
+            end += SPARE_SAMPLES
+        spikes.append(SpikedSamples(node, names.index(fault.metric), fault.value, first, end))
+    return spikes
+
+
+def _with_spikes(series: Series, spikes: Sequence[SpikedSamples]) -> Series:
+    changed = list(series)
+    for spike in spikes:
+        values = changed[spike.node] = changed[spike.node].copy()
+        values[spike.first : spike.end, spike.metric] = spike.value
+    return changed
 
 
 def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) -> Series:

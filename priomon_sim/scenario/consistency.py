@@ -236,6 +236,22 @@ def _check_faults(scenario: Scenario) -> Iterator[Conflict]:
             yield ("faults", number), message
 
 
+@check("faults", "metrics")
+def _check_spikes(scenario: Scenario) -> Iterator[Conflict]:
+    enabled = [name for name, settings in scenario.metrics.items() if settings.enabled]
+    for number, fault in enumerate(scenario.faults):
+        if fault.kind != "spike":
+            continue
+        if fault.metric not in enabled:
+            yield (
+                ("faults", number, "metric"),
+                unknown_name_message("metric", fault.metric, enabled),
+            )
+        elif fault.value < 0 and not scenario.metrics[fault.metric].signed:
+            advice = f"to allow negative values, set metrics.{fault.metric}.signed: true"
+            yield ("faults", number, "value"), f"found {fault.value:g}; {advice}"
+
+
 @check("data", "gossip", "nodes", "seed", "topology")
 def _check_data_budget(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.data is None:

@@ -296,10 +296,20 @@ class Skew(Fault):
     """The relative clock speed, where 1.01 gains one second in 100. No default."""
 
 
+class Spike(TimedFault):
+    """A metric of the selected nodes has a fixed value, for example to raise an alarm."""
+
+    kind: Literal["spike"]
+    metric: str
+    """The name of the metric. No default."""
+    value: float
+    """The value, in the metric's unit. It replaces at least one sample. No default."""
+
+
 Faults = Annotated[
     tuple[
         Annotated[
-            Crash | Leave | Restart | Pause | Starve | Partition | Degrade | Churn | Skew,
+            Crash | Leave | Restart | Pause | Starve | Partition | Degrade | Churn | Skew | Spike,
             Field(discriminator="kind"),
         ],
         ...,

@@ -45,6 +45,10 @@ def find_unsupported(scenario: Scenario) -> Iterator[YamlPath]:
     )
     if scenario.level == "array":
         yield from _unsupported_with_arrays(scenario)
+    else:
+        for number, fault in enumerate(scenario.faults):
+            if fault.kind == "spike":
+                yield "faults", number, "kind"
 
 
 def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
