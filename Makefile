@@ -139,7 +139,8 @@ lint: .venv/test.stamp
 
 # `make lint-page FIX=--write` also formats the files.
 lint-page: node-tools
-	$(NODE_TOOLS)/node_modules/.bin/biome check --error-on-warnings --config-path tools/page $(FIX) priomon_monitor/page/static
+	$(NODE_TOOLS)/node_modules/.bin/biome check --error-on-warnings --config-path tools/page $(FIX) priomon_monitor/page/static \
+		priomon_node/web/static priomon_lab/orchestrator/page/static
 	$(NODE_TOOLS)/node_modules/.bin/tsc --project tools/page
 
 node-tools: $(NODE_TOOLS)/installed.stamp

@@ -1,5 +1,5 @@
 # `docker-compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live-alarms.yaml, and shows it at
-# http://localhost:4000. The results are written to ./results. See docs/guides/deploy.md.
+# http://localhost:4000. The results are written to ./results. See docs/getting-started/live.md.
 
 services:
   # Creates the cluster's key and the agents' HTTP token on the first start. Each file is
@@ -22,6 +22,7 @@ services:
     network_mode: none
     volumes: ["secrets:/etc/priomon", "./results:/results:ro"]
 
+  # An agent is on one network only, so it announces the right address even before DNS answers.
   node:
     image: priomon
     pull_policy: never
@@ -33,14 +34,12 @@ services:
       PRIOMON_HTTP_COMMAND_TOKEN_FILE: /etc/priomon/http.token
       PRIOMON_KEY_FILE: /etc/priomon/cluster.key
       PRIOMON_LOG_LEVEL: warning  # so that the orchestrator's link to the results is the last line
-      PRIOMON_SEEDS: gossip-node  # resolves only on the gossip network, so agents advertise their address there
+      PRIOMON_SEEDS: node
       PRIOMON_TAGS: guest=yes  # no alert when `--scale` removes an agent
     deploy: {replicas: 10}
+    healthcheck: {disable: true}  # ten checks at once would delay the timers that a run measures
     depends_on:
       key: {condition: service_completed_successfully}
-    networks:
-      control:
-      gossip: {aliases: [gossip-node]}
     volumes: ["secrets:/etc/priomon:ro"]
     read_only: true
     cap_drop: [ALL]
@@ -55,13 +54,12 @@ services:
       - -c
       - exec setpriv --reuid "$$(stat -c %u results)" --regid "$$(stat -c %g results)" --clear-groups python -m priomon_lab "$$@"
       - orchestrator
-    command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --token-file, /etc/priomon/orchestrator.token]
+    command: [orchestrate, scenarios/live-alarms.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --all-agents, --token-file, /etc/priomon/orchestrator.token]
     user: root
     depends_on:
       node: {condition: service_started}  # it waits for the agents itself, and reports those that are missing
     healthcheck:
       test: [CMD, priomon, healthcheck, --url, "http://127.0.0.1:4000"]
-    networks: [control]
     ports: ["127.0.0.1:4000:4000"]
     volumes:
       - secrets:/etc/priomon:ro
@@ -70,10 +68,6 @@ services:
     cap_drop: [ALL]
     cap_add: [SETGID, SETUID]
     security_opt: ["no-new-privileges:true"]
-
-networks:
-  control:
-  gossip: {internal: true}  # carries only gossip, so its counters can be compared
 
 volumes:
   secrets:

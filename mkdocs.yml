@@ -34,6 +34,7 @@ nav:
   - Getting started:
       - Monitor machines: getting-started/monitoring.md
       - Run a simulation: getting-started/simulator.md
+      - Try a live cluster: getting-started/live.md
       - Other systems: getting-started/platforms.md
   - Guides:
       - Monitoring:

@@ -98,6 +98,7 @@ def sentences(run: Run) -> list[str]:
         )
     if summary[BYTES_KEY] is not None:
         result.append(_traffic_sentence(run))
+    result += [f"{stop_sentence(stop)}." for stop in summary.get("stops", ())]
     if detection := summary.get("detection"):
         result.append(_false_deaths_sentence(detection))
     result += _bottleneck_sentences(summary)
@@ -315,6 +316,13 @@ def _traffic_sentence(run: Run) -> str:
             "their error bound"
         )
     return f"{text}."
+
+
+def stop_sentence(stop: Mapping[str, Any]) -> str:
+    """Describe an entry of a live run's `stops`, without a final full stop."""
+    if stop["seconds"] is None:
+        return f"{stop['name']} stopped; {stop['noticed']} of {stop['peers']} peers noticed"
+    return f"{stop['name']} stopped; all peers knew after {format_seconds(stop['seconds'])}"
 
 
 def _false_deaths_sentence(detection: Mapping[str, Any]) -> str:

@@ -455,6 +455,12 @@ class RunWriter:
         with self._store.transaction():
             self._store.db.table("run").update(self.run, {"notes": json.dumps(notes)})
 
+    def set_scenario(self, scenario_hash: str, parameters: Mapping[str, Any]) -> None:
+        """Replace the scenario that the run started with."""
+        values = {"scenario_hash": scenario_hash, "parameters": json.dumps(parameters)}
+        with self._store.transaction():
+            self._store.db.table("run").update(self.run, values)
+
     def finish(
         self,
         status: Status,

@@ -2,7 +2,7 @@
 
     PYTHONPATH=. python tools/draw_orchestrator.py
 
-This needs Chromium. The picture uses the system font.
+This needs Chromium. The published picture uses the font Inter (Debian: fonts-inter).
 """
 
 from __future__ import annotations
@@ -10,12 +10,18 @@ from __future__ import annotations
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from tests.lab.conftest import orchestrate
 from tests.support.browser import visiting
+from tests.support.orchestrator_process import orchestrate
+from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[1]
 PICTURES = ROOT / "docs/pictures"
-SCENARIO = ROOT / "scenarios/live10.yaml"
+SCENARIO = ROOT / "scenarios/live-alarms.yaml"
+# Late in the run, the crash has been detected and an alarm has reached every node.
+IS_READY_SCRIPT = """
+const labels = [...document.querySelectorAll("#tree span")];
+return document.getElementById("bar").value > 0.8 && labels.every((label) => label.textContent);
+"""
 
 
 def main() -> None:
@@ -25,10 +31,11 @@ def main() -> None:
         orchestrate(Path(folder), str(SCENARIO)) as process,
     ):
         visitor.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
-        visitor.emulate("light", width=1100, height=1090, deviceScaleFactor=1, mobile=False)
+        visitor.emulate("light", width=1280, height=1000, deviceScaleFactor=1.5, mobile=False)
         visitor.site = f"http://127.0.0.1:{process.port}"
         visitor.open("/")
-        visitor.until("#remaining", "20")
+        until(lambda: "all peers knew" in visitor.read("#stops"))
+        until(lambda: visitor.evaluate(IS_READY_SCRIPT))
         visitor.driver.save_screenshot(PICTURES / "orchestrator.png")
         process.terminate()  # this also stops the agents
         process.wait()

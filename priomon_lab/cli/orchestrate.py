@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 from threading import Event
 from typing import TYPE_CHECKING, Any
@@ -47,6 +47,11 @@ Examples:
         "HTTP address of an agent. A host name stands for all of its addresses. May be repeated. "
         "[default: start local processes]"
     ),
+)
+@click.option(
+    "--all-agents",
+    is_flag=True,
+    help="Run scenarios on all agents that --agents finds, unless a run sets its number of nodes.",
 )
 @click.option(
     "--token-file",
@@ -99,6 +104,7 @@ def orchestrate(
     no_auth: bool,
     scenarios: Path | None,
     results: Path,
+    all_agents: bool = False,
 ) -> None:
     """Serve a web UI for runs on real agents.
 
@@ -119,6 +125,8 @@ def orchestrate(
         raise click.UsageError(str(error)) from None
     if agent_addresses and token_file is None:
         raise click.UsageError("--agents requires the agents' command token; set --token-file")
+    if all_agents and not agent_addresses:
+        raise click.UsageError("--all-agents only applies with --agents")
     if no_auth is False and token_file is None and not is_loopback(http.host):
         raise click.UsageError(
             f"--http {listen_address} is reachable from other machines and needs a token; "
@@ -127,31 +135,31 @@ def orchestrate(
     if (tls_certificate is None) != (tls_key is None):
         raise click.UsageError("--tls-certificate and --tls-key must be used together")
     try:
-        from priomon_lab.orchestrator.agents import LogLine, Member, find_agents
+        from priomon_lab.orchestrator.agents import LogLine, Member
         from priomon_lab.orchestrator.fleet import start_agents
+        from priomon_lab.orchestrator.pool import AgentPool
         from priomon_lab.orchestrator.runs import RunManager, check_writable
         from priomon_lab.orchestrator.server import create_app, publish_progress
     except ImportError as error:
         raise click.ClickException(
             f"{error}; install the simulator from a clone of PrioMon: pip install '.[sim]'"
         ) from None
-    from priomon_node.network.tokens import Tokens, read_token
+    from priomon_node.network.tokens import Tokens
     from priomon_node.web.server import Certificate, serve
     from priomon_node.web.streams import EventSource
 
-    @contextmanager
-    def provide_agents(scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
-        if agent_addresses and token_file:
-            yield find_agents(agent_addresses, read_token(token_file), scenario.nodes, log, stop)
-        else:
-            with start_agents(scenario) as members:
-                yield members
+    pool = AgentPool(agent_addresses, token_file, all_agents) if agents and token_file else None
+
+    def provide_agents(
+        scenario: Scenario, log: LogLine, stop: Event
+    ) -> AbstractContextManager[Sequence[Member]]:
+        return pool.provide(scenario, log, stop) if pool else start_agents(scenario)
 
     async def run() -> None:
         check_writable(results)
         certificate = Certificate(tls_certificate, tls_key) if tls_certificate and tls_key else None
         tokens = Tokens(commanding=token_file)
-        runs = RunManager(results, provide_agents, lambda line: click.echo(line, err=True))
+        runs = RunManager(results, provide_agents, lambda line: click.echo(line, err=True), pool)
         if scenario is not None:
             runs.start(scenario)
         stop, events = asyncio.Event(), EventSource()

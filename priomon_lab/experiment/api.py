@@ -2,6 +2,7 @@
 
     PUT    /v1/experiment   start an experiment, or replace the assignment of the same run
     POST   /v1/experiment   read the trace from entry ?since=N, and discard earlier entries
+    PATCH  /v1/experiment   change the rest of the experiment; see amendments.py
     DELETE /v1/experiment   end the experiment
 
 An experiment ends automatically if the orchestrator sends no request within the assignment's
@@ -22,7 +23,9 @@ from starlette.routing import Route
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_lab.experiment.amendments import Amendment, NewSpike
 from priomon_lab.experiment.assignment import Assignment, read_assignment
+from priomon_lab.experiment.json_fields import from_json
 from priomon_lab.experiment.participant import Participant, Sampler, replace_agent
 from priomon_node.web.server import read_body
 
@@ -56,11 +59,11 @@ class ExperimentApi:
 
     @property
     def route(self) -> Route:
-        """The HTTP route that starts (PUT), polls (POST) and ends (DELETE) an experiment.
+        """The HTTP route that starts, polls, changes and ends an experiment.
 
         Polling uses POST rather than GET in order to require a token with command rights.
         """
-        return Route("/v1/experiment", self._handle, methods=["PUT", "POST", "DELETE"])
+        return Route("/v1/experiment", self._handle, methods=["PUT", "POST", "PATCH", "DELETE"])
 
     async def _handle(self, request: Request) -> Response:
         match request.method:
@@ -70,6 +73,8 @@ class ExperimentApi:
                 return JSONResponse(
                     self.read_trace(_parse_entry_index(request.query_params.get("since", "0")))
                 )
+            case "PATCH":
+                return JSONResponse(self.amend_experiment(await _read_json(request)))
             case _:
                 return JSONResponse(self.end_experiment())
 
@@ -130,6 +135,17 @@ class ExperimentApi:
             "first": self._acknowledged,
             "entries": list(participant.trace),
         }
+
+    def amend_experiment(self, document: object) -> dict[str, Any]:
+        """Apply an amendment, unless its time has passed.
+
+        Raises `SettingError` if it is invalid, and HTTP 409 if no experiment is running.
+        """
+        participant = self._require_participant()
+        amendment = from_json("amendment", document, Amendment)
+        if isinstance(amendment, NewSpike):
+            return {"accepted": True, "first": participant.add_spike(amendment)}
+        return {"accepted": participant.replace_actions(amendment)}
 
     def end_experiment(self) -> dict[str, Any]:
         """End the experiment. Raises HTTP 409 if none is running."""

@@ -25,6 +25,7 @@ from priomon_sim.faults.actions import (
     announce_changes,
     change_links,
 )
+from priomon_sim.faults.spikes import SpikedSamples
 from priomon_sim.network.links import UNREACHABLE, LinkModel, Links
 
 MAX_DURATION_NS = 3600 * SECOND
@@ -56,6 +57,7 @@ class Assignment:
         hops: The hop count to each node. None if all nodes are one hop away.
         actions: The fault actions that affect this node.
         underlay: The graph, if its edges differ. It replaces `links`, `lines` and `hops`.
+        spikes: The samples of this node that have a fixed value.
     """
 
     run: str
@@ -81,6 +83,7 @@ class Assignment:
     hops: tuple[int, ...] | None
     actions: tuple[TimedAction, ...]
     underlay: Underlay | None = field(default=None, metadata={"optional": True})
+    spikes: tuple[SpikedSamples, ...] = field(default=(), metadata={"optional": True})
 
     @property
     def address(self) -> Address:
@@ -126,12 +129,12 @@ def read_assignment(document: object, may_import: bool = False) -> Assignment:
                 "install a package on the agent that registers the class as an entry point, "
                 "or let `python -m priomon_lab cluster` start the agents"
             )
-    _validate(assignment)
+    check_assignment(assignment)
     return assignment
 
 
-def _validate(assignment: Assignment) -> None:
-    """Check that the fields of an assignment are in range and consistent."""
+def check_assignment(assignment: Assignment) -> None:
+    """Raise `SettingError` unless the fields of an assignment are in range and consistent."""
     for host, port in assignment.nodes:
         try:
             ip_address(host)  # host names are not resolved when sending
@@ -171,6 +174,8 @@ def _validate(assignment: Assignment) -> None:
             assignment.samples,
             f"at least one, each of {len(names)} values, one per metric",
         )
+    if not all(0 <= spike.metric < len(names) for spike in assignment.spikes):
+        reject_value("spikes", assignment.spikes, "indexes of metrics")
     links = assignment.new_links()
     for _, action in (0, StartNode(assignment.node, 1)), *assignment.actions:
         if isinstance(action, StartNode):

@@ -9,8 +9,8 @@ A trace is a list of entries. The first element of an entry is its type:
         A generation starts. The following entries belong to it.
     ["published", version, ns, [[metric, quantized value], ...]]
         The node published an update.
-    ["arrived", ns, [[key, version], ...]]
-        The node now has these newer versions.
+    ["arrived", ns, [[key, version], ...], sender]
+        The node now has these newer versions. `sender` is the index of a node, or null.
     ["noticed", ns, kind, {...}]
         The core reported a membership event.
     ["look", ns, {"held": [key, version, ...], ...}]
@@ -42,12 +42,14 @@ import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from errno import EHOSTUNREACH
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.state.identity import Address
-from priomon_lab.experiment.assignment import Assignment
+from priomon_lab.experiment.amendments import NewActions, NewSpike
+from priomon_lab.experiment.assignment import Assignment, check_assignment
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
 from priomon_node.runtime.concurrency import now_ns
@@ -61,6 +63,7 @@ from priomon_sim.faults.actions import (
     TimedAction,
     change_links,
 )
+from priomon_sim.faults.spikes import SpikedSamples
 
 if TYPE_CHECKING:
     from priomon_node.run import Program
@@ -153,6 +156,32 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._closed = True
         self._program.agent.connection_lost(None)
 
+    def replace_actions(self, change: NewActions) -> bool:
+        """Change the future actions, or return False if it is too late. Raises `SettingError`."""
+        if self._closed or change.since <= max(0, self.now()):
+            return False
+        self._amend(actions=change.merge_into(self.assignment.actions))
+        self._pending_actions = deque(change.merge_into(tuple(self._pending_actions)))
+        if self._action_timer is not None:
+            self._action_timer.cancel()
+        self._run_actions()
+        return True
+
+    def add_spike(self, spike: NewSpike) -> int:
+        """Start a spike with the next sample, and return its number. Raises `SettingError`."""
+        first = 0 if self.current is None else self.current.sample_index
+        node, end = self.assignment.node, first + spike.count
+        added = SpikedSamples(node, spike.metric, spike.value, first, end)
+        self._amend(spikes=(*self.assignment.spikes, added))
+        if self.current is not None:
+            self.current.spikes = self.assignment.spikes
+        return first
+
+    def _amend(self, **changes: Any) -> None:
+        amended = replace(self.assignment, **changes)
+        check_assignment(amended)
+        self.assignment = amended
+
     def sendto(self, data: Any, addr: Any = None) -> None:
         """Send a datagram over the emulated network link.
 
@@ -193,7 +222,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
 
     def _pass_to_agent(self, data: bytes, addr: tuple[Any, ...]) -> None:
         if not self._closed and self.current is not None:
-            self.current.agent.datagram_received(data, addr)
+            self.current.receive(data, addr, self._node_indexes.get(Address(*addr[:2])))
 
     def error_received(self, exc: Exception) -> None:
         """Pass a socket error to the agent."""

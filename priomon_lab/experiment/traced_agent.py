@@ -12,6 +12,7 @@ from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.events import Event
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
+from priomon_core.tree.strategy import Tree
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
@@ -61,8 +62,10 @@ class TracedAgent(Tracer):
         self._measure = measure
         self._traced_version = 0
         self._held: set[tuple[int, int]] = set()  # node keys and their versions
-        self._sample_index = started_at // assignment.sample_every
+        self.sample_index = started_at // assignment.sample_every
         self._sample: Sequence[float] = [math.nan] * len(assignment.metrics)
+        self.spikes = assignment.spikes
+        self._sender: int | None = None  # of the datagram that is being handled
         self._links = links
         self._run_time = run_time
         self._lost_before = dict(links.lost)
@@ -114,16 +117,24 @@ class TracedAgent(Tracer):
 
     def _next_sample(self, now: int) -> Sequence[float]:
         rows = self._assignment.samples
+        sample = list(self._measure() if rows is None else rows[self.sample_index % len(rows)])
+        for spike in self.spikes:
+            if spike.first <= self.sample_index < spike.end:
+                sample[spike.metric] = spike.value
+        self._sample = sample
         if rows is None:
-            self._sample = self._measure()
             self._trace.append(["sampled", self._sample_as_json()])
-        else:
-            self._sample = rows[self._sample_index % len(rows)]
-        self._sample_index += 1
+        self.sample_index += 1
         self._trace.append(
             ["offered", self._run_time(), self._traced_version, self._sample_as_json()]
         )
         return self._sample
+
+    def receive(self, data: bytes, address: tuple[Any, ...], sender: int | None) -> None:
+        """Pass on a datagram from the node with the index `sender`."""
+        self._sender = sender
+        self.agent.datagram_received(data, address)
+        self._sender = None
 
     def on_step(self) -> None:
         """Trace the versions that the node has published or received since the last step."""
@@ -141,7 +152,7 @@ class TracedAgent(Tracer):
             self._traced_version = version
         held = set(zip(replica.values.keys, replica.versions, strict=True))
         if arrived := held - self._held:
-            self._trace.append(["arrived", self._run_time(), sorted(arrived)])
+            self._trace.append(["arrived", self._run_time(), sorted(arrived), self._sender])
         self._held = held
 
     def on_event(self, event: Event) -> None:
@@ -170,6 +181,7 @@ class TracedAgent(Tracer):
         return {
             "held": self.known_versions(),
             **self._membership_snapshot(),
+            "links": self._tree_links(),
             "truth": self._sample_as_json(),
             "bytes_sent": counters["bytes_sent"] + headers * counters["datagrams_sent"],
             "datagrams_sent": counters["datagrams_sent"],
@@ -187,6 +199,12 @@ class TracedAgent(Tracer):
                 cause: count for cause, count in counters.items() if cause.startswith("dropped_")
             },
         }
+
+    def _tree_links(self) -> list[int]:
+        """Return the indexes of the node's parent and children, if its strategy builds a tree."""
+        strategy = self.agent.node.strategy
+        peers = strategy.links if isinstance(strategy, Tree) else {}
+        return [node for node, address in enumerate(self._assignment.nodes) if address in peers]
 
     def _membership_snapshot(self) -> dict[str, Any]:
         """Return the failure detector's live-member count, member states and table sizes."""

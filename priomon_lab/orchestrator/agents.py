@@ -21,6 +21,7 @@ DISCOVERY_TIMEOUT_SECONDS = 60.0
 RETRY_INTERVAL_SECONDS = 1.0
 REQUEST_TIMEOUT_SECONDS = 2.0
 MAX_PARALLEL_REQUESTS = 32
+MIN_AGENTS = 2
 
 LogLine = Callable[[str], None]
 
@@ -36,19 +37,21 @@ class Member(NamedTuple):
     gossip: Address
     client: Client
     network: KernelNetwork | None = None  # None if the agent emulates its links
+    has_key: bool = False
 
 
 def find_agents(
     hosts: Sequence[Address],
     token: str,
-    count: int,
+    count: int | None,
     log: LogLine,
     stop: Event,
     timeout: float = DISCOVERY_TIMEOUT_SECONDS,
 ) -> list[Member]:
     """Wait for `count` agents to respond at `hosts`, and return the first `count` by name.
 
-    A host name stands for all of its addresses. It is resolved again on every attempt.
+    A host name stands for all of its addresses. It is resolved again on every attempt. If `count`
+    is None, wait for an agent at every address, and after `timeout` return those that responded.
 
     Raises:
         AgentError: Too few agents responded within `timeout` seconds.
@@ -57,22 +60,12 @@ def find_agents(
     """
     responding: dict[Address, Member] = {}
     deadline = time.monotonic() + timeout
-    with ThreadPoolExecutor(MAX_PARALLEL_REQUESTS) as threads:
-        while True:
-            addresses, errors = _resolve(hosts)
-            pending = [address for address in addresses if address not in responding]
-            results = threads.map(lambda address: _query_agent(address, token), pending)
-            for address, result in zip(pending, results, strict=True):
-                if isinstance(result, Member):
-                    responding[address] = result
-                else:
-                    errors.append(result)
-            # Several addresses may belong to the same agent.
-            agents = sorted({agent.gossip: agent for agent in responding.values()}.values())
-            if len(agents) >= count or time.monotonic() > deadline:
-                break
-            if stop.wait(RETRY_INTERVAL_SECONDS):
-                break
+    while True:
+        agents, errors = _query_hosts(hosts, token, responding)
+        is_complete = len(agents) >= count if count else len(agents) >= MIN_AGENTS and not errors
+        if is_complete or time.monotonic() > deadline or stop.wait(RETRY_INTERVAL_SECONDS):
+            break
+    count = count or max(len(agents), MIN_AGENTS)
     if stop.is_set():
         raise InterruptedRunError(
             f"stopped while waiting for agents ({len(agents)} of {count} found); nothing was run"
@@ -84,6 +77,28 @@ def find_agents(
         )
     log(f"using {count} of {len(agents)} agents, {agents[0].name} to {agents[count - 1].name}")
     return agents[:count]
+
+
+def survey_agents(hosts: Sequence[Address], token: str) -> list[Member]:
+    """Return the agents that respond at `hosts` now, sorted by name. Raises `PriomonError`."""
+    return _query_hosts(hosts, token, {})[0]
+
+
+def _query_hosts(
+    hosts: Sequence[Address], token: str, responding: dict[Address, Member]
+) -> tuple[list[Member], list[str]]:
+    """Add new agents to `responding`. Return all of them, and the errors of other addresses."""
+    addresses, errors = _resolve(hosts)
+    pending = [address for address in addresses if address not in responding]
+    with ThreadPoolExecutor(MAX_PARALLEL_REQUESTS) as threads:
+        results = threads.map(lambda address: _query_agent(address, token), pending)
+        for address, result in zip(pending, results, strict=True):
+            if isinstance(result, Member):
+                responding[address] = result
+            else:
+                errors.append(result)
+    # Several addresses may belong to the same agent.
+    return sorted({agent.gossip: agent for agent in responding.values()}.values()), errors
 
 
 def _resolve(hosts: Sequence[Address]) -> tuple[list[Address], list[str]]:
@@ -109,7 +124,8 @@ def _query_agent(address: Address, token: str) -> Member | str:
     try:
         status = client.request("GET", "/v1/status", "name", timeout=REQUEST_TIMEOUT_SECONDS)
         client.close()  # this agent might not be used in the run
-        return Member(str(status["name"]), parse_address(status["address"]), client)
+        gossip = parse_address(status["address"])
+        return Member(str(status["name"]), gossip, client, has_key=bool(status.get("keys")))
     except UnreachableError as error:
         return str(error)
     except (ReleaseError, TypeError, SettingError) as error:

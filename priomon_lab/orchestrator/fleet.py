@@ -157,7 +157,7 @@ class Fleet:
         for process in self.processes:
             gossip, http = process.wait_until_ready(deadline)
             client = Client(f"http://{http}", secret)
-            self.members.append(Member(process.name, gossip, client, self._network))
+            self.members.append(Member(process.name, gossip, client, self._network, self._sealed))
 
     def _launch(self, node: int, arguments: Sequence[str]) -> AgentProcess:
         name = f"agent{node}"
@@ -184,7 +184,8 @@ def check_size(scenario: Scenario) -> None:
     """Raise `SettingError` if the scenario has too many nodes for one machine."""
     if scenario.nodes > MAX_AGENTS:
         raise SettingError(
-            f"nodes: found {scenario.nodes}, but one machine can run at most {MAX_AGENTS} agents"
+            f"nodes: found {scenario.nodes}, but one machine can run at most {MAX_AGENTS} agents; "
+            "use fewer, or simulate them with `python -m priomon_sim`"
         )
 
 

@@ -6,8 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import closing, suppress
-from dataclasses import replace
-from threading import Event
+from threading import Event, Lock
 
 import numpy as np
 from numpy.typing import NDArray
@@ -17,26 +16,29 @@ from priomon_core.errors import PriomonError, SettingError
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.assignment import MAX_DURATION_NS, MAX_TIMEOUT_NS, Assignment
 from priomon_lab.experiment.json_fields import to_json
-from priomon_lab.experiment.underlay import Underlay
-from priomon_lab.kernel.layout import Delay, Layout
 from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.assignments import create_assignment
+from priomon_lab.orchestrator.controls import Controls, reserve_generations
+from priomon_lab.orchestrator.detection import RevisableDispatcher, describe_stops
 from priomon_lab.orchestrator.history import History
+from priomon_lab.orchestrator.script import Script
 from priomon_lab.orchestrator.traces import TraceMerger
+from priomon_lab.orchestrator.view import ClusterView
 from priomon_node.client.http_client import ClientError
 from priomon_node.runtime.types import Json
 from priomon_results.measure.observer import ClusterSnapshot, Observer
+from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.summary import Summary, summarise
 from priomon_results.measure.warmup import Traffic
+from priomon_results.overview import stop_sentence
 from priomon_results.store import RunWriter
 from priomon_sim.engine.generations import Generations
-from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
 from priomon_sim.invariants.check import cluster_info
 from priomon_sim.network import topology
-from priomon_sim.network.conditions import IDEAL_LINK, LinkModel
 from priomon_sim.planning.plan import create_plan
-from priomon_sim.runner.build import ClusterPlan, create_dispatcher
-from priomon_sim.runner.events import fault_rows
+from priomon_sim.runner.build import ClusterPlan
+from priomon_sim.runner.events import fault_rows, max_suspicion_time
 from priomon_sim.runner.experiment import code_version
 from priomon_sim.runner.probes import create_observer, line_bandwidths, make_ending, narrowest_line
 from priomon_sim.runner.replay import create_recorder, replay_header
@@ -45,6 +47,7 @@ from priomon_sim.scenario.levels import LEVEL_NAMES
 
 POLL_INTERVAL_SECONDS = 1.0
 AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, the run stops waiting for a node
+MIN_MISSED_POLLS = 3  # as well, because the time also passes while this process is stalled
 # Agents leave the experiment after this long without a request, in case this process has died.
 ORCHESTRATOR_TIMEOUT_SECONDS = 30.0
 # The time from the first assignment to the start of the run. It grows on a busy machine.
@@ -114,44 +117,20 @@ def check_live_scenario(scenario: Scenario, kernel: bool = False) -> None:
         )
 
 
-def describe_underlay(plan: ClusterPlan) -> Underlay | None:
-    """Return the underlay for agents, unless hop counts are enough to emulate the network."""
-    network = plan.network
-    actions = (action for _, action in plan.timeline.actions)
-    has_faults = any(isinstance(action, DegradeLinks | DegradeEdges) for action in actions)
-    if not (network.is_underlay and (network.rules or has_faults)):
-        return None
-    edges = tuple((a, b) for a, row in enumerate(plan.graph.neighbours) for b in row if a < b)
-    return Underlay(edges, network.overrides, network.paths)
-
-
-def _with_only_delay(assignment: Assignment, layout: Layout) -> Assignment:
-    """Return the assignment without the link conditions and the faults that the kernel applies."""
-    delays = [
-        layout.delays.get((assignment.node, target), Delay(IDEAL_LINK.latency, 0))
-        for target in range(layout.nodes)
-    ]
-    return replace(
-        assignment,
-        link=IDEAL_LINK,
-        links={target: LinkModel(delay.latency) for target, delay in enumerate(delays)},
-        lines={},
-        underlay=None,
-        hops=tuple(delay.hops for delay in delays),
-        actions=tuple((when, each) for when, each in assignment.actions if hasattr(each, "node")),
-    )
-
-
 class _LatestProbe(Observer):
     """An observer that keeps the latest cluster snapshot and traffic counters, for the web UI."""
 
     last: tuple[ClusterSnapshot, Traffic] | None = None
+    is_watched = False
+    priorities: Json | None = None  # only if `is_watched`
 
     def probe(
         self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
     ) -> None:
         super().probe(snapshot, truth, traffic)
         self.last = snapshot, traffic
+        if self.is_watched:  # between probes, `split` would put deliveries into the wrong window
+            self.priorities = summarise_priorities(self, self.split(), traffic.samples)
 
 
 class LiveRun:
@@ -188,16 +167,19 @@ class LiveRun:
                 "to share it, use `cluster --network kernel`"
             )
         self._generations = generations = Generations.of(
-            plan.timeline.generations, labels=plan.names
+            reserve_generations(plan), labels=plan.names
         )
         measure, detection = scenario.measure, scenario.detection.settings()
-        self._dispatcher = create_dispatcher(scenario, plan, generations)
+        self.script = Script(scenario, plan)
+        self._script_lock = Lock()  # a user's actions come from other threads
+        self._controls = Controls(plan, members, self.script, self._clock, scenario.duration)
+        self._view = ClusterView(generations, plan.metrics)
+        grace = max_suspicion_time(detection, scenario.nodes, plan.gossip.period)
+        self._dispatcher = RevisableDispatcher(self.script.actions, generations, grace)
         self.observer = create_observer(_LatestProbe, scenario, plan, self._dispatcher, writer)
         self._recorder = create_recorder(plan, generations, self._dispatcher)
         history = History(
-            cluster_info(plan, generations, detection),
-            plan.timeline.actions,
-            measure.every,
+            cluster_info(plan, generations, detection), self.script.actions, measure.every
         )
         self.traces = TraceMerger(
             generations,
@@ -212,12 +194,12 @@ class LiveRun:
         faults = fault_rows(plan.timeline.actions, generations.names)
         end = scenario.duration / SECOND
         self._pauses = [
-            (begin, until or end)
-            for _, begin, until, kind, _ in faults
+            (begin, until or end, name)
+            for _, begin, until, kind, name in faults
             if kind in ("pause", "starve")
         ]
         self._timeout = ORCHESTRATOR_TIMEOUT_SECONDS + max(
-            (until - begin for begin, until in self._pauses), default=0.0
+            (until - begin for begin, until, _ in self._pauses), default=0.0
         )
         if self._timeout > (limit := MAX_TIMEOUT_NS / SECOND):
             raise LiveError(
@@ -228,6 +210,7 @@ class LiveRun:
         self._start = 0  # Unix time in ns
         self._entries_read = [0] * scenario.nodes  # per agent
         self._last_response = [0.0] * scenario.nodes  # per agent, in monotonic seconds
+        self._missed_polls = [0] * scenario.nodes  # per agent, since its last response
 
     @property
     def now(self) -> int:
@@ -255,6 +238,14 @@ class LiveRun:
                     self.traces.kernel.close()
                 list(threads.map(self._release, self._members))
 
+    def act(self, action: str, name: str) -> str:
+        """Carry out a user's action, from any thread; see `Controls.act`."""
+        with self._script_lock:
+            return self._controls.act(action, name)
+
+    def _clock(self) -> int:
+        return time.time_ns() - self._start
+
     def latest_probe(self) -> tuple[float, float, list[Json]] | None:
         """Return the latest periodic measurement (probe) of the cluster, or None before the first.
 
@@ -267,6 +258,7 @@ class LiveRun:
         columns = {
             "name": self._generations.names,
             "agent": [member.client.url.removeprefix("http://") for member in self._members],
+            "agent_name": [member.name for member in self._members],
             "live": snapshot.live.tolist(),
             # For each node, the number of nodes that it has a value from, including itself.
             "known": np.count_nonzero(snapshot.versions, axis=1).tolist(),
@@ -277,7 +269,22 @@ class LiveRun:
             dict(zip(columns, values, strict=True))
             for values in zip(*columns.values(), strict=True)
         ]
+        stopped = self.script.stopped_nodes(self._clock())
+        for node, described in enumerate(nodes):
+            described |= self._view.describe_node(node, node not in stopped)
+            described |= {"stopped": node in stopped, "lost": node in self.script.lost}
         return snapshot.now / SECOND, self.observer.coverage, nodes
+
+    def latest_findings(self) -> Json:
+        """Return the current `priorities`, `alarms` and `stops` of `Progress`."""
+        return {
+            "priorities": self.observer.priorities,
+            "alarms": self._view.describe_alarms(),
+            "stops": [stop | {"text": stop_sentence(stop)} for stop in self._describe_stops()],
+        }
+
+    def _describe_stops(self) -> list[Json]:
+        return describe_stops(self._dispatcher.verdicts, self.script, self._generations.names)
 
     def topology_layout(self) -> Json:
         """Return the nodes' names, their positions (-1 to 1) and the edges."""
@@ -302,7 +309,7 @@ class LiveRun:
             self.observer,
             make_ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **details),
         )
-        summary |= self._link_summary
+        summary |= self._link_summary | {"stops": self._describe_stops()}
         return summary if self._network is None else summary | {"network": "kernel"}
 
     def write_final_tables(self) -> None:
@@ -315,7 +322,7 @@ class LiveRun:
             self._scenario,
             "live",
             self._generations.names,
-            self._plan.timeline.actions,
+            self.script.actions,
             self.now,
             code_version(),
         )
@@ -355,46 +362,15 @@ class LiveRun:
                 )
 
     def _assignment(self, node: int) -> Assignment:
-        scenario, plan, members = self._scenario, self._plan, self._members
-        assignment = Assignment(
+        return create_assignment(
+            self._scenario,
+            self._plan,
+            self._members,
+            node,
+            name=self._generations.identity_names[node],
             run=self._id,
             start=self._start,
-            duration=scenario.duration,
             patience=round(self._timeout * SECOND),
-            seed=scenario.seed,
-            name=self._generations.identity_names[node],
-            node=node,
-            nodes=tuple(member.gossip for member in members),
-            peers=tuple(plan.peers[node]),
-            metrics=plan.metrics,
-            gossip=plan.gossip,
-            detection=scenario.detection.settings(),
-            sealed=scenario.gossip.sealed,
-            sample_every=plan.sample_every,
-            samples=None if plan.series is None else tuple(map(tuple, plan.series[node].tolist())),
-            follow_every=scenario.measure.spread_every,
-            probe_every=scenario.measure.every,
-            link=plan.link,
-            underlay=describe_underlay(plan),
-            links={
-                target: model
-                for target in range(len(members))
-                if (model := plan.network.model((node, target))) is not plan.link
-            },
-            lines={place: model for place, model in plan.lines.items() if place in (node, ~node)},
-            hops=None
-            if plan.hops is None
-            else tuple(plan.hops(node, target) for target in range(len(members))),
-            actions=tuple(
-                (when, action)
-                for when, action in plan.timeline.actions
-                if getattr(action, "node", node) == node
-            ),
-        )
-        return (
-            assignment
-            if self._network is None
-            else _with_only_delay(assignment, self._network.layout)
         )
 
     def _collect_traces(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:
@@ -413,32 +389,56 @@ class LiveRun:
                     threads.submit(self._members[node].client.request, "POST", path, "entries")
                 ] = node
             done, _ = wait(pending, max(0.0, next_poll - time.monotonic()))
-            for response in done:
-                self._handle_response(pending.pop(response), response)
+            self._finish_poll({pending.pop(response): response for response in done})
             unresponsive = self._unresponsive_nodes()
             if (
                 len(unresponsive) == len(self._members)
                 and not self.traces.endings
-                and not self._is_paused(time.monotonic() - start)
+                and not self._paused_names()
             ):
                 raise LiveError(
                     f"{self._scenario.name}: no agent has responded for "
                     f"{AGENT_TIMEOUT_SECONDS:g} s; check that they are still running"
                 )
-            self.traces.feed_observer(self.observer, unresponsive)
+            self._merge_traces(unresponsive)
             self._progress(self.now)
             stop.wait(max(0.0, next_poll - time.monotonic()))
         if not stop.is_set():
+            self._merge_traces(self._unresponsive_nodes())
             # Merge the remaining probes without waiting for any node.
             self.traces.feed_observer(self.observer, range(len(self._members)))
+            self._progress(self.now)
+
+    def _merge_traces(self, unresponsive: Sequence[int]) -> None:
+        """Measure the new entries. A silent agent counts as crashed until it responds again."""
+        paused = self._paused_names()
+        lost = {
+            node: self.traces.reported_until(node)
+            for node in unresponsive
+            if node not in self.traces.endings
+            and (node in self.script.lost or self._plan.names[node] not in paused)
+        }
+        with self._script_lock:
+            self.script.set_lost(lost)
+            actions = list(self.script.actions)
+        self._dispatcher.revise(actions)
+        self.observer.detection = self._dispatcher.verdicts
+        if actions:
+            self.observer.windows.note_fault(actions[0][0])
+        self.traces.feed_observer(self.observer, unresponsive)
+
+    def _finish_poll(self, responses: dict[int, Future[Json]]) -> None:
+        self._missed_polls = [count + 1 for count in self._missed_polls]
+        for node, response in responses.items():
+            self._handle_response(node, response)
 
     def _handle_response(self, node: int, response: Future[Json]) -> None:
         with suppress(ClientError):  # unreachable, or restarted and no longer in this run
             trace = response.result()
-            self._last_response[node] = time.monotonic()
-            self.traces.add_entries(
-                node, trace["entries"][self._entries_read[node] - trace["first"] :]
-            )
+            self._last_response[node], self._missed_polls[node] = time.monotonic(), 0
+            entries = trace["entries"][self._entries_read[node] - trace["first"] :]
+            self.traces.add_entries(node, entries)
+            self._view.add_entries(node, entries)
             self._entries_read[node] = max(
                 self._entries_read[node], trace["first"] + len(trace["entries"])
             )
@@ -449,11 +449,15 @@ class LiveRun:
             node
             for node, responded_at in enumerate(self._last_response)
             if now - responded_at > AGENT_TIMEOUT_SECONDS
+            and self._missed_polls[node] >= MIN_MISSED_POLLS
         ]
 
-    def _is_paused(self, now: float) -> bool:
-        """Return whether a pause fault explains missing responses, `now` seconds into the run."""
-        return any(begin <= now <= end + AGENT_TIMEOUT_SECONDS for begin, end in self._pauses)
+    def _paused_names(self) -> set[str]:
+        """Return the nodes whose missing responses a pause fault explains."""
+        now = min(self._clock(), self._scenario.duration) / SECOND
+        return {
+            name for begin, end, name in self._pauses if begin <= now <= end + AGENT_TIMEOUT_SECONDS
+        }
 
     def _is_finished(self, node: int, deadline: float) -> bool:
         return (

@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
 from typing import Any, Literal
 
+from priomon_sim.scenario.document import Scenario
+
 Json = dict[str, Any]
 Phase = Literal[
     "idle", "gathering", "live", "simulated", "reporting", "complete", "interrupted", "failed"
@@ -21,6 +23,7 @@ Point = tuple[float, float, float, float]
 RUNNING_PHASES: frozenset[Phase] = frozenset({"gathering", "live", "simulated", "reporting"})
 MAX_POINTS = 1_200  # per chart
 MAX_LOG_LINES = 200
+METRIC_KEYS = ("name", "unit", "bound", "scale", "floor", "alarm")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +32,8 @@ class Progress:
 
     The field names are the keys of the JSON document. The field `number` is 0 before the first run.
     `t_seconds` is the run time that the current phase has reached, and `since` is when the phase
-    began, in monotonic seconds. `nodes` and `picture` (the topology layout) come from `LiveRun`.
+    began, in monotonic seconds. `nodes`, `priorities`, `alarms`, `stops` and `picture` (the
+    topology layout) come from `LiveRun`.
     """
 
     number: int = 0
@@ -49,11 +53,39 @@ class Progress:
     picture: Json | None = None
     points: Sequence[Point] = ()
     since: float = 0.0
+    metrics: Sequence[Json] = ()
+    detector: str = "none"
+    loss: float | None = None
+    priorities: Json | None = None
+    alarms: Sequence[Json] = ()
+    stops: Sequence[Json] = ()
 
     @property
     def running(self) -> bool:
         """Whether the run is still in progress."""
         return self.phase in RUNNING_PHASES
+
+    def with_scenario(self, scenario: Scenario) -> Progress:
+        """Return a copy that describes `scenario`, and has no measurements yet."""
+        loss = scenario.network.loss
+        return Progress(
+            number=self.number,
+            phase=self.phase,
+            log=self.log,
+            since=self.since,
+            scenario=scenario.name,
+            folder=scenario.name,
+            seed=scenario.seed,
+            node_count=scenario.nodes,
+            duration_seconds=scenario.duration / 1e9,
+            metrics=[
+                {key: getattr(metric, key) for key in METRIC_KEYS}
+                | {"priority": metric.priority.name.lower()}
+                for metric in scenario.enabled_metrics()
+            ],
+            detector=scenario.detection.detector,
+            loss=loss.share if loss.kind == "bernoulli" else None,
+        )
 
     def with_phase(self, phase: Phase, line: str) -> Progress:
         """Return a copy that is in `phase` and has `line` added to its log."""

@@ -11,12 +11,14 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
+from queue import SimpleQueue
 from threading import Event, Lock, Thread
 from urllib.parse import quote
 
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.agents import LogLine, Member
-from priomon_lab.orchestrator.live import AGENT_TIMEOUT_SECONDS, LiveRun, check_live_scenario
+from priomon_lab.orchestrator.live import LiveRun, check_live_scenario
+from priomon_lab.orchestrator.pool import AgentPool, Overrides
 from priomon_lab.orchestrator.progress import Phase, Progress
 from priomon_lab.orchestrator.validation import expand_seeds, validate
 from priomon_results.files import OutputError
@@ -32,14 +34,22 @@ class ConflictError(PriomonError):
 
 
 class RunManager:
-    """Starts and stops runs. Results are written below `results`, and log lines to `echo`."""
+    """Starts and stops runs. Results are written below `results`, and log lines to `echo`.
+
+    If `agents` takes them from a `pool`, each scenario is fitted to that pool first.
+    """
 
     def __init__(
-        self, results: Path, agents: AgentProvider, echo: LogLine = lambda line: None
+        self,
+        results: Path,
+        agents: AgentProvider,
+        echo: LogLine = lambda line: None,
+        pool: AgentPool | None = None,
     ) -> None:
         self.progress = Progress()
         self.url = ""
         """The URL of the web UI, once the server has started."""
+        self.pool = pool
         self._results = results
         self._agents = agents
         self._echo = echo
@@ -48,6 +58,7 @@ class RunManager:
         self._thread: Thread | None = None
         self._live: LiveRun | None = None
         self._unresponsive: set[int] = set()
+        self._action_lines: SimpleQueue[str] = SimpleQueue()  # only the run's thread may log
 
     def start(self, path: Path, overrides: Sequence[tuple[str, str]] = ()) -> Progress:
         """Start a run in the background.
@@ -67,22 +78,12 @@ class RunManager:
                 )
             scenario = load(path, overrides, trusted=False)
             check_live_scenario(scenario)
-            scenarios = [scenario] if "seed" in dict(overrides) else expand_seeds(scenario)
-            folder = self._results / scenario.name
-            check_writable(folder)
+            check_writable(self._results / scenario.name)
             self._stop = Event()
-            self.progress = Progress(
-                number=self.progress.number + 1,
-                scenario=scenario.name,
-                seed=scenario.seed,
-                node_count=scenario.nodes,
-                duration_seconds=scenario.duration / 1e9,
-                folder=scenario.name,
-            )
-            self._enter_phase("gathering", f"waiting for {scenario.nodes} agents")
-            settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
-            command = ["python", "-m", "priomon_lab", "cluster", str(path), *settings]
-            self._thread = Thread(target=self._run, args=(scenarios, folder, command), name="run")
+            self.progress = Progress(number=self.progress.number + 1).with_scenario(scenario)
+            count = self.pool.wanted(scenario, overrides) if self.pool else scenario.nodes
+            self._enter_phase("gathering", f"waiting for {count or 'all'} agents")
+            self._thread = Thread(target=self._run, args=(scenario, path, overrides), name="run")
             self._thread.start()
             return self.progress
 
@@ -92,14 +93,32 @@ class RunManager:
             raise ConflictError("nothing is running")
         self._stop.set()
 
+    def act(self, action: str, node: str) -> str:
+        """Carry out an action on a node of the live run, and describe it; see `Controls.act`."""
+        live = self._live
+        if live is None or self.progress.phase != "live":
+            raise ConflictError("no agents are running a scenario; start a run first")
+        line = live.act(action, node)
+        self._action_lines.put(line)
+        return line
+
     def close(self) -> None:
         """Stop the current run, if any, and wait for it to finish."""
         self._stop.set()
         if self._thread is not None:
             self._thread.join()
 
-    def _run(self, scenarios: Sequence[Scenario], folder: Path, command: Sequence[str]) -> None:
+    def _run(self, scenario: Scenario, path: Path, overrides: Overrides) -> None:
+        folder = self._results / scenario.name
         try:
+            if self.pool is not None:
+                capacity = self.pool.wait(self.pool.wanted(scenario, overrides), self._stop)
+                overrides = capacity.fit(path, overrides)
+                scenario = load(path, overrides, trusted=False)
+                capacity.check(scenario)
+            scenarios = [scenario] if "seed" in dict(overrides) else expand_seeds(scenario)
+            settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
+            command = ["python", "-m", "priomon_lab", "cluster", str(path), *settings]
             pairs, comparison = validate(
                 scenarios,
                 self._provide_agents,
@@ -144,10 +163,8 @@ class RunManager:
     def _report_progress(self, scenario: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
         if mode == "live":
             if scenario.seed != self.progress.seed:
-                self.progress = replace(
-                    self.progress, seed=scenario.seed, coverage=None, nodes=(), points=()
-                )
                 self._log(f"repeating the run with seed {scenario.seed}")
+            self.progress = self.progress.with_scenario(scenario)
             self._enter_phase("live", "live run started")
             yield self._on_live_progress
             self._log("live run finished")
@@ -161,27 +178,29 @@ class RunManager:
 
     def _on_live_start(self, run: LiveRun) -> None:
         self._live, self._unresponsive = run, set()
+        run.observer.is_watched = True
         self.progress = replace(self.progress, picture=run.topology_layout())
 
     def _on_live_progress(self, now: int) -> None:
-        latest = None if self._live is None else self._live.latest_probe()
-        if latest is None:
+        while not self._action_lines.empty():
+            self._log(self._action_lines.get())
+        if self._live is None or (latest := self._live.latest_probe()) is None:
             return
+        previous_stops = self.progress.stops
         previous_coverage, (seconds, coverage, nodes) = self.progress.coverage, latest
-        self.progress = self.progress.with_probe(seconds, coverage, nodes)
+        self.progress = replace(
+            self.progress.with_probe(seconds, coverage, nodes), **self._live.latest_findings()
+        )
+        for stop in self.progress.stops:
+            if stop["seconds"] is not None and stop not in previous_stops:
+                self._log(stop["text"])
         if coverage == 1.0 and previous_coverage != 1.0:
             self._log(f"all nodes know each other at {seconds:g} s")
-        unresponsive = {
-            number
-            for number, node in enumerate(nodes)
-            if node["unheard_seconds"] > AGENT_TIMEOUT_SECONDS
-        }
+        unresponsive = {number for number, node in enumerate(nodes) if node["lost"]}
         for node in (nodes[number] for number in sorted(unresponsive ^ self._unresponsive)):
             silence = node["unheard_seconds"]
             state = (
-                f"has not responded for {silence:.0f} s"
-                if silence > AGENT_TIMEOUT_SECONDS
-                else "is responding again"
+                f"has not responded for {silence:.0f} s" if node["lost"] else "is responding again"
             )
             self._log(f"{node['name']} at {node['agent']} {state}")
         self._unresponsive = unresponsive

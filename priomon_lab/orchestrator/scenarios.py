@@ -9,18 +9,20 @@ from typing import Any
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.archive import NotFoundError
 from priomon_lab.orchestrator.live import check_live_scenario
+from priomon_lab.orchestrator.pool import Capacity
 from priomon_lab.orchestrator.validation import expand_seeds
 from priomon_sim.scenario.document import load
 
 
-def list_scenarios(folder: Path) -> list[dict[str, Any]]:
+def list_scenarios(folder: Path, capacity: Capacity | None = None) -> list[dict[str, Any]]:
     """Describe the scenarios in `folder`, runnable ones first and then by size.
 
     Each has the keys name, description, nodes, seconds, seed, seeds and problem. `problem`
-    explains why real agents cannot run the scenario, or is None.
+    explains why real agents cannot run the scenario, or is None. With `capacity`, the scenarios
+    are fitted to its agents.
     """
     return sorted(
-        map(_describe, folder.glob("*.yaml")),
+        (_describe(path, capacity) for path in folder.glob("*.yaml")),
         key=lambda entry: (entry["problem"] is not None, entry["nodes"], entry["name"]),
     )
 
@@ -42,7 +44,7 @@ def find_scenario(folder: Path, name: str) -> Path:
     raise NotFoundError(f"there is no scenario {name!r} in {folder}; {hint}")
 
 
-def _describe(path: Path) -> dict[str, Any]:
+def _describe(path: Path, capacity: Capacity | None) -> dict[str, Any]:
     entry = {
         "name": path.stem,
         "description": "",
@@ -53,7 +55,7 @@ def _describe(path: Path) -> dict[str, Any]:
         "problem": None,
     }
     try:
-        scenario = load(path)
+        scenario = load(path, capacity.fit(path) if capacity else ())
         entry |= {
             "description": scenario.description,
             "nodes": scenario.nodes,
@@ -62,6 +64,8 @@ def _describe(path: Path) -> dict[str, Any]:
         }
         entry["seeds"] = len(expand_seeds(scenario))
         check_live_scenario(scenario)
+        if capacity:
+            capacity.check(scenario)
     except PriomonError as error:
         entry["problem"] = str(error)
     return entry

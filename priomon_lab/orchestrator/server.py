@@ -4,6 +4,7 @@
     GET  /start               the form to start a run
     POST /start               start a run; the fields are scenario, seed and set (form or JSON)
     POST /stop                stop the run
+    POST /act                 act on a node of the run; the fields are action and node
     GET  /login               the login form
     POST /login               log in with the token
     GET  /runs                all results
@@ -32,18 +33,26 @@ from starlette.responses import FileResponse, JSONResponse, RedirectResponse, Re
 from starlette.routing import Route
 
 from priomon_core.errors import SettingError
+from priomon_lab.orchestrator import form
+from priomon_lab.orchestrator.agents import AgentError
 from priomon_lab.orchestrator.archive import Archive, NotFoundError
+from priomon_lab.orchestrator.controls import ActionError
 from priomon_lab.orchestrator.pages import render_error, render_page
+from priomon_lab.orchestrator.pool import Capacity
 from priomon_lab.orchestrator.runs import ConflictError, RunManager
 from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
+from priomon_node.client.http_client import ClientError
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web.access import set_login_cookie
 from priomon_node.web.responses import accepts_html, static_files
 from priomon_node.web.server import App, build_app, read_body
 from priomon_node.web.streams import EventSource, event_stream
 from priomon_results.files import OutputError
+from priomon_results.plots.colours import PRIORITY_COLOURS
+from priomon_results.recording import drawing_module
 from priomon_sim.inputs.csv_table import TraceError
 from priomon_sim.network.topology import TopologyError
+from priomon_sim.scenario.document import load
 from priomon_sim.scenario.errors import ScenarioError
 
 PUBLISH_INTERVAL_SECONDS = 1.0
@@ -59,6 +68,7 @@ PLAYER_POLICY = (
     "script-src 'unsafe-inline'; img-src data:"
 )
 ERROR_STATUS: dict[type[Exception], int] = {
+    ActionError: 409,
     ConflictError: 409,
     NotFoundError: 404,
     ScenarioError: 400,
@@ -66,6 +76,8 @@ ERROR_STATUS: dict[type[Exception], int] = {
     TopologyError: 400,
     TraceError: 400,
     OutputError: 503,
+    AgentError: 502,
+    ClientError: 502,
 }
 
 
@@ -114,7 +126,10 @@ class Site:
         return JSONResponse({"healthy": True})
 
     async def live(self, request: Request) -> Response:
-        return render_page("live")
+        return render_page("live", colours=PRIORITY_COLOURS)
+
+    def drawing_code(self, request: Request) -> Response:
+        return Response(drawing_module(), media_type="text/javascript")
 
     async def state(self, request: Request) -> Response:
         return JSONResponse(self._runs.progress.document())
@@ -123,23 +138,53 @@ class Site:
         return event_stream(self._events)
 
     def start_form(self, request: Request) -> Response:
-        choices = list_scenarios(self._scenarios)
         if not accepts_html(request):
-            return JSONResponse({"scenarios": choices})
-        return render_page(
-            "start", choices=choices, folder=self._scenarios, progress=self._runs.progress
-        )
+            capacity = None if self._runs.pool else Capacity()  # a program's run waits for agents
+            return JSONResponse({"scenarios": list_scenarios(self._scenarios, capacity)})
+        name = request.query_params.get("scenario", self._runs.progress.scenario)
+        return self._render_form(self._survey(), {"scenario": name})
 
     async def start(self, request: Request) -> Response:
-        scenario, overrides = parse_start_request(await _read_fields(request))
+        fields = await _read_fields(request)
+        if accepts_html(request):
+            return await run_in_threadpool(self._start_from_form, fields)
+        scenario, overrides = parse_start_request(fields)
         progress = await run_in_threadpool(
             lambda: self._runs.start(find_scenario(self._scenarios, scenario), overrides)
         )
-        return (
-            RedirectResponse("/", 303)
-            if accepts_html(request)
-            else JSONResponse(progress.document(), 202)
+        return JSONResponse(progress.document(), 202)
+
+    def _start_from_form(self, fields: dict[str, Any]) -> Response:
+        """Start a run, or show the form again with the reason why it cannot run."""
+        capacity = self._survey()
+        try:
+            others = {name: fields[name] for name in fields if not name.startswith(form.PREFIX)}
+            name, typed = parse_start_request(others)
+            path = find_scenario(self._scenarios, name)
+            overrides = capacity.fit(path, [*form.read_form(path, fields), *typed])
+            capacity.check(load(path, overrides, trusted=False))
+            self._runs.start(path, overrides)
+        except ConflictError as error:
+            return self._render_form(capacity, fields, 409, str(error))
+        except (ScenarioError, SettingError) as error:
+            return self._render_form(capacity, fields, 400, str(error))
+        return RedirectResponse("/", 303)
+
+    def _survey(self) -> Capacity:
+        return self._runs.pool.survey() if self._runs.pool else Capacity()
+
+    def _render_form(
+        self, capacity: Capacity, fields: dict[str, Any], status: int = 200, problem: str = ""
+    ) -> Response:
+        content = form.describe_form(self._scenarios, capacity, str(fields.get("scenario")), fields)
+        return render_page(
+            "start", status, problem=problem, progress=self._runs.progress, **content
         )
+
+    async def act(self, request: Request) -> Response:
+        fields = await _read_fields(request)
+        action, node = (str(fields.get(name, "")) for name in ("action", "node"))
+        return JSONResponse({"message": await run_in_threadpool(self._runs.act, action, node)}, 202)
 
     async def stop(self, request: Request) -> Response:
         self._runs.stop()
@@ -241,11 +286,13 @@ def create_app(
         Route("/runs", site.runs),
         Route("/runs/{name}", site.results),
         Route("/runs/{name}/{path:path}", site.result),
+        Route("/act", site.act, methods=["POST"]),
         Route("/login", site.login_form),
         Route("/login", site.login, methods=["POST"]),
         Route("/api/state", site.state),
         Route("/api/events", site.events),
         Route("/healthz", site.healthz),
+        Route("/static/replay.js", site.drawing_code),
         static_files(STATIC),
     ]
 

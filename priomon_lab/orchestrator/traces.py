@@ -135,7 +135,7 @@ class TraceMerger:
                         slot, version, [(metric, level) for metric, level in changes], now
                     )
                 case "arrived":
-                    self._add_arrivals(node, *content)
+                    self._add_arrivals(node, content[0], content[1])
                 case "noticed":
                     now, event, values = content
                     self._events.append((now, slot, from_json(event, values, EVENT_TYPES[event])))
@@ -168,6 +168,10 @@ class TraceMerger:
                     # An unresponsive node may deliver probes whose time has already been merged.
                     if instant > self.merged_until:
                         self._pending_probes[node][instant] = slot, state
+
+    def reported_until(self, node: int) -> int:
+        """Return the time (ns) of the latest probe that a node has reported."""
+        return self._reported_until[node]
 
     def _add_arrivals(self, node: int, now: int, versions: Sequence[Sequence[int]]) -> None:
         for key, version in versions:

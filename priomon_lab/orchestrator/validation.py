@@ -30,6 +30,7 @@ from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
 
 RANGE_SEEDS = 20  # the number of simulations with which a single live run is compared
+CHANGED_NOTE = "The faults include actions during the run, and agents that stopped responding."
 KERNEL_NOTE = (
     "The Linux kernel limited, queued and dropped the packets. The agents added the delay, before "
     "the queues, because not every kernel has netem."
@@ -81,11 +82,15 @@ def validate(
     with Store(database) as store:
         for scenario in scenarios:
             with agents(scenario) as members, report_progress(scenario, "live") as progress:
-                live_id, live, series = execute_live(
-                    scenario, members, store, progress, stop, on_start
+                live_id, live, series, played = _play(
+                    scenario, members, store, progress, stop, on_start, len(scenarios) > 1
                 )
+            if len(scenarios) == 1 and played is not scenario:
+                scenario = played
+                write_scenario(played, folder / "scenario.yaml")
+                command = _command_to_repeat(folder / "scenario.yaml", kernel)
             with report_progress(scenario, "simulated") as progress:
-                simulated = _with_same_warmup(scenario, live)
+                simulated = _with_same_warmup(played, live)
                 simulated_id, simulated_summary = execute(
                     simulated,
                     store,
@@ -100,6 +105,11 @@ def validate(
             pairs.append((live, simulated_summary))
         shown, compared = [simulated_id, live_id], compared_runs(store, live_id)
         return pairs, write_compared_outputs(store, shown, compared, folder, command)
+
+
+def _command_to_repeat(path: Path, kernel: bool) -> list[str]:
+    network = ["--network", "kernel"] if kernel else []
+    return ["python", "-m", "priomon_lab", "cluster", str(path), *network]
 
 
 def _depends_on_timing(scenario: Scenario) -> bool:
@@ -141,6 +151,22 @@ def execute_live(
     Returns the ID of the stored run, its summary, and the nodes' samples if there is no
     workload.
     """
+    return _play(scenario, members, store, progress, stop, on_start, is_one_of_several=False)[:3]
+
+
+def _play(
+    scenario: Scenario,
+    members: Sequence[Member],
+    store: Store,
+    progress: Progress,
+    stop: Event,
+    on_start: Callable[[LiveRun], None],
+    is_one_of_several: bool,
+) -> tuple[int, Summary, Series | None, Scenario]:
+    """Do the work of `execute_live`, and also return the scenario with the faults that happened.
+
+    Several seeds keep the hash of their common scenario, so that they are compared together.
+    """
     started_at = time.monotonic()
     plan = plan_cluster(scenario)
     notes = [*plan.notes, KERNEL_NOTE] if any(each.network for each in members) else plan.notes
@@ -152,6 +178,10 @@ def execute_live(
             status: Status = "interrupted" if stop.is_set() else "complete"
         except KeyboardInterrupt:
             status = "interrupted"
+        played = run.script.to_scenario()
+        if played is not scenario:
+            writer.set_scenario((scenario if is_one_of_several else played).hash, played.dump())
+            writer.add_note(CHANGED_NOTE)
         run.write_final_tables()
         summary = run.summary()
         seconds = summary["wall_seconds"] = time.monotonic() - started_at
@@ -169,4 +199,9 @@ def execute_live(
                 f"partial results are in {store.path} as run {writer.run}, "
                 "marked as interrupted"
             )
-    return writer.run, summary, run.traces.measured_series() if plan.series is None else None
+    return (
+        writer.run,
+        summary,
+        run.traces.measured_series() if plan.series is None else None,
+        played,
+    )

@@ -20,16 +20,16 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core.formatting import format_duration, format_names
 from priomon_monitor.checks.uptime_record import DAYS, Totals
-from priomon_monitor.page.routes import PAGE_FOLDER
 from priomon_monitor.status import summary
 from priomon_monitor.status.report import Report, Service, State
+from priomon_node.web.responses import COMMON_FILES
 
 if TYPE_CHECKING:
     from jinja2 import Environment
 
 PAGE_PATH = "/status"
 TEMPLATES = Path(__file__).parent / "templates"
-STYLE_SHEETS = (PAGE_FOLDER / "static/tokens.css", TEMPLATES / "status.css")
+STYLE_SHEETS = (COMMON_FILES / "tokens.css", TEMPLATES / "status.css")
 REFRESH_SECONDS = 60
 GOOD_UPTIME = 0.99  # the badge of a lower uptime is not green
 # The approximate widths of the badges' characters in pixels. The text is scaled to their sum.

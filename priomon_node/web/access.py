@@ -66,7 +66,6 @@ READ_ONLY_ERROR = (
     "or use Ctrl-C or `kill` if you want to stop it"
 )
 SECURITY_HEADERS = {
-    # Inline styles are not needed: the one that cytoscape would add is in the lab's style sheet.
     "content-security-policy": (
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
         "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"

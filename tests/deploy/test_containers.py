@@ -1,9 +1,11 @@
-"""An end-to-end test of docker-compose.yml: start, scale, kill containers, check the results."""
+"""The tutorial "Try a live cluster", with docker-compose.yml and a browser."""
 
 from __future__ import annotations
 
 import json
 import os
+import re
+import shlex
 import shutil
 import subprocess
 import time
@@ -18,6 +20,9 @@ import yaml
 
 from priomon_lab.orchestrator.validation import RANGE_SEEDS
 from priomon_results.store import Store
+from tests.journeys.reader import Commands
+from tests.support.browser import Visitor
+from tests.support.start_form import fill_in
 
 pytestmark = pytest.mark.containers
 
@@ -47,6 +52,7 @@ class Project:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self.results = folder / "results/live-alarms"
         sent = [
             line[1:]
             for line in (ROOT / ".dockerignore").read_text().splitlines()
@@ -65,7 +71,6 @@ class Project:
                 shutil.copy(path, folder)
         scenario = folder / "scenarios/live-alarms.yaml"
         brief = {
-            "nodes": 4,
             "duration": "6 s",
             "faults": [],
             "measure": {"every": "1.9 s", "after": "0 s"},
@@ -78,6 +83,10 @@ class Project:
     def compose(self, *words: str) -> str:
         program = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
         return run(*program, "--project-name", "priomon-test", *words, folder=self.folder)
+
+    def type(self, line: str) -> str:
+        """Run a line that begins with `docker compose`."""
+        return self.compose(*shlex.split(line)[2:])
 
     def containers(self, service: str) -> list[dict[str, Any]]:
         """Return the output of `docker inspect` for each container of a service."""
@@ -140,10 +149,27 @@ def last_run_has_full_coverage(database: Path) -> bool:
         return 1 in store.rows(store.runs()[-1].id, "sample")["coverage"]
 
 
-def test_compose_from_up_to_down(project: Project) -> None:
-    results = project.folder / "results/live-alarms"
-    project.compose("up", "--detach", "--build", "--scale", "node=4")
-    until(lambda: project.healthy("orchestrator") and project.healthy("node"))
+def test_compose_from_up_to_down(project: Project, visitor: Visitor) -> None:
+    commands = Commands("docs/getting-started/live.md")
+    visitor.site = ORCHESTRATOR_URL
+    project.type(commands.take("up") + " --detach --build --scale node=4")
+    check_the_first_run(project)
+    ask_for_too_many_nodes(visitor)
+    project.type(commands.take("--scale").replace("=12", "=6"))
+    change_a_priority(visitor)
+    raise_an_alarm(visitor)
+    kill_a_container(visitor, commands.take("docker kill"))
+    crash_a_node_and_bring_it_back(visitor)
+    read_the_report(project, visitor)
+    plot(project, commands.take("plot"))
+    check_that_agents_gossip_between_runs(project)
+    kill_the_orchestrator(project)
+    assert commands.remaining == ["docker compose down --volumes"]  # the fixture does this
+
+
+def check_the_first_run(project: Project) -> None:
+    results = project.results
+    until(lambda: project.healthy("orchestrator"))
     first = until(ended)
     assert (first["phase"], first["node_count"], first["coverage"]) == ("complete", 4, 1.0), first[
         "log"
@@ -161,56 +187,98 @@ def test_compose_from_up_to_down(project: Project) -> None:
         project.folder.joinpath("results").stat().st_uid
     }
 
-    project.compose("up", "--detach", "--scale", "node=6")
-    # Compose is slow, and the agents need the time of the run to detect the killed node.
-    addresses = {
-        net["IPAddress"]: container["Id"]
-        for container in project.containers("node")
-        for name, net in container["NetworkSettings"]["Networks"].items()
-        if name.endswith("_control")
-    }
-    assert start(2, "nodes=6", "duration=25 s", "network.loss=0%") == 202
-    assert start(3) == 409
-    nodes = until(lambda: state()["coverage"] == 1.0 and state()["nodes"])
-    taking_part = [addresses[node["agent"].partition(":")[0]] for node in nodes]
-    assert len(set(taking_part)) == 6
-    victim = nodes[1]["name"]
-    run("docker", "kill", taking_part[1])
-    second = until(ended)
-    assert second["phase"] == "complete"
-    assert [node["name"] for node in second["nodes"] if not node["live"]] == [victim]
-    assert any(
-        entry["line"].startswith(f"{victim} at ") and "has not responded" in entry["line"]
-        for entry in second["log"]
-    )
-    with Store(results / "live-alarms.db", readonly=True) as store:
-        live = store.runs()[1 + RANGE_SEEDS]
-        sample, alive_counts = store.rows(live.id, "sample"), store.rows(live.id, "belief")
-    assert (live.mode, live.nodes, live.status, live.seed) == ("live", 6, "complete", 2)
-    assert (sample["live"].max(), sample["live"][-1], sample["coverage"][-1]) == (6, 5, 1)
-    # All remaining nodes consider the killed one dead.
-    assert (alive_counts["high"].max(), alive_counts["low"][-1], alive_counts["high"][-1]) == (
-        6,
-        5,
-        5,
-    )
 
+def ask_for_too_many_nodes(visitor: Visitor) -> None:
+    visitor.open("/start")
+    fill_in(visitor, {"nodes": "6"})
+    visitor.press("Start")
+    assert visitor.read("[role=alert] code") == "docker compose up --detach --scale node=6"
+    visitor.keep("compose-start")
+    (complaint,) = visitor.complaints()
+    assert "status of 400" in complaint
+
+
+def change_a_priority(visitor: Visitor) -> None:
+    until(lambda: visitor.open("/start") or visitor.read("#nodes-help") == "6 agents respond")
+    # Without loss and other alarms, everything on the page follows from the buttons.
+    calm = {"gossip.period": "1 s", "network.loss": "0", "workload.cpu.mean": "30"}
+    fill_in(visitor, {"metrics.storage.priority": "critical", "duration": "70 s"} | calm)
+    visitor.press("Start")
+    visitor.until("#answering", "6 of 6")
+    visitor.until("#coverage", "100%")
+    visitor.until("#latency", "critical alarms, storage")
+    assert "% skipped" in visitor.read("#samples")
+    assert start(3) == 409
+
+
+def raise_an_alarm(visitor: Visitor) -> None:
+    visitor.click("[aria-label='Alarm node4']")
+    visitor.until("#alarm", "node4: cpu at 95%; all peers knew after")
+
+
+def kill_a_container(visitor: Visitor, command: str) -> None:
+    run(*command.replace("ID", visitor.read("#nodes tr:nth-child(3) .agent")).split())
+    visitor.until("#stops", "node2 stopped; all peers knew after")
+    visitor.until("#nodes .dead .state", "silent, 5 of 5 know")
+    visitor.keep("compose-live")
+
+
+def crash_a_node_and_bring_it_back(visitor: Visitor) -> None:
+    visitor.click("[aria-label='Crash node1']")
+    visitor.until("#stops", "node1 stopped; all peers knew after")
+    visitor.click("[aria-label='Bring back node1']")
+    visitor.until("#nodes tr:nth-child(2) .state", "up")
+
+
+def read_the_report(project: Project, visitor: Visitor) -> None:
+    second = until(ended)
+    assert (second["phase"], second["problem"]) == ("complete", None), second["log"]
+    visitor.press("Report")
+    until(lambda: "No running, reachable node was declared dead" in visitor.read("body"))
+    assert re.search(r"node2 stopped; all peers knew after [\d.]+ s", visitor.read("body"))
+    assert visitor.complaints() == []
+
+    faults = yaml.safe_load((project.results / "scenario.yaml").read_text())["faults"]
+    done = ["crash node1", "crash node2", "restart node1", "spike node4"]
+    assert sorted(f"{fault['kind']} {fault['nodes']}" for fault in faults) == done
+    with Store(project.results / "live-alarms.db", readonly=True) as store:
+        live, *simulated = store.runs()[1 + RANGE_SEEDS :]
+        stops = {tuple(store.rows(each.id, "detection")["t"]) for each in (live, *simulated)}
+        sample, alive_counts = store.rows(live.id, "sample"), store.rows(live.id, "belief")
+    assert (live.mode, live.parameters["faults"]) == ("live", faults)
+    assert [len(times) for times in stops] == [2]  # the same two in every run
+    assert (sample["live"].max(), sample["live"][-1], sample["coverage"][-1]) == (6, 5, 1)
+    assert (alive_counts["low"][-1], alive_counts["high"][-1]) == (5, 5)
+
+
+def plot(project: Project, command: str) -> None:
+    owner = str(project.results.stat().st_uid)
+    project.type(command.replace("$(id -u)", owner).replace("exec", "exec -T"))  # no terminal
+    assert (project.results / "plots/priorities.png").is_file()
+
+
+def check_that_agents_gossip_between_runs(project: Project) -> None:
     survivors = {
         container["Config"]["Hostname"]
         for container in project.containers("node")
         if container["State"]["Running"]
     }
-    known = ("docker", "exec", taking_part[0], "priomon", "nodes", "--json")
+    assert run("docker", "exec", min(survivors), "priomon", "healthcheck") == "healthy\n"
+    known = ("docker", "exec", min(survivors), "priomon", "nodes", "--json")
     until(
         lambda: (
             {node["name"] for node in json.loads(run(*known))["nodes"] if node["state"] == "alive"}
             == survivors
         )
-    )  # the agents gossip normally again after the run
+    )
 
-    assert start(4, "nodes=5", "duration=10 min") == 202
+
+def kill_the_orchestrator(project: Project) -> None:
+    results = project.results
+    assert start(4, "duration=10 min") == 202
     until(lambda: state()["coverage"] == 1.0)  # the new run is now the last one in the database
     until(lambda: last_run_has_full_coverage(results / "live-alarms.db"))
+    assert state()["node_count"] == 5  # the agents that are left
     (orchestrator,) = project.containers("orchestrator")
     run("docker", "kill", orchestrator["Id"])
     with Store(results / "live-alarms.db") as store:  # the next writer finds what was abandoned

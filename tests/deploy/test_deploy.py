@@ -250,12 +250,11 @@ def test_compose_replicas_match_the_scenario() -> None:
     assert compose["node"]["deploy"]["replicas"] == read_yaml(scenario)["nodes"]
 
 
-def test_compose_isolates_the_gossip_network() -> None:
-    compose = read_yaml("docker-compose.yml")
-    node = compose["services"]["node"]
-    assert compose["networks"]["gossip"] == {"internal": True}
-    assert node["networks"]["gossip"]["aliases"] == [node["environment"]["PRIOMON_SEEDS"]]
-    assert "gossip" not in compose["services"]["orchestrator"]["networks"]
+def test_compose_agents_have_one_address_to_announce() -> None:
+    """On two networks, an agent announces the wrong address if its seed resolves slowly."""
+    compose = services("docker-compose.yml")
+    assert not any("networks" in service for service in compose.values())
+    assert compose["node"]["environment"]["PRIOMON_SEEDS"] == "node"
 
 
 def test_ports_users_and_images_agree() -> None:

@@ -7,10 +7,12 @@ from urllib.parse import urlsplit
 
 import pytest
 from selenium.webdriver.common.by import By
+from selenium.webdriver.support.select import Select
 
 from priomon_core import ROOT
 from tests.journeys.small_scenarios import SHIPPED
 from tests.support.orchestrator_process import orchestrate
+from tests.support.start_form import fill_in
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.journeys
@@ -55,23 +57,26 @@ def read_the_choices(visitor):
     visitor.open("/start")
     assert visitor.read("h1") == "Start a run"
     visitor.keep("start")
-    offered = read_all(visitor, ".choice strong")
+    visitor.click(".problems summary")
+    offered = read_all(visitor, "#scenario option")
     refused = ", ".join(read_all(visitor, ".problems dt")).split(", ")
     assert sorted(offered + refused) == sorted(file.stem for file in SHIPPED.glob("*.yaml"))
     for reason in read_all(visitor, ".problems dd"):
         assert re.fullmatch(r"[\w.]+: .+(;|, expected) .+", reason)  # setting, cause and advice
+    assert "loss20" in refused  # it needs too many agents
+    Select(visitor.driver.find_element(By.ID, "scenario")).select_by_value("live20")
+    until(lambda: visitor.evaluate("return document.getElementById('nodes')?.value") == "20")
 
 
 def mistype_a_setting(visitor):
-    start(visitor, "network.los=5%")
-    visitor.until("h1", "Invalid request")
+    start(visitor, {"network.los": "5%"})
     assert "did you mean 'loss'?" in visitor.read("[role=alert]")
     (complaint,) = read_errors(visitor)
     assert "status of 400" in complaint
 
 
 def start_and_stop(visitor):
-    start(visitor, "nodes=2", "duration=10 min")
+    start(visitor, {"nodes": "2", "duration": "10 min"})
     visitor.until("#coverage", "100%")
     visitor.keep("live")
     visitor.press("Stop")
@@ -79,13 +84,13 @@ def start_and_stop(visitor):
 
 
 def watch_a_whole_run(visitor):
-    start(visitor, "nodes=3", "duration=15 s", "faults=[]")
+    start(visitor, {"nodes": "3", "duration": "15 s", "faults": "[]"})
     visitor.until("#title", "live-alarms")
     visitor.until("#phase", "Complete")
     assert visitor.read("#answering") == "3 of 3"
     rows = read_all(visitor, "#nodes tbody tr")
     assert [row.split()[0] for row in rows] == ["node0", "node1", "node2"]
-    assert all("3 of 3" in row for row in rows)
+    assert visitor.read("#coverage") == "100%"
     assert "all nodes know each other" in visitor.read("#log")
     visitor.keep("complete")
 
@@ -95,10 +100,9 @@ def read_the_results(visitor):
     until(lambda: visitor.driver.current_url.endswith("report.html"))
     assert visitor.pictures() > 5
     visitor.keep("report")
-    visitor.driver.back()
-    visitor.until("#phase", "Complete")
-    visitor.press("Comparison")
-    until(lambda: "bytes per node" in visitor.read("table"))  # the live page has a table too
+    visitor.open("/runs")
+    visitor.press("Runs and comparison")
+    until(lambda: "bytes per node" in visitor.read("table"))
     assert visitor.pictures() > 3
     assert "interrupted" in visitor.read("[aria-label=Runs]")
     visitor.keep("comparison")
@@ -117,10 +121,9 @@ def follow_every_link(visitor):
     return opened
 
 
-def start(visitor, *settings):
+def start(visitor, settings):
     visitor.open("/start")
-    visitor.click("input[value=live-alarms]")
-    visitor.driver.find_element(By.ID, "set").send_keys("\n".join(settings))
+    fill_in(visitor, settings)
     visitor.press("Start")
 
 

@@ -10,9 +10,12 @@ const MOVE_SCREEN_SECONDS = 1.2; // the nodes move to a new layout
 const PARTITION_GAP = 0.18; // between the two sides of a partition
 const MAX_CIRCLE_NODES = 12; // larger complete graphs fill a disc
 const MAX_EDGES = 20000;
+const MAX_MOVING_EDGES = 200; // more are hidden while the nodes move
 const POSITION_SCALE = 32000; // of the positions in a recording
 const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
 const THEME_COLOURS = ["paper", "ink", "soft", "line", "fill", "update", "warn-fill", "bad-fill"];
+// `bend` is how far an update's path curves, as a share of its length.
+const DEFAULT_STYLE = { maxNodeRadius: 11, edgeWidth: 0.75, bend: 0.12, trailOpacity: 0.3 };
 
 const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
@@ -44,7 +47,8 @@ function placeInEllipse(nodes, positions, centreX = 0, radiusX = 1, radiusY = 1)
 }
 
 class Stage {
-  constructor(canvas, recording) {
+  constructor(canvas, recording, style = DEFAULT_STYLE) {
+    this.style = style;
     this.canvas = canvas;
     this.recording = recording;
     this.context = canvas.getContext("2d");
@@ -80,7 +84,7 @@ class Stage {
     this.aspect = Math.min((this.width / 2 - 40) / this.radius, this.isCompleteGraph ? 1.9 : 1.45);
     const spacing =
       this.radius * Math.sqrt((Math.PI * Math.max(this.aspect, 1)) / this.recording.nodeCount);
-    this.nodeRadius = clamp(spacing * 0.3, 1.5, 11);
+    this.nodeRadius = clamp(spacing * 0.3, 1.5, this.style.maxNodeRadius);
 
     const style = getComputedStyle(document.documentElement);
     this.font = `600 13px ${style.fontFamily}`;
@@ -93,6 +97,16 @@ class Stage {
     this.nodeLayerState = null;
     this.sprites = new Map();
     this.layouts = new Map([["", this.defaultPositions]]);
+  }
+
+  // Move the nodes to other positions, and connect them by other edges.
+  rearrange(positions, edges) {
+    this.edges = edges;
+    this.edgeLayerKey = null;
+    if (positions.every((value, i) => value === this.defaultPositions[i])) return;
+    this.defaultPositions = positions;
+    this.layouts = new Map([["", positions]]);
+    this.layoutKey = this.trailLayerState = this.nodeLayerState = null;
   }
 
   x(node) {
@@ -213,8 +227,8 @@ class Stage {
     const y0 = this.y(from);
     const x1 = this.x(to);
     const y1 = this.y(to);
-    const controlX = (x0 + x1) / 2 + (y1 - y0) * 0.12;
-    const controlY = (y0 + y1) / 2 - (x1 - x0) * 0.12;
+    const controlX = (x0 + x1) / 2 + (y1 - y0) * this.style.bend;
+    const controlY = (y0 + y1) / 2 - (x1 - x0) * this.style.bend;
     return { x0, y0, controlX, controlY, x1, y1 };
   }
 
@@ -228,21 +242,21 @@ class Stage {
 
   #drawEdges() {
     const { edges } = this;
-    if (!edges.length || !this.isAtRest) return;
+    if (!edges.length || (!this.isAtRest && edges.length > 2 * MAX_MOVING_EDGES)) return;
     if (this.edgeLayerKey !== this.layoutKey) {
       const context = this.edgeLayer.getContext("2d");
       const count = edges.length / 2;
       this.#clear(context);
       context.strokeStyle = this.colours.fill;
       context.globalAlpha = Math.min(0.35, 5 / Math.sqrt(count));
-      context.lineWidth = 0.75;
+      context.lineWidth = this.style.edgeWidth;
       context.beginPath();
       for (let i = 0; i < count; i++) {
         context.moveTo(this.x(edges[i]), this.y(edges[i]));
         context.lineTo(this.x(edges[count + i]), this.y(edges[count + i]));
       }
       context.stroke();
-      this.edgeLayerKey = this.layoutKey;
+      this.edgeLayerKey = this.isAtRest ? this.layoutKey : null;
     }
     this.#copyLayer(this.edgeLayer);
   }
@@ -387,7 +401,7 @@ class Stage {
       context.stroke();
     });
     this.trailLayerState = this.isAtRest ? state : null;
-    this.context.globalAlpha = 0.3;
+    this.context.globalAlpha = this.style.trailOpacity;
     this.#copyLayer(this.trailLayer);
   }
 

@@ -16,6 +16,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from tests.support.browser import NOT_FOUND, PHONE, Visitor
+from tests.support.start_form import fill_in
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.browser
@@ -31,7 +32,7 @@ gossip: {{period: 500 ms, sealed: true}}
 workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 500 ms, spread_every: 500 ms}}
 """
-LONG_RUN = "duration=10 min"  # for tests that act while the run is in progress
+LONG_RUN = {"duration": "10 min"}  # for tests that act while the run is in progress
 # Holds back the page's first response until the test calls `releaseResponse`.
 HOLD_RESPONSE_SCRIPT = """{
   const originalFetch = fetch;
@@ -84,13 +85,12 @@ def test_second_start_is_refused_during_a_run(user: Visitor) -> None:
     user.open("/start")
     second = user.driver.current_window_handle
     user.driver.switch_to.window(first)
-    user.driver.find_element(By.ID, "set").send_keys(LONG_RUN)
+    fill_in(user, LONG_RUN)
     user.press("Start")
     user.until("#phase", "Running the scenario on real agents")
 
     user.driver.switch_to.window(second)  # this tab still shows the form
     user.press("Start")
-    user.until("h1", "Conflict")
     assert user.read("[role=alert]") == "four is already running; stop it, or wait for it to finish"
     user.keep("start-again")
     (complaint,) = user.complaints()
@@ -107,8 +107,7 @@ def test_run_can_be_started_and_stopped_by_keyboard(user: Visitor) -> None:
     user.tab_to("Start")  # in the navigation
     user.strike(Keys.ENTER)
     user.until("h1", "Start a run")
-    user.driver.execute_script("document.getElementById('set').value = arguments[0]", LONG_RUN)
-    user.tab_to("Start")  # in the navigation again
+    fill_in(user, LONG_RUN)
     user.tab_to("Start")  # the form's button
     user.keep("keyboard")
     user.strike(Keys.ENTER)
@@ -124,7 +123,7 @@ def test_slow_response_does_not_hide_the_end_of_a_run(user: Visitor) -> None:
         "Page.addScriptToEvaluateOnNewDocument", {"source": HOLD_RESPONSE_SCRIPT}
     )
     user.open("/start")
-    user.driver.execute_script("document.getElementById('set').value = arguments[0]", LONG_RUN)
+    fill_in(user, LONG_RUN)
     user.press("Start")
     user.until("#phase", "Running the scenario on real agents")
     until(lambda: user.evaluate("return Boolean(window.releaseResponse)"))
@@ -177,13 +176,13 @@ def test_dead_agent_and_lost_connection_are_shown(
     with orchestrating(folder, "--results", "deadly") as process:
         visitor.site = f"http://127.0.0.1:{process.port}"
         visitor.open("/start")
-        visitor.driver.find_element(By.ID, "set").send_keys(LONG_RUN)
+        fill_in(visitor, LONG_RUN)
         visitor.press("Start")
         visitor.until("#coverage", "100%")
         agents = psutil.Process(process.pid).children()
         agents[0].kill()
         visitor.until("#answering", "3 of 4")
-        assert " (silent)" in visitor.read("#nodes tr.silent")
+        assert "silent" in visitor.read("#nodes tr.dead")
         visitor.until("#coverage", "100%")  # among the remaining nodes
         logged = r"node\d at 127.0.0.1:\d+ has not responded for \d+ s"
         until(lambda: re.search(logged, visitor.read("#log")))  # it may come in a later update

@@ -153,6 +153,8 @@ def test_run_completes_when_an_agent_is_killed(
     assert (observed[2.0], observed[10.0]) == (3, 2)
     assert rows.rows("sample")["coverage"][-1] == 1  # among the remaining nodes
     assert rows.run.summary["virtual_seconds"] == pytest.approx(10)
+    (fault,) = rows.run.parameters["faults"]
+    assert (fault["kind"], fault["nodes"]) == ("crash", config.node_names()[1])
 
 
 @pytest.mark.verify

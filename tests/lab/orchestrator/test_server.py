@@ -6,7 +6,8 @@ import asyncio
 import json
 import shutil
 from collections.abc import Callable, Iterator, MutableMapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from pathlib import Path
 from threading import Event
 from typing import Any
@@ -17,6 +18,7 @@ import pytest
 from priomon_core import ROOT
 from priomon_core.state.identity import Address
 from priomon_lab.orchestrator.agents import LogLine, Member
+from priomon_lab.orchestrator.pool import AgentPool
 from priomon_lab.orchestrator.runs import RunManager
 from priomon_lab.orchestrator.server import STATIC, create_app, publish_progress
 from priomon_node.network.tokens import Permission, Tokens
@@ -25,6 +27,7 @@ from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario
+from tests.lab.orchestrator.test_agents import serving as serving_status
 from tests.support.waiting import WAIT_SECONDS
 
 TOKEN = "s3cret"
@@ -165,6 +168,78 @@ def test_form_starts_a_run_and_redirects(site: Site) -> None:
     )
 
 
+@pytest.fixture
+def started(site, monkeypatch):
+    """Return a function that waits for the run, and returns the scenario that it would validate."""
+    validated = []
+
+    def validate(scenarios, *arguments):
+        validated.extend(scenarios)
+        raise InterruptedRunError("stopped")
+
+    def wait():
+        site.runs._thread.join()
+        return validated[-1]
+
+    monkeypatch.setattr("priomon_lab.orchestrator.runs.validate", validate)
+    return wait
+
+
+@pytest.fixture
+def four_agents(site, tmp_path, monkeypatch):
+    """Give the site a pool of four agents that have a key."""
+    monkeypatch.setattr("priomon_lab.orchestrator.pool.read_token", lambda file: TOKEN)
+    monkeypatch.setattr("priomon_lab.orchestrator.agents.REQUEST_TIMEOUT_SECONDS", WAIT_SECONDS)
+    statuses = [{"name": port, "address": f"127.0.0.1:{port}", "keys": [{}]} for port in "1234"]
+    with ExitStack() as servers:
+        hosts = [servers.enter_context(serving_status(status)) for status in statuses]
+        site.runs.pool = AgentPool(hosts, tmp_path / "token")
+        yield
+
+
+def submit(site, settings):
+    fields = {"scenario": "three"} | {f"set.{path}": text for path, text in settings.items()}
+    return site.request("/start", "POST", urlencode(fields).encode(), **BROWSER)
+
+
+def test_fields_of_the_form_become_settings(site, started):
+    cpu = {"metrics.cpu.priority": "low", "metrics.cpu.bound": "7.5"}
+    assert (
+        submit(site, {"nodes": "5", "gossip.period": "250 ms", "network.loss": "1"} | cpu)[0] == 303
+    )
+    scenario = started()
+    assert (scenario.nodes, scenario.gossip.period, scenario.network.loss.share) == (5, 25e7, 0.01)
+    assert (scenario.metrics["cpu"].priority, scenario.metrics["cpu"].bound) == ("low", 7.5)
+
+
+def test_form_keeps_its_values_when_one_machine_cannot_run_them(site):
+    status, _, page = submit(site, {"nodes": "201", "gossip.period": "250 ms"})
+    assert (status, site.runs.progress.number) == (400, 0)
+    assert "at most 200 agents" in page and 'value="250 ms"' in page
+
+
+def test_form_offers_the_agents_that_are_there(site, four_agents):
+    assert 'name="set.nodes" value="4"' in site.request("/start", **BROWSER)[2]
+    status, _, page = submit(site, {"nodes": "5"})
+    assert (status, site.runs.progress.number) == (400, 0)
+    assert "<code>docker compose up --detach --scale node=5</code>" in page
+
+
+@pytest.mark.parametrize(
+    ("uses_all", "setting", "nodes"), [(False, "", 3), (True, "", 4), (True, "nodes=2", 2)]
+)
+def test_run_is_fitted_to_the_agents(site, four_agents, started, uses_all, setting, nodes):
+    site.runs.pool = replace(site.runs.pool, uses_all=uses_all)
+    assert site.start(scenario="three", set=setting)[0] == 202
+    assert (started().nodes, started().gossip.sealed) == (nodes, True)
+
+
+def test_action_needs_a_live_run_and_the_same_site(site):
+    request = "/act", "POST", b"action=crash&node=node0"
+    assert site.error(*request) == (409, "no agents are running a scenario; start a run first")
+    assert site.error(*request, origin="http://evil.example") == (403, CROSS_SITE_ERROR)
+
+
 def test_start_form_applies_every_repeated_set_field(site):
     site.request("/start", "POST", b"scenario=three&set=nodes=5&set=duration=4s")
     assert (site.runs.progress.node_count, site.runs.progress.duration_seconds) == (5, 4.0)
@@ -195,7 +270,7 @@ def test_second_start_returns_409(site: Site) -> None:
         "three is already running; stop it, or wait for it to finish",
     )
     status, _, page = site.request("/start", "POST", b"scenario=three", **BROWSER)
-    assert status == 409 and "Conflict" in page and "three is already running" in page
+    assert status == 409 and "three is already running" in page
     assert site.runs.progress.number == 1
 
 
@@ -429,9 +504,10 @@ def test_reading_requires_the_token(protected_site: Site, path: str) -> None:
     assert status == 401 and "Token required" in page
 
 
-def test_start_and_stop_require_the_token(protected_site: Site) -> None:
+def test_start_stop_and_actions_require_the_token(protected_site: Site) -> None:
     assert protected_site.start(scenario="three")[0] == 401
     assert protected_site.request("/stop", "POST")[0] == 401
+    assert protected_site.request("/act", "POST", b"action=crash&node=node0")[0] == 401
     assert protected_site.runs.progress.number == 0
 
 

@@ -28,15 +28,15 @@ def test_seeds_with_different_warmups_are_compared(
     path.write_text(SCENARIO)
     warmups = {1: 4.0, 2: 6.0}
 
-    def fake_execute_live(
+    def fake_play(
         scenario: Scenario, members: Any, store: Store, *more: Any
-    ) -> tuple[int, dict[str, Any], None]:
+    ) -> tuple[int, dict[str, Any], None, Scenario]:
         number, summary = execute(scenario, store, lambda now: None)
         with store.transaction() as connection:
             connection.execute("UPDATE run SET mode = 'live' WHERE id = ?", (number,))
-        return number, summary | {"start_up": {"seconds": warmups[scenario.seed]}}, None
+        return number, summary | {"start_up": {"seconds": warmups[scenario.seed]}}, None, scenario
 
-    monkeypatch.setattr(validation, "execute_live", fake_execute_live)
+    monkeypatch.setattr(validation, "_play", fake_play)
     scenarios = [load(path, [("seed", str(seed))]) for seed in warmups]
     pairs, comparison = validation.validate(
         scenarios,

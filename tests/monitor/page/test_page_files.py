@@ -25,7 +25,7 @@ LICENCE_PHRASES = {
 COMMON, OURS, _ = PAGES.values()
 VENDORED = [
     (page / "static/vendor" / line.split()[0], *line.split()[1:])
-    for page in PAGES.values()
+    for page in (COMMON, OURS)
     for line in (page / "static/vendor/VENDOR").read_text("utf-8").splitlines()
     if not line.startswith("#")
 ]
@@ -47,7 +47,7 @@ def test_vendored_files_are_listed_with_their_licence() -> None:
     there = {
         path
         for page in PAGES.values()
-        for path in (page / "static/vendor").iterdir()
+        for path in page.glob("static/vendor/*")
         if path.name != "VENDOR" and not path.name.endswith(".d.mts")
     }
     assert {path for path, *_ in VENDORED} == there
@@ -77,7 +77,7 @@ def test_imported_modules_exist(path: Path) -> None:
     text = path.read_text("utf-8")
     imported = re.findall(r'^import [^;]* from "([^"]+)";$', text, re.MULTILINE)
     assert len(imported) == len(re.findall(r"^import\b", text, re.MULTILINE))
-    for name in imported:
+    for name in set(imported) - {"./replay.js"}:  # the orchestrator generates this one
         assert (path.parent / name).is_file(), name
 
 

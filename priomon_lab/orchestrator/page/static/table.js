@@ -1,75 +1,102 @@
-// Shows the table of nodes. Clicking a heading sorts by that column.
+// Shows each node's state and metrics, with the buttons that act on it.
 
-import { formatBytes, formatSeconds } from "./format.js";
+import { create, setText } from "./dom.js";
+import { formatBytes, orderByName } from "./format.js";
+import { formatValue } from "./replay.js";
 
-const COLUMNS = [
-  ["name", (value) => value],
-  ["bytes_per_second", (value) => (value == null ? "-" : `${formatBytes(value)}/s`)],
-  ["bytes_sent", formatBytes],
-  ["known", (value, count) => `${value} of ${count}`],
-  ["unheard_seconds", (value) => `${formatSeconds(value)} ago`],
-  ["agent", (value) => value],
-];
+const isInAlarm = (value, { alarm }) => value != null && alarm != null && value >= alarm;
 
-const TEXT_COLUMNS = new Set(["name", "agent"]);
+// Return a node's tone, and its state in words.
+function describeState({ nodes, metrics }, index) {
+  const node = nodes[index];
+  const peers = nodes.filter((peer) => peer !== node && !peer.stopped);
+  const count = (...states) =>
+    peers.filter(({ beliefs }) => states.includes(beliefs[index])).length;
+  const dead = count("dead", "left");
+  // A peer that started after the node had stopped has never heard of it.
+  const audience = dead + count("alive", "suspect");
+  if (node.stopped)
+    return ["dead", `${node.lost ? "silent" : "down"}, ${dead} of ${audience} know`];
+  if (dead) return ["suspect", `dead to ${dead} of ${peers.length}`];
+  if (count("suspect")) return ["suspect", `suspected by ${count("suspect")}`];
+  if (!node.live) return ["suspect", "not reporting"];
+  if (metrics.some((metric, i) => isInAlarm(node.values[i], metric))) return ["alarm", "alarm"];
+  return ["alive", node.known < peers.length + 1 ? `knows ${node.known} of ${nodes.length}` : "up"];
+}
+
+function createHeading(scope, ...children) {
+  return Object.assign(create("th", "", ...children), { scope });
+}
+
+// The elements of a row stay the same during a run, so that its buttons keep the focus.
+class Row {
+  constructor(node, index, metrics, act) {
+    this.index = index;
+    this.state = create("td", "state");
+    this.cells = metrics.map(({ name, unit }) => {
+      const cell = create(
+        "td",
+        "metric",
+        create("span"),
+        unit === "%" ? create("span", "meter") : "",
+      );
+      cell.dataset.name = name;
+      return cell;
+    });
+    this.alarm = Object.assign(create("button", "plain", "Alarm"), { value: "alarm" });
+    this.power = create("button", "plain power");
+    for (const button of [this.alarm, this.power])
+      button.addEventListener("click", () => act(button.value, node.name, index));
+    const name = createHeading("row", node.name, " ", create("span", "agent", node.agent_name));
+    const actions = create("td", "actions", this.alarm, this.power);
+    this.element = create("tr", "", name, this.state, ...this.cells, actions);
+  }
+
+  show(state) {
+    const node = state.nodes[this.index];
+    const [tone, text] = describeState(state, this.index);
+    this.element.className = tone;
+    this.element.cells[0].title = `${node.agent}, sends ${formatBytes(node.bytes_per_second)}/s`;
+    setText(this.state, text);
+    state.metrics.forEach((metric, i) => {
+      const [cell, value] = [this.cells[i], node.values[i]];
+      setText(cell.firstChild, value == null ? "-" : formatValue(value, { ...metric, floor: 0 }));
+      cell.style.setProperty("--share", (value ?? 0) / 100);
+      cell.classList.toggle("above", isInAlarm(value, metric));
+    });
+    this.power.value = node.stopped ? "restart" : "crash";
+    setText(this.power, node.stopped ? "Bring back" : "Crash");
+    this.power.disabled = state.phase !== "live" || node.lost;
+    this.alarm.disabled = this.power.disabled || node.stopped;
+    for (const button of [this.alarm, this.power])
+      button.ariaLabel = `${button.textContent} ${node.name}`;
+  }
+}
 
 export class NodeTable {
-  #nodes = [];
-  #key = "name";
-  #descending = false;
+  #rows = [];
 
-  constructor(table) {
-    this.table = table;
-    this.body = table.tBodies[0];
-    table.tHead.addEventListener("click", (event) => {
-      const key = event.target.dataset?.key;
-      if (key) this.sort(key);
-    });
+  // `act` gets an action, and the name and the index of its node.
+  constructor(table, act) {
+    Object.assign(this, { table, act });
   }
 
-  sort(key) {
-    if (key === this.#key) this.#descending = !this.#descending;
-    else this.#descending = !TEXT_COLUMNS.has(key); // numbers start with the largest
-    this.#key = key;
-    for (const button of this.table.tHead.querySelectorAll("button")) {
-      const heading = button.closest("th");
-      if (button.dataset.key === key)
-        heading.setAttribute("aria-sort", this.#descending ? "descending" : "ascending");
-      else heading.removeAttribute("aria-sort");
+  reset() {
+    this.#rows = [];
+  }
+
+  show(state) {
+    const { nodes, metrics } = state;
+    if (!nodes.length || nodes.length !== this.#rows.length) {
+      const titles = ["Node", "State", ...metrics.map(({ name }) => name), "Try it"];
+      this.table.tHead.replaceChildren(
+        create("tr", "", ...titles.map((title) => createHeading("col", title))),
+      );
+      this.#rows = orderByName(nodes).map(
+        (index) => new Row(nodes[index], index, metrics, this.act),
+      );
+      this.table.tBodies[0].replaceChildren(...this.#rows.map(({ element }) => element));
     }
-    this.show(this.#nodes);
-  }
-
-  show(nodes) {
-    this.#nodes = nodes;
-    const key = this.#key;
-    const order = (a, b) =>
-      TEXT_COLUMNS.has(key)
-        ? a[key].localeCompare(b[key], undefined, { numeric: true })
-        : a[key] - b[key];
-    const sorted = [...nodes].sort((a, b) => (this.#descending ? order(b, a) : order(a, b)));
-    while (this.body.rows.length > sorted.length) this.body.deleteRow(-1);
-    while (this.body.rows.length < sorted.length) this.#addRow();
-    sorted.forEach((node, index) => {
-      const row = this.body.rows[index];
-      row.className = node.silent ? "silent" : "";
-      COLUMNS.forEach(([name, format], column) => {
-        let text = format(node[name], nodes.length);
-        if (name === "name" && node.silent) text += " (silent)";
-        const cell = row.cells[column];
-        if (cell.textContent !== text) cell.textContent = text;
-      });
-    });
-  }
-
-  #addRow() {
-    const row = this.body.insertRow();
-    const heading = document.createElement("th");
-    heading.scope = "row";
-    row.append(heading);
-    for (let column = 1; column < COLUMNS.length; column += 1) {
-      const [name] = COLUMNS[column];
-      row.insertCell().className = TEXT_COLUMNS.has(name) ? "" : "number";
-    }
+    for (const row of this.#rows) row.show(state);
   }
 }

@@ -1,0 +1,33 @@
+"""Defines the changes that an orchestrator can make to an assignment during its run."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from priomon_sim.faults.actions import TimedAction
+
+
+@dataclass(frozen=True, slots=True)
+class NewActions:
+    """Replaces the node's own actions from the time `since` (ns) on. Those on links stay."""
+
+    since: int
+    actions: tuple[TimedAction, ...]
+
+    def merge_into(self, planned: tuple[TimedAction, ...]) -> tuple[TimedAction, ...]:
+        """Return the `planned` actions with this change, in time order."""
+        kept = [(at, each) for at, each in planned if at < self.since or not hasattr(each, "node")]
+        added = [(at, each) for at, each in self.actions if at >= self.since]
+        return tuple(sorted(kept + added, key=lambda timed: timed[0]))
+
+
+@dataclass(frozen=True, slots=True)
+class NewSpike:
+    """Gives the metric with this index a fixed value in the node's next `count` samples."""
+
+    metric: int
+    value: float
+    count: int
+
+
+Amendment = NewActions | NewSpike

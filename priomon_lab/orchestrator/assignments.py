@@ -1,0 +1,95 @@
+"""Derives each agent's assignment from a scenario."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from priomon_lab.experiment.assignment import Assignment
+from priomon_lab.experiment.underlay import Underlay
+from priomon_lab.kernel.layout import Delay, Layout
+from priomon_lab.orchestrator.agents import Member
+from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
+from priomon_sim.network.conditions import IDEAL_LINK, LinkModel
+from priomon_sim.runner.build import ClusterPlan, plan_spikes
+from priomon_sim.scenario.document import Scenario
+
+
+def create_assignment(
+    scenario: Scenario,
+    plan: ClusterPlan,
+    members: Sequence[Member],
+    node: int,
+    *,
+    name: str,
+    run: str,
+    start: int,
+    patience: int,
+) -> Assignment:
+    """Return the assignment of a node. The keyword arguments are fields of `Assignment`."""
+    network = members[node].network
+    assignment = Assignment(
+        run=run,
+        start=start,
+        duration=scenario.duration,
+        patience=patience,
+        seed=scenario.seed,
+        name=name,
+        node=node,
+        nodes=tuple(member.gossip for member in members),
+        peers=tuple(plan.peers[node]),
+        metrics=plan.metrics,
+        gossip=plan.gossip,
+        detection=scenario.detection.settings(),
+        sealed=scenario.gossip.sealed,
+        sample_every=plan.sample_every,
+        samples=None if plan.series is None else tuple(map(tuple, plan.series[node].tolist())),
+        follow_every=scenario.measure.spread_every,
+        probe_every=scenario.measure.every,
+        link=plan.link,
+        underlay=describe_underlay(plan),
+        links={
+            target: model
+            for target in range(len(members))
+            if (model := plan.network.model((node, target))) is not plan.link
+        },
+        lines={place: model for place, model in plan.lines.items() if place in (node, ~node)},
+        hops=None
+        if plan.hops is None
+        else tuple(plan.hops(node, target) for target in range(len(members))),
+        actions=tuple(
+            (when, action)
+            for when, action in plan.timeline.actions
+            if getattr(action, "node", node) == node
+        ),
+        spikes=tuple(spike for spike in plan_spikes(plan) if spike.node == node),
+    )
+    return assignment if network is None else _with_only_delay(assignment, network.layout)
+
+
+def describe_underlay(plan: ClusterPlan) -> Underlay | None:
+    """Return the underlay for agents, unless hop counts are enough to emulate the network."""
+    network = plan.network
+    actions = (action for _, action in plan.timeline.actions)
+    has_faults = any(isinstance(action, DegradeLinks | DegradeEdges) for action in actions)
+    if not (network.is_underlay and (network.rules or has_faults)):
+        return None
+    edges = tuple((a, b) for a, row in enumerate(plan.graph.neighbours) for b in row if a < b)
+    return Underlay(edges, network.overrides, network.paths)
+
+
+def _with_only_delay(assignment: Assignment, layout: Layout) -> Assignment:
+    """Return the assignment without the link conditions and the faults that the kernel applies."""
+    delays = [
+        layout.delays.get((assignment.node, target), Delay(IDEAL_LINK.latency, 0))
+        for target in range(layout.nodes)
+    ]
+    return replace(
+        assignment,
+        link=IDEAL_LINK,
+        links={target: LinkModel(delay.latency) for target, delay in enumerate(delays)},
+        lines={},
+        underlay=None,
+        hops=tuple(delay.hops for delay in delays),
+        actions=tuple((when, each) for when, each in assignment.actions if hasattr(each, "node")),
+    )

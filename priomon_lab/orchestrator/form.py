@@ -1,0 +1,62 @@
+"""Fills in the form at /start, and turns its fields into settings."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from priomon_core.metrics import Priority
+from priomon_lab.orchestrator.pool import Capacity, Overrides
+from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
+from priomon_sim.scenario.document import Scenario, load
+
+PREFIX = "set."  # a field's name is this, followed by the path of its setting
+DEFAULT_SCENARIO = "live-alarms"
+
+
+def describe_form(
+    folder: Path, capacity: Capacity, name: str, entered: Mapping[str, str]
+) -> dict[str, Any]:
+    """Return the content of the form for the scenario `name`, or for another if that cannot run."""
+    choices = list_scenarios(folder, capacity)
+    runnable = {choice["name"]: choice for choice in choices if choice["problem"] is None}
+    chosen = next((each for each in (name, DEFAULT_SCENARIO, *runnable) if each in runnable), None)
+    content = {"choices": choices, "folder": folder, "agents": capacity.agents, "chosen": None}
+    if chosen is None:
+        return content
+    path = find_scenario(folder, chosen)
+    scenario = load(path, capacity.fit(path))
+    values = {PREFIX + setting: text for setting, text in _read_settings(scenario).items()}
+    return content | {
+        "chosen": runnable[chosen],
+        "metrics": scenario.enabled_metrics(),
+        "priorities": [priority.name.lower() for priority in Priority],
+        "values": {"seed": "", "set": "", **values, **(entered if chosen == name else {})},
+    }
+
+
+def read_form(path: Path, fields: Mapping[str, str]) -> Overrides:
+    """Return the number of nodes, and the settings whose fields differ from the scenario's."""
+    defaults = _read_settings(load(path)) | {"nodes": ""}
+    overrides = []
+    for setting, default in defaults.items():
+        text = str(fields.get(PREFIX + setting, "")).strip()
+        if text and text != default:
+            overrides.append((setting, f"{text}%" if setting == "network.loss" else text))
+    return overrides
+
+
+def _read_settings(scenario: Scenario) -> dict[str, str]:
+    """Return the text of each field, by the path of its setting."""
+    written, loss = scenario.dump(), scenario.network.loss
+    settings = {
+        "nodes": str(scenario.nodes),
+        "gossip.period": written["gossip"]["period"],
+        "network.loss": f"{loss.share * 100:g}" if loss.kind == "bernoulli" else "",
+        "duration": written["duration"],
+    }
+    for metric in scenario.enabled_metrics():
+        settings[f"metrics.{metric.name}.priority"] = metric.priority.name.lower()
+        settings[f"metrics.{metric.name}.bound"] = f"{metric.bound:g}"
+    return settings

@@ -1,0 +1,81 @@
+// Shows the phase of the run, its key figures, the links to its results, and its log.
+
+import { byId, create, setText } from "./dom.js";
+import { formatBytes, formatPercent, formatSeconds } from "./format.js";
+
+const PHASES = {
+  gathering: "Waiting for agents",
+  live: "Running the scenario on real agents",
+  simulated: "Simulating the same scenario",
+  reporting: "Writing the plots and the report",
+  complete: "Complete",
+  interrupted: "Stopped",
+  failed: "Failed",
+};
+
+// Return the headline and its tone.
+function describePhase({ phase, problem, inconclusive, inside }) {
+  if (problem) return ["Failed", "failed"];
+  if (inconclusive) return ["Complete, but inconclusive", "doubtful"];
+  if (inside) return ["Complete: live and simulated agree", "passed"];
+  if (inside === false) return ["Complete: live and simulated differ", "failed"];
+  return [PHASES[phase], ""];
+}
+
+export function showStatus(state) {
+  const { nodes, loss } = state;
+  const [headline, tone] = describePhase(state);
+  document.title = `${state.scenario} · PrioMon`;
+  byId("status").dataset.tone = tone;
+  setText("phase", headline);
+  setText("reason", state.problem ?? state.inconclusive ?? "");
+  setText("title", state.scenario);
+  const losses = loss ? [`${Number((loss * 100).toPrecision(3))}% packet loss`] : [];
+  setText("details", [`${state.node_count} nodes`, ...losses, `seed ${state.seed}`].join(" · "));
+  const running = nodes.filter(({ stopped }) => !stopped).length;
+  setText("answering", nodes.length ? `${running} of ${nodes.length}` : "-");
+  setText("coverage", state.coverage == null ? "-" : formatPercent(state.coverage));
+  setText("rate", state.point ? `${formatBytes(state.point[2])}/s` : "-");
+  byId("stop").hidden = !state.running;
+  showBar(state);
+  showLinks(state);
+  showLog(state);
+}
+
+function showBar({ running, phase, t_seconds: now, duration_seconds: duration }) {
+  const bar = byId("bar");
+  bar.hidden = !running;
+  bar.value = phase === "reporting" ? 1 : Math.min(now / duration, 1);
+  setText(
+    "remaining",
+    phase === "live" ? ` · ${formatSeconds(now)} of ${formatSeconds(duration)}` : "",
+  );
+}
+
+function showLinks(state) {
+  const links = byId("links");
+  const folder = `/runs/${encodeURIComponent(state.folder)}`;
+  const targets = [];
+  if (state.phase === "complete") targets.push([`${folder}/report.html`, "Report", "button"]);
+  if (!state.running) targets.push(["/start", "Start another run", "button plain"]);
+  const key = `${state.number} ${targets.length}`;
+  if (links.dataset.shown === key) return;
+  links.dataset.shown = key;
+  links.replaceChildren(
+    ...targets.map(([href, text, style]) => Object.assign(create("a", style, text), { href })),
+  );
+}
+
+function showLog({ number, log: lines }) {
+  const log = byId("log");
+  const key = `${number} ${lines.length} ${lines.at(-1)?.unix_seconds}`;
+  if (log.dataset.shown === key) return;
+  log.dataset.shown = key;
+  const isAtBottom = log.scrollTop + log.clientHeight >= log.scrollHeight - 4;
+  log.replaceChildren(
+    ...lines.map(({ unix_seconds: when, line }) =>
+      create("div", "reason", create("time", "", new Date(when * 1000).toLocaleTimeString()), line),
+    ),
+  );
+  if (isAtBottom) log.scrollTop = log.scrollHeight;
+}

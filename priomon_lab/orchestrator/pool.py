@@ -1,0 +1,83 @@
+"""Fits scenarios to the agents that an orchestrator can use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from threading import Event
+
+from priomon_core.errors import SettingError
+from priomon_core.state.identity import Address
+from priomon_lab.orchestrator.agents import LogLine, Member, find_agents, survey_agents
+from priomon_lab.orchestrator.fleet import check_size
+from priomon_node.network.tokens import read_token
+from priomon_sim.scenario.document import Scenario, load
+from priomon_sim.scenario.errors import ScenarioError
+
+Overrides = Sequence[tuple[str, str]]
+
+
+@dataclass(frozen=True, slots=True)
+class Capacity:
+    """The agents that respond at one moment, or None if each run starts its own."""
+
+    agents: Sequence[Member] | None = None
+
+    def fit(self, path: Path, overrides: Overrides = ()) -> Overrides:
+        """Return `overrides` with the agents' number and encryption, unless they set these.
+
+        A scenario keeps its own size if its topology or its faults do not allow the agents' number.
+        """
+        if not self.agents:
+            return overrides
+        given, fitted = dict(overrides), list(overrides)
+        if "gossip.sealed" not in given:
+            fitted.append(("gossip.sealed", str(self.agents[0].has_key).lower()))
+        if "nodes" in given:
+            return fitted
+        resized = [*fitted, ("nodes", str(len(self.agents)))]
+        try:
+            load(path, resized, trusted=False)
+        except ScenarioError:
+            return fitted
+        return resized
+
+    def check(self, scenario: Scenario) -> None:
+        """Raise `SettingError` if there are too few agents for the scenario."""
+        if self.agents is None:
+            check_size(scenario)
+        elif scenario.nodes > len(self.agents):
+            raise SettingError(
+                f"nodes: found {scenario.nodes}, but only {len(self.agents)} agents respond; "
+                f"start more with `docker compose up --detach --scale node={scenario.nodes}`, "
+                "or without Compose with `python -m priomon_lab agent`"
+            )
+
+
+@dataclass(frozen=True, slots=True)
+class AgentPool:
+    """The running agents at `hosts`. With `uses_all`, their number is the default size of a run."""
+
+    hosts: Sequence[Address]
+    token_file: Path
+    uses_all: bool = False
+
+    def survey(self) -> Capacity:
+        """Return the agents that respond now. Raises `PriomonError` if one rejects the request."""
+        return Capacity(survey_agents(self.hosts, read_token(self.token_file)))
+
+    def wanted(self, scenario: Scenario, overrides: Overrides) -> int | None:
+        """Return the number of agents that a run waits for, or None for all."""
+        return None if self.uses_all and "nodes" not in dict(overrides) else scenario.nodes
+
+    def wait(self, count: int | None, stop: Event) -> Capacity:
+        """Wait for `count` agents, or for all. Raises `PriomonError`."""
+        token = read_token(self.token_file)
+        return Capacity(find_agents(self.hosts, token, count, lambda line: None, stop))
+
+    @contextmanager
+    def provide(self, scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
+        """Provide one agent per node. Raises `PriomonError`."""
+        yield find_agents(self.hosts, read_token(self.token_file), scenario.nodes, log, stop)

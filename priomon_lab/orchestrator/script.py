@@ -1,0 +1,163 @@
+"""Keeps the faults of a live run: the planned ones, the user's, and agents that were killed."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from operator import itemgetter
+from typing import Any
+
+from pydantic import TypeAdapter
+
+from priomon_sim.faults.actions import (
+    CutLinks,
+    DegradeLinks,
+    PauseNode,
+    ResumeNode,
+    SkewClock,
+    StartNode,
+    StopNode,
+    TimedAction,
+)
+from priomon_sim.runner.build import ClusterPlan, plan_spikes
+from priomon_sim.scenario.document import Scenario
+from priomon_sim.scenario.faults import Fault, Faults, NetworkFault
+from priomon_sim.scenario.units import DURATION
+
+
+class Script:
+    """The faults of a run as they really happen. Times are ns since the start of the run.
+
+    Attributes:
+        actions: All past and future actions, in time order. The list is updated in place.
+        spikes: The replaced samples. Callers append to it.
+        lost: The last sign of life of each agent that has stopped responding, by node.
+    """
+
+    def __init__(self, scenario: Scenario, plan: ClusterPlan) -> None:
+        self._scenario = scenario
+        self._plan = plan
+        self._ordered = list(plan.timeline.actions)  # as the agents know them
+        self.actions = list(self._ordered)
+        self.spikes = plan_spikes(plan)
+        self.lost: Mapping[int, int] = {}
+
+    def preview(self, at: int, action: StopNode | StartNode) -> list[TimedAction]:
+        """Return the actions that the agents would carry out after `add`."""
+        return list(_possible_actions([*self._ordered, (at, action)]))
+
+    def add(self, at: int, action: StopNode | StartNode) -> None:
+        """Add an action, and adjust the later ones of its node."""
+        self._ordered = self.preview(at, action)
+        self._update_actions()
+
+    def set_lost(self, lost: Mapping[int, int]) -> None:
+        """Count exactly these agents as crashed for good, each from the given time."""
+        if lost != self.lost:
+            self.lost = lost
+            self._update_actions()
+
+    def _update_actions(self) -> None:
+        carried_out = [
+            (at, action)
+            for at, action in self._ordered
+            if at <= self.lost.get(getattr(action, "node", -1), at)
+        ]
+        end = self._scenario.duration
+        crashes = [(at, StopNode(node)) for node, at in self.lost.items() if at < end]
+        self.actions[:] = _possible_actions([*carried_out, *crashes])
+
+    def stopped_nodes(self, now: int) -> set[int]:
+        """Return the nodes that have crashed or left at the time `now`."""
+        is_stopped = {
+            action.node: isinstance(action, StopNode)
+            for at, action in self.actions
+            if at <= now and isinstance(action, StopNode | StartNode)
+        }
+        return {node for node in is_stopped if is_stopped[node]}
+
+    def to_scenario(self) -> Scenario:
+        """Return a scenario whose simulation has the same faults.
+
+        Random faults choose among the running nodes, so an added crash would change their choices.
+        A changed scenario therefore names the nodes and the time of every fault.
+        """
+        if self.actions == self._plan.timeline.actions and self.spikes == plan_spikes(self._plan):
+            return self._scenario
+        written = TypeAdapter(Faults).validate_python([*self._node_faults(), *self._spike_faults()])
+        faults = sorted([*self._network_faults(), *written], key=lambda fault: fault.at)
+        return self._scenario.model_copy(update={"faults": tuple(faults)})
+
+    def _network_faults(self) -> Iterator[Fault]:
+        for index, action in self._plan.timeline.first_actions.items():
+            fault = self._scenario.faults[index]
+            if not isinstance(fault, NetworkFault):
+                continue
+            chosen = {}
+            if isinstance(action, DegradeLinks):
+                chosen = {"nodes": action.nodes}
+            elif isinstance(action, CutLinks) and fault.direction == "in":
+                chosen = {"nodes": action.targets, "peers": action.sources}
+            elif isinstance(action, CutLinks):
+                chosen = {"nodes": action.sources, "peers": action.targets}
+            yield fault.model_copy(update={key: self._select(chosen[key]) for key in chosen})
+
+    def _node_faults(self) -> list[dict[str, Any]]:
+        faults = []
+        pauses = {}  # by node: the start and the settings of its latest pause
+        for at, action in self.actions:
+            match action:
+                case StopNode(node, announced):
+                    faults.append(self._fault("leave" if announced else "crash", at, node))
+                case StartNode(node):
+                    faults.append(self._fault("restart", at, node))
+                case SkewClock(node, rate):
+                    faults.append(self._fault("skew", at, node) | {"rate": rate})
+                case PauseNode(node):
+                    faults.append(self._fault("pause", at, node))
+                    pauses[node] = at, faults[-1]
+                case ResumeNode(node):
+                    start, pause = pauses[node]
+                    pause["lasts"] = DURATION.format(max(1, at - start))
+        return faults
+
+    def _spike_faults(self) -> Iterator[dict[str, Any]]:
+        interval = self._plan.sample_every
+        for spike in self.spikes:
+            if spike.first * interval < self._scenario.duration:
+                yield self._fault("spike", spike.first * interval, spike.node) | {
+                    "metric": self._plan.metrics[spike.metric].name,
+                    "value": spike.value,
+                    "lasts": DURATION.format((spike.end - spike.first) * interval),
+                }
+
+    def _fault(self, kind: str, at: int, node: int) -> dict[str, Any]:
+        return {"kind": kind, "at": DURATION.format(at), "nodes": self._select([node])}
+
+    def _select(self, nodes: Iterable[int]) -> str:
+        """Return a selector of nodes. A graph's own names, such as `3`, may not be selectors."""
+        names = self._plan.names
+        return ", ".join(
+            names[node] if names[node].isidentifier() else f"node{node}" for node in sorted(nodes)
+        )
+
+
+def _possible_actions(actions: Iterable[TimedAction]) -> Iterator[TimedAction]:
+    """Sort actions, drop those that their node's state rules out, and number the generations."""
+    states: dict[int, str] = defaultdict(lambda: "running")
+    generations: dict[int, int] = defaultdict(lambda: 1)
+    for at, action in sorted(actions, key=itemgetter(0)):
+        match action:
+            case StopNode(node) if states[node] != "stopped":
+                states[node] = "stopped"
+            case StartNode(node) if states[node] == "stopped":
+                states[node] = "running"
+                generations[node] += 1
+                action = StartNode(node, generations[node])
+            case PauseNode(node) if states[node] == "running":
+                states[node] = "paused"
+            case ResumeNode(node) if states[node] == "paused":
+                states[node] = "running"
+            case StopNode() | StartNode() | PauseNode() | ResumeNode():
+                continue
+        yield at, action

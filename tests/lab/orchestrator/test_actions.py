@@ -1,0 +1,195 @@
+"""Tests a user's actions and killed agents, with agents that run in virtual time."""
+
+import asyncio
+import json
+from concurrent.futures import Future
+from types import SimpleNamespace
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.errors import SettingError
+from priomon_lab.experiment.api import ExperimentApi
+from priomon_lab.orchestrator import controls, live
+from priomon_lab.orchestrator.agents import Member
+from priomon_lab.orchestrator.controls import ActionError
+from priomon_results.store import Store
+from priomon_sim.engine.generations import node_identities
+from priomon_sim.runner.build import build_simulation, plan_cluster
+from priomon_sim.runner.experiment import run_header
+from priomon_sim.scenario.document import load
+from tests.lab.experiment.test_participant import START, Cluster
+
+NODE1, NODE2 = map([node.name for node in node_identities(4)].index, ["node1", "node2"])
+SCENARIO = """
+nodes: 4
+duration: 40 s
+detection: {detector: swim}
+network: {latency: 10 ms}
+metrics: {cpu: {alarm: 80}}
+workload: {kind: synthetic, cpu: {model: constant, value: 20}}
+measure: {every: 1 s, spread_every: 1 s}
+"""
+
+
+class VirtualRun:
+    """A `LiveRun` whose actions take `delay` seconds, and that cannot poll the `silent` nodes."""
+
+    def __init__(self, loop, scenario, writer):
+        self.loop, self.delay, self.silent = loop, 0.0, set()
+        self.apis = [ExperimentApi(SimpleNamespace(agent=None)) for _ in range(4)]
+        members = [
+            Member(node.name, node.address, self._create_client(api))
+            for node, api in zip(node_identities(4), self.apis, strict=True)
+        ]
+        self.run = live.LiveRun(scenario, plan_cluster(scenario), members, writer, print)
+        self.run._start = START
+        self.cluster = Cluster(loop, [self.run._assignment(node) for node in range(4)]).run(1.01)
+        for api, participant in zip(self.apis, self.cluster.participants, strict=True):
+            api._participant = participant
+        self.advance(4)
+
+    def _create_client(self, api):
+        async def send(document):
+            await asyncio.sleep(self.delay)
+            return api.amend_experiment(json.loads(json.dumps(document)))
+
+        return SimpleNamespace(
+            url="", request=lambda *request: self.loop.run_until_complete(send(request[-1]))
+        )
+
+    def advance(self, seconds):
+        for _ in range(seconds):
+            self.loop.run_until_complete(asyncio.sleep(1))
+            responses = {node: Future() for node in set(range(4)) - self.silent}
+            for node, response in responses.items():
+                response.set_result({"first": 0, "entries": self.cluster.participants[node].trace})
+            self.run._finish_poll(responses)
+            self.run._merge_traces(self.run._unresponsive_nodes())
+
+    def nodes(self, key):
+        return [node[key] for node in self.run.latest_probe()[2]]
+
+    def stops(self):
+        return [stop["text"] for stop in self.run.latest_findings()["stops"]]
+
+    def faults(self):
+        faults = self.run.script.to_scenario().faults
+        return [(fault.kind, fault.nodes, round(fault.at / SECOND, 1)) for fault in faults]
+
+
+@pytest.fixture
+def lab(virtual_loop, tmp_path, monkeypatch):
+    clocks = SimpleNamespace(
+        monotonic=virtual_loop.time, time_ns=lambda: START - SECOND + virtual_loop.nanoseconds()
+    )
+    monkeypatch.setattr(live, "time", clocks)
+    (tmp_path / "four.yaml").write_text(SCENARIO)
+    scenario = load(tmp_path / "four.yaml")
+    with (
+        Store(tmp_path / "four.db") as store,
+        store.begin(run_header(scenario, "live", [])) as writer,
+    ):
+        yield VirtualRun(virtual_loop, scenario, writer)
+
+
+def test_alarm_spreads_along_the_tree_and_is_simulated_in_the_same_samples(lab):
+    assert lab.run.act("alarm", "node2") == "alarm on node2: cpu is 95 for 5 s"
+    lab.advance(7)
+    (alarm,) = lab.run.latest_findings()["alarms"]
+    origin, *others = alarm["arrivals"]
+    assert (alarm["value"], origin["node"], len(others)) == (95, NODE2, 3)
+    for arrival in others:
+        assert 0.009 < arrival["seconds"] < 0.1
+        assert arrival["sender"] in lab.nodes("links")[arrival["node"]]
+
+    sampled = [
+        entry[3][0] for entry in lab.cluster.participants[NODE2].trace if entry[0] == "offered"
+    ]
+    simulated = build_simulation(lab.run.script.to_scenario()).plan.series[NODE2]
+    assert sampled == simulated[: len(sampled), 0].tolist()
+    assert (sampled.count(95), sampled[-1]) == (5, 20)
+
+
+def test_crashed_node_is_detected_and_comes_back(lab):
+    lab.run.act("crash", "node1")
+    lab.advance(14)
+    assert [beliefs[NODE1] for beliefs in lab.nodes("beliefs") if beliefs] == ["dead"] * 3
+    lab.run.act("restart", "node1")
+    lab.advance(4)
+    assert lab.nodes("beliefs") == [["alive"] * 4] * 4
+    assert lab.stops()[0].startswith("node1 stopped; all peers knew after ")
+    assert lab.faults() == [("crash", "node1", 4.3), ("restart", "node1", 18.3)]
+    assert lab.run.summary()["examination"]["finding"] is None
+
+
+def test_node_that_comes_back_at_once_is_not_reported_as_detected(lab):
+    lab.run.act("crash", "node1")
+    lab.advance(1)
+    lab.run.act("restart", "node1")
+    lab.advance(4)
+    assert lab.stops() == ["node1 stopped; 0 of 3 peers noticed"]
+
+
+def test_killed_agent_counts_as_crashed_from_its_last_sign_of_life(lab):
+    lab.cluster.participants[NODE2].close()
+    lab.silent = {NODE2}
+    lab.advance(14)
+    summary = lab.run.summary()
+    assert lab.faults() == [("crash", "node2", 4.0)]
+    assert lab.stops()[0].startswith("node2 stopped; all peers knew after ")
+    assert summary["detection"]["accused"] == {"suspicion": 0, "death": 0}
+    assert summary["examination"]["finding"] is None
+    with pytest.raises(ActionError, match="the agent of node2 does not respond"):
+        lab.run.act("restart", "node2")
+
+
+def test_agent_that_responds_again_has_not_crashed(lab):
+    lab.silent = {NODE2}
+    lab.advance(5)
+    assert lab.stops() == ["node2 stopped; 0 of 3 peers noticed"]
+    lab.silent = set()
+    lab.advance(1)
+    assert lab.faults() == lab.stops() == []
+    assert lab.run.summary()["detection"]["crashes"] == 0
+
+
+def test_stalled_orchestrator_does_not_count_its_agents_as_crashed(lab):
+    lab.loop.run_until_complete(asyncio.sleep(5))
+    lab.silent = {NODE2}
+    lab.advance(1)
+    assert lab.faults() == []
+
+
+def test_late_action_is_recorded_at_the_time_at_which_it_happens(lab):
+    lab.delay = 0.5
+    lab.run.act("crash", "node1")
+    lab.advance(1)
+    (stopped_at,) = [
+        entry[1] for entry in lab.cluster.participants[NODE1].trace if entry[0] == "over"
+    ]
+    assert stopped_at / SECOND == pytest.approx(5.51, abs=0.002)
+    lab.delay = 4
+    with pytest.raises(ActionError, match="reached node3 too late"):
+        lab.run.act("crash", "node3")
+    assert lab.faults() == [("crash", "node1", 5.5)]
+
+
+@pytest.mark.parametrize(
+    ("action", "node", "error", "message"),
+    [
+        ("explode", "node0", SettingError, "expected alarm, crash, restart"),
+        ("crash", "node9", SettingError, "expected node0 to node3"),
+        ("restart", "node0", ActionError, "node0 is already running"),
+        ("crash", "node1", ActionError, "node1 is down"),
+        ("alarm", "node1", ActionError, "node1 is down"),
+        ("restart", "node1", ActionError, "node1 can come back at most 0 times"),
+    ],
+)
+def test_impossible_action_changes_nothing(lab, monkeypatch, action, node, error, message):
+    monkeypatch.setattr(controls, "MAX_RESTARTS_PER_NODE", 0)
+    lab.run.act("crash", "node1")
+    lab.advance(1)
+    with pytest.raises(error, match=message):
+        lab.run.act(action, node)
+    assert lab.faults() == [("crash", "node1", 4.3)]
