@@ -101,6 +101,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     },
     "congestion": {
         "networks": table_from("networks --seeds 201..203"),
+        "sick-root": table_from("sick_root --seeds 911..913"),
         "random-networks": transcript("fuzz --bandwidth --seeds 8001..8200"),
     },
     "peers": {"peers": peers},
