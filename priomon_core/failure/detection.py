@@ -57,6 +57,7 @@ CONFIRMING_NODES = 5  # about this many nodes probe a new suspect to confirm the
 MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
 START_ROUNDS = 10  # this soon after the start, no answer may have crossed a queue yet
 FEW_NODES = 12  # these cannot fill a queue then, so their suspects have more likely crashed
+RECENT_REFUTATION_NS = 120 * SECOND
 GOODBYE_FANOUT = 32  # peers notified on leaving; large, because most may be shutting down too
 SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -505,10 +506,17 @@ class FailureDetection(Receiver):
         if not is_unasked(message) or self.replica.pace(message.sender):
             return True
         key = message.sender
-        return self._may_be_slow(key) or bool(self._congestion.is_congested(key, now))
+        return self._is_excused(key, now) or bool(self._congestion.is_congested(key, now))
 
-    def _may_be_slow(self, key: int) -> bool:
-        """Return whether the path to a node has a rate limit, or this node is too new to know."""
+    def _is_excused(self, key: int, now: int) -> bool:
+        """Return whether a node that sends without answering probably receives all the same.
+
+        Its path has recently caused a false suspicion or has a rate limit, or this node is too new
+        to know.
+        """
+        peer = self.membership.peer_state(key)
+        if peer is not None and peer.refuted_at and now - peer.refuted_at < RECENT_REFUTATION_NS:
+            return True
         return self._rounds < START_ROUNDS or bool(self._congestion.line_rate(key))
 
     def _find_contested(self, message: Message) -> None:
@@ -601,7 +609,7 @@ class FailureDetection(Receiver):
         peer = self.membership.peer_state(sender)
         if peer is None or peer.state != State.SUSPECT:
             return
-        if not (is_answer(message) or self._may_be_slow(sender)):
+        if not (is_answer(message) or self._is_excused(sender, now)):
             return  # the suspect may receive nothing
         if self.membership.doubts_itself:
             return  # this node withholds its accusations, so the suspect may not know of this one

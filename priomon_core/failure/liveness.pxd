@@ -5,7 +5,7 @@ from priomon_core.state.replica cimport Replica
 
 cdef class PeerState:
     cdef public object state, rule, suspicion
-    cdef public long long incarnation, accuser, since, returned_at
+    cdef public long long incarnation, accuser, since, returned_at, refuted_at
     cdef public int returns
 
 cdef class Membership:

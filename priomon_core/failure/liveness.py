@@ -70,6 +70,7 @@ class PeerState:
         since, rule: When (ns) and why that claim was adopted.
         suspicion: The latest suspicion. It is kept for a dead node, to show who accused it.
         returns, returned_at: How often the node came back from the dead, and when it last did.
+        refuted_at: When the node last refuted an accusation, or 0.
     """
 
     def __init__(self) -> None:
@@ -81,6 +82,7 @@ class PeerState:
         self.suspicion: Suspicion | None = None
         self.returns = 0
         self.returned_at = 0
+        self.refuted_at = 0
 
     def to_claim(self, key: int) -> Claim:
         """Return this state as a claim about the node `key`."""
@@ -495,6 +497,7 @@ class Membership:
         if state == State.ALIVE:
             self._suspects.pop(key, None)
             peer.suspicion = None
+            peer.refuted_at = now
             self.events.append(Refuted(now, key, name, incarnation, had_departed))
         elif state == State.SUSPECT:
             self._start_suspicion(key, peer, now)

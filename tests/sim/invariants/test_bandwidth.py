@@ -99,3 +99,8 @@ def test_jitter_is_not_taken_for_a_queue():
 def test_each_switch_of_the_benchmark_changes_something_that_exists(heuristic):
     name, replacement = networks.HEURISTICS[heuristic]
     assert resolve_name(f"priomon_core.{name}") != replacement
+
+
+@pytest.mark.verify
+def test_repeated_bursts_of_loss_on_all_links_cause_no_false_death():
+    assert networks.measure(networks.scenario_of("bursts-all", 205)).false_deaths == 0
