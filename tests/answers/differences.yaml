@@ -60,3 +60,15 @@
       - tune.best.measures.lag_p99
     reason: These runs use the tree, whose nodes now push at other times.
     changelog: keeps in step with its root
+
+  - simulations:
+      - own filter.*bytes_per*
+      - process.node_totals.?.bytes_*
+      - run.*bytes_per*
+      - tune.best.measures.bytes_per_node
+    reason: These runs use the tree, whose pushes are smaller, and are repeated on lossy links.
+    changelog: an update takes about 40% fewer bytes
+
+  - simulations: ["*.prototype_in_our_codec_bytes_per_node_per_second"]
+    reason: This step of a saving assumed full, unencrypted datagrams, unlike the run itself.
+    changelog: pays the same headers and encryption

@@ -16,7 +16,12 @@ def test_all_nodes_join_through_overloaded_seeds():
     assert network.count_events(Died) == 0
 
 
-@pytest.mark.parametrize("seed", [3, 19])
+KNOWS_ONLY_ITS_SEED = pytest.mark.xfail(
+    strict=True, reason="a node with one peer waits only 3 s for it; see congestion.md's limits"
+)
+
+
+@pytest.mark.parametrize("seed", [pytest.param(2, marks=KNOWS_ONLY_ITS_SEED), 3, 19])
 def test_joining_node_does_not_declare_its_overloaded_seed_dead(seed):
     network = SlowNetwork(size=20, rate=1000, seed=seed)
     network.run_until(20)

@@ -54,7 +54,8 @@ CACHE = type(lru_cache(lambda: None))
 
 def containers(agent: Agent, but: Sequence[object]) -> Iterator[tuple[int, object]]:
     """Return the size of every container that belongs to an agent."""
-    seen, waiting = {id(one) for one in (*but, agent)}, [agent]
+    seen = {id(one) for one in (*but, agent)}
+    waiting = [tuple(vars(agent).values())]  # peers cannot change the number of attributes
     while waiting:
         one = waiting.pop()
         if isinstance(one, (dict, list, set, deque, array)):

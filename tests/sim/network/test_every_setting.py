@@ -153,7 +153,8 @@ REFUSABLE = re.compile(r"network\.(groups|regions)|faults\[0\]\.site|topology\.v
 
 def find_models(node):
     """Return the names of the models that a part of the schema allows."""
-    return list(dict.fromkeys(re.findall(r'"\$ref": "#/\$defs/(\w+)"', json.dumps(node))))
+    names = dict.fromkeys(re.findall(r'"\$ref": "#/\$defs/(\w+)"', json.dumps(node)))
+    return [name for name in names if name != "Spike"]  # it changes samples, and no delivery
 
 
 def merge(settings, changes):
