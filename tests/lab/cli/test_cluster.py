@@ -166,7 +166,13 @@ def test_invariant_violation_is_reported_and_fails_the_command(
             "start=known",
             "error: start: found known, but real agents start with no state; set it to cold\n",
         ),
-        ("nodes=201", "error: nodes: found 201, but one machine can run at most 200 agents\n"),
+        (
+            "nodes=201",
+            (
+                "error: nodes: found 201, but one machine can run at most 200 agents; "
+                "use fewer, or simulate them with `python -m priomon_sim`\n"
+            ),
+        ),
         ("nodse=3", "error: --set nodse: unknown key 'nodse'; did you mean 'nodes'?\n"),
     ],
 )
