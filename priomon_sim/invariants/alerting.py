@@ -150,6 +150,8 @@ class Recipients:
         for name in self._unreachable_since.keys() - self._reported_down:
             del self._unreachable_since[name]
             self._down_before_outage.add(name)
+        # A failed notification is retried after the outage, and is true until its node has booted.
+        self._down_before_outage |= {incident.partition(" ")[2] for incident in self._retried}
 
     def node_returned(self, name: str, now: int) -> None:
         """Record that a node is reachable again, and check that its absence was reported."""

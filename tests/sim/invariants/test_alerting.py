@@ -235,3 +235,16 @@ def test_incidents_command_summarises_several_runs() -> None:
         CliRunner().invoke(main, ["incidents", "--seeds", "1..1", "--json"]).output
     )
     assert document["delays"]["p50"] == median(run_chaos_test(1).delays)
+
+
+@pytest.mark.parametrize("has_booted", [False, True])
+def test_retry_after_a_power_cut_is_false_only_if_the_node_has_booted(has_booted):
+    recipients = Recipients(seed=1)
+    recipients.node_lost("a", 0)
+    recipients.send_failed([("down a", True)], unrecorded=False)
+    recipients.node_returned("a", 14 * SECOND)
+    recipients.power_failed()
+    if has_booted:
+        recipients.node_returned("a", 400 * SECOND)
+    recipients.receive([("down a", True)], 430 * SECOND)
+    assert recipients.result.counts["false"] == has_booted
