@@ -84,7 +84,8 @@ def test_proxy_publishes_only_the_status_page_and_skips_a_bad_agent(
     with serving_site(503) as cut_off:
         bad = f"127.0.0.1:{free_port()}" if first_agent == "dead" else cut_off[len("http://") :]
         port = start_proxy(start, tmp_path, program, bad, f"127.0.0.1:{http}")
-        until(lambda: status_of(port, "/status") == 200)
+        # Until the proxy's first health check has ended, a single request may succeed by chance.
+        until(lambda: all(status_of(port, "/status") == 200 for _ in range(12)))
         public = ["/status", "/status/badges/shop.svg", "/status/badges/shop/uptime.svg"]
         assert [status_of(port, path) for path in public * 2] == [200] * 6
         assert status_of(port, "/") == 302
