@@ -38,7 +38,7 @@ nav:
       - Other systems: getting-started/platforms.md
   - Guides:
       - Monitoring:
-          - guides/page.md
+          - guides/web-page.md
           - guides/metrics.md
           - guides/health.md
           - guides/checks.md
@@ -49,11 +49,11 @@ nav:
       - Alerting:
           - guides/alerts.md
           - guides/notifications.md
-          - guides/maintenance.md
+          - guides/silences.md
       - Running a cluster:
           - guides/machines.md
-          - guides/settings.md
-          - guides/configuration.md
+          - guides/configure-agent.md
+          - guides/configure-cluster.md
           - guides/backup.md
           - guides/deploy.md
           - guides/networks.md
@@ -74,17 +74,17 @@ nav:
       - Agent:
           - Agent commands: reference/agent-commands.md
           - Agent settings: reference/agent-settings.md
-          - Configuration file: reference/configuration.md
+          - Cluster configuration: reference/cluster-configuration.md
           - reference/alert-rules.md
           - reference/channels.md
-          - reference/checks.md
-          - reference/pings.md
-          - reference/metrics.md
-          - reference/health.md
+          - reference/check-options.md
+          - reference/heartbeat-pings.md
+          - reference/metric-definitions.md
+          - reference/health-states.md
           - reference/logs.md
           - reference/limits.md
           - reference/failure-modes.md
-          - reference/compatibility.md
+          - reference/older-agents.md
       - Simulator:
           - Simulator commands: reference/sim-commands.md
           - Live validation commands: reference/lab-commands.md
@@ -98,7 +98,7 @@ nav:
           - reference/orchestrator.md
       - Interfaces:
           - reference/http-api.md
-          - reference/series.md
+          - reference/prometheus-series.md
           - reference/api.md
           - reference/wire.md
       - Measurements:
@@ -115,7 +115,7 @@ nav:
           - design/invariants.md
       - Agent:
           - design/alerting.md
-          - design/verdicts.md
+          - design/check-verdicts.md
           - design/threat-model.md
       - Evaluation:
           - design/saving.md

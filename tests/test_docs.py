@@ -159,7 +159,7 @@ def test_reference_lists_every_agent_setting() -> None:
 
 
 def test_docs_list_every_route_and_every_metric_key() -> None:
-    page = (ROOT / "docs/reference/http-api.md").read_text("utf-8") + reference("metrics")
+    page = reference("http-api") + reference("metric-definitions")
     agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))

@@ -69,7 +69,7 @@ METRICS = """\
 
 A scenario or an agent's settings file can override any of these values under `metrics`.
 [MetricSettings](scenarios.md#metricsettings) explains the keys. The metrics from `load` onwards
-exist only in agents, which [detect them](metrics.md#detected-metrics).
+exist only in agents, which [detect them](metric-definitions.md#detected-metrics).
 """
 STORED = """\
 # Result tables
@@ -86,10 +86,10 @@ key is the setting's name. `priomon config` prints the values in effect and thei
 [Metrics](../guides/metrics.md#custom-metrics) explains the `metrics` setting.
 """
 CONFIGURATION = """\
-# Configuration file
+# Cluster configuration
 
 These are the sections and keys of the file that [`priomon export` and `priomon
-apply`](../guides/configuration.md) use. Editors can use its [JSON
+apply`](../guides/configure-cluster.md) use. Editors can use its [JSON
 schema](configuration.schema.json).
 """
 CONFIGURATION_SCHEMA = "docs/reference/configuration.schema.json"
@@ -121,7 +121,7 @@ def pages() -> dict[str, str]:
         "tables": [STORED, _contents_table("Table", TABLES), _contents_table("View", VIEWS)],
         "limits": [_limits_page()],
         "agent-settings": [AGENTS, _agent_settings_table()],
-        "configuration": [CONFIGURATION, *_configuration_sections()],
+        "cluster-configuration": [CONFIGURATION, *_configuration_sections()],
     }
     for name, (title, program, group) in PROGRAMS.items():
         sections[name] = [f"# {title}", COMMANDS, *_command_sections(program, group)]

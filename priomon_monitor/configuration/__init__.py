@@ -10,7 +10,7 @@
     options.py       the options of a command, from fields (priomon_node/settings/fields.py)
     file.py          reads and writes YAML files; only the command line uses it
 
-docs/guides/configuration.md describes the document.
+docs/guides/configure-cluster.md describes the document.
 """
 
 from priomon_node.features import Command, Feature, Heading

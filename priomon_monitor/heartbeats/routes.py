@@ -1,4 +1,4 @@
-"""The endpoints for heartbeats and their pings. docs/reference/pings.md describes them."""
+"""The endpoints for heartbeats and their pings; see docs/reference/heartbeat-pings.md."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Describes a machine's facts, health and busiest processes as JSON, with text for people.
 
 Everything here comes from the status store, so it is available for machines behind NAT and for
-machines that have died. docs/reference/health.md documents the keys.
+machines that have died. docs/reference/health-states.md documents the keys.
 """
 
 from __future__ import annotations

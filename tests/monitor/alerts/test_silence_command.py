@@ -10,7 +10,7 @@ import pytest
 from priomon_core.state.identity import Address, Identity
 from tests.support.agent_server import Service, run
 
-GUIDE = Path(__file__).parents[3] / "docs/guides/maintenance.md"
+GUIDE = Path(__file__).parents[3] / "docs/guides/silences.md"
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ def problem_of(text):
 
 
 def test_conditions_in_the_docs_hold():
-    page = (Path(__file__).parents[3] / "docs/reference/checks.md").read_text("utf-8")
+    page = (Path(__file__).parents[3] / "docs/reference/check-options.md").read_text("utf-8")
     table = page.partition("| Condition | Holds if |")[2].partition("\n\n")[0]
     conditions = re.findall(r"^\| `(.+?)` \|", table, re.MULTILINE)
     assert len(conditions) > 5 and not any(map(problem_of, conditions))
