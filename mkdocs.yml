@@ -63,13 +63,13 @@ nav:
       - Simulating:
           - guides/scenarios.md
           - guides/python.md
-          - Your own protocol: guides/your-own.md
-          - guides/protocols.md
+          - guides/writing-protocols.md
+          - guides/protocol-library.md
           - guides/sweeps.md
           - guides/plots.md
           - guides/experiment.md
           - guides/tuning.md
-          - Compare with real agents: guides/orchestrator.md
+          - guides/live-validation.md
   - Reference:
       - Agent:
           - Agent commands: reference/agent-commands.md
@@ -88,13 +88,14 @@ nav:
       - Simulator:
           - Simulator commands: reference/sim-commands.md
           - Live validation commands: reference/lab-commands.md
-          - Scenario settings: reference/scenarios.md
-          - Protocol settings: reference/protocol.md
+          - Scenario settings: reference/scenario-settings.md
+          - Gossip settings: reference/gossip-settings.md
           - reference/network-model.md
           - reference/inputs.md
+          - reference/protocol-classes.md
           - reference/plugins.md
           - reference/measures.md
-          - Result tables: reference/tables.md
+          - Result tables: reference/result-tables.md
           - reference/orchestrator.md
       - Interfaces:
           - reference/http-api.md
@@ -102,12 +103,13 @@ nav:
           - reference/api.md
           - reference/wire.md
       - Measurements:
-          - reference/performance.md
+          - reference/simulator-performance.md
           - reference/agent-performance.md
           - reference/tested-platforms.md
   - Design:
       - Protocol:
           - design/algorithm.md
+          - design/priorities.md
           - design/congestion.md
           - design/failure-detection.md
           - design/shared-state.md
@@ -117,8 +119,15 @@ nav:
           - design/alerting.md
           - design/check-verdicts.md
           - design/threat-model.md
-      - Evaluation:
-          - design/saving.md
-          - design/bandwidth.md
-          - design/validation.md
+      - design/validation.md
       - design/decisions.md
+  - Results:  # tools/docs_site.py adds these pages from results/
+      - Overview: repository/results/README.md
+      - repository/results/saving.md
+      - repository/results/latency.md
+      - repository/results/networks.md
+      - repository/results/failures.md
+      - repository/results/strategies.md
+      - repository/results/live.md
+      - repository/results/peers.md
+      - repository/results/tuning.md

@@ -13,7 +13,7 @@
 
     run = sim.run(nodes=1_000_000, duration="40 s", gossip={"strategy": Rumour})
 
-docs/reference/plugins.md describes the interface, and protocols/rumours.py uses it.
+docs/reference/protocol-classes.md describes the interface, and protocols/rumours.py uses it.
 """
 
 from __future__ import annotations

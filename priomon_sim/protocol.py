@@ -12,7 +12,7 @@
     run = sim.run(nodes=20, duration="10 s", gossip={"strategy": PushPull})
 
 Messages that carry values have the same size as they would between real agents.
-docs/reference/plugins.md describes the whole interface, and examples/protocols.py and
+docs/reference/protocol-classes.md describes the whole interface, and examples/protocols.py and
 examples/plumtree.py use it.
 """
 

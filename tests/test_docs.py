@@ -63,7 +63,7 @@ def test_generator_detects_an_edited_page(tmp_path: Path, monkeypatch: pytest.Mo
     assert generator.main(["--check"]) == 1
     assert generator.main([]) == 0
     assert generator.main(["--check"]) == 0
-    (tmp_path / "docs/reference/tables.md").write_text("edited by hand\n", "utf-8")
+    (tmp_path / "docs/reference/result-tables.md").write_text("edited by hand\n", "utf-8")
     assert generator.main(["--check"]) == 1
     assert generator.main(["--chekc"]) == 2
 
@@ -127,7 +127,7 @@ def test_reference_lists_every_command_and_option(title: str, command: click.Com
 
 def test_reference_lists_every_scenario_setting() -> None:
     described: dict[str, Any] = schema()
-    page = reference("scenarios")
+    page = reference("scenario-settings")
     names = {
         name
         for part in [described, *described["$defs"].values()]

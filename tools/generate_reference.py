@@ -51,10 +51,12 @@ as `250 ms`. Where the type names a *plain* unit, a number without a unit is rea
 first table is the top level, and its types link to the others. [The
 simulator](../getting-started/simulator.md) explains scenarios by example.
 """
-PROTOCOL = """\
-# Protocol settings
+GOSSIP = """\
+# Gossip settings
 
-## Gossip
+Agents and simulated nodes share these settings of [the algorithm](../design/algorithm.md).
+
+## Dissemination
 
 These are the fields of `GossipSettings` in `priomon_core/config.py`. A scenario sets them under
 `gossip`.
@@ -68,7 +70,7 @@ METRICS = """\
 ## Built-in metrics
 
 A scenario or an agent's settings file can override any of these values under `metrics`.
-[MetricSettings](scenarios.md#metricsettings) explains the keys. The metrics from `load` onwards
+[MetricSettings](scenario-settings.md#metricsettings) explains the keys. The metrics from `load` onwards
 exist only in agents, which [detect them](metric-definitions.md#detected-metrics).
 """
 STORED = """\
@@ -109,16 +111,16 @@ NO_DEFAULT = " No default."
 def pages() -> dict[str, str]:
     """Return the text of each reference page, by its name."""
     sections = {
-        "scenarios": [SCENARIO, *map(_model_section, _collect_models(Scenario))],
-        "protocol": [
-            PROTOCOL,
+        "scenario-settings": [SCENARIO, *map(_model_section, _collect_models(Scenario))],
+        "gossip-settings": [
+            GOSSIP,
             _settings_table(GossipSettings),
             DETECTION,
             _settings_table(DetectionSettings),
             METRICS,
             _metrics_table(),
         ],
-        "tables": [STORED, _contents_table("Table", TABLES), _contents_table("View", VIEWS)],
+        "result-tables": [STORED, _contents_table("Table", TABLES), _contents_table("View", VIEWS)],
         "limits": [_limits_page()],
         "agent-settings": [AGENTS, _agent_settings_table()],
         "cluster-configuration": [CONFIGURATION, *_configuration_sections()],

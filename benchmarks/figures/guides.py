@@ -20,7 +20,7 @@ def write_examples(page: str, folder: Path) -> None:
 def examples(folder: Path) -> None:
     """Draw the plots of the simulator's introductory pages."""
     write_examples("getting-started/simulator.md", folder)
-    write_examples("guides/your-own.md", folder)
+    write_examples("guides/writing-protocols.md", folder)
     for scenario, plot in (("scenarios/quick", "spread"), ("site", "alarms"), ("bad-day", "alive")):
         simulate(f"{scenario}.yaml", folder)
         name = Path(scenario).name

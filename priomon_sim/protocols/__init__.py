@@ -1,6 +1,6 @@
 """Well-known gossip protocols, to use as baselines, to subclass, or to read as examples.
 
-They use only the public API. docs/guides/protocols.md shows a result of each.
+They use only the public API. docs/guides/protocol-library.md shows a result of each.
 """
 
 from priomon_sim.protocols.cyclon import Cyclon

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.journeys
 
 def test_tutorial(clone, kernel_network):
     with (
-        following("docs/guides/orchestrator.md") as commands,
+        following("docs/guides/live-validation.md") as commands,
         on_one_switch(clone, ["edge1", "edge2", "laptop"]) as (*edges, laptop),
     ):
         commands.leave_out(r"python -m priomon_lab cluster \S+$")  # see test_every_scenario.py
