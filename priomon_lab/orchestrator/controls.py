@@ -126,7 +126,7 @@ class Controls:
         if self._clock() <= 0 or at >= self._duration:
             raise ActionError("the agents are not running the scenario at the moment")
         if (node in self._script.stopped_nodes(at)) == must_run:
-            state = "down; bring it back first" if must_run else "already running"
+            state = "stopped; bring it back first" if must_run else "already running"
             raise ActionError(f"{self._plan.names[node]} is {state}")
 
     def _send(self, node: int, amendment: Amendment) -> Json:

@@ -219,7 +219,7 @@ def raise_an_alarm(visitor: Visitor) -> None:
 def kill_a_container(visitor: Visitor, command: str) -> None:
     run(*command.replace("ID", visitor.read("#nodes tr:nth-child(3) .agent")).split())
     visitor.until("#stops", "node2 stopped; all peers knew after")
-    visitor.until("#nodes .dead .state", "silent, 5 of 5 know")
+    visitor.until("#nodes .dead .state", "stopped, 5 of 5 know")
     visitor.keep("compose-live")
 
 
@@ -227,7 +227,7 @@ def crash_a_node_and_bring_it_back(visitor: Visitor) -> None:
     visitor.click("[aria-label='Crash node1']")
     visitor.until("#stops", "node1 stopped; all peers knew after")
     visitor.click("[aria-label='Bring back node1']")
-    visitor.until("#nodes tr:nth-child(2) .state", "up")
+    visitor.until("#nodes tr:nth-child(2) .state", "running")
 
 
 def read_the_report(project: Project, visitor: Visitor) -> None:

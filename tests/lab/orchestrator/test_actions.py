@@ -181,8 +181,8 @@ def test_late_action_is_recorded_at_the_time_at_which_it_happens(lab):
         ("explode", "node0", SettingError, "expected alarm, crash, restart"),
         ("crash", "node9", SettingError, "expected node0 to node3"),
         ("restart", "node0", ActionError, "node0 is already running"),
-        ("crash", "node1", ActionError, "node1 is down"),
-        ("alarm", "node1", ActionError, "node1 is down"),
+        ("crash", "node1", ActionError, "node1 is stopped"),
+        ("alarm", "node1", ActionError, "node1 is stopped"),
         ("restart", "node1", ActionError, "node1 can come back at most 0 times"),
     ],
 )

@@ -182,7 +182,7 @@ def test_dead_agent_and_lost_connection_are_shown(
         agents = psutil.Process(process.pid).children()
         agents[0].kill()
         visitor.until("#answering", "3 of 4")
-        assert "silent" in visitor.read("#nodes tr.dead")
+        assert "stopped" in visitor.read("#nodes tr.dead")
         visitor.until("#coverage", "100%")  # among the remaining nodes
         logged = r"node\d at 127.0.0.1:\d+ has not responded for \d+ s"
         until(lambda: re.search(logged, visitor.read("#log")))  # it may come in a later update

@@ -6,7 +6,7 @@ import { orderByName } from "./format.js";
 const TOKENS = { alive: "alive", suspect: "warn-fill", dead: "bad-fill", left: "bad-fill" };
 const NAME_WIDTH_PX = 52;
 const HEADING_HEIGHT_PX = 16;
-const MIN_LABEL_PX = 11; // in lower rows, only the nodes that are down have a name
+const MIN_LABEL_PX = 11; // in lower rows, only the stopped nodes have a name
 
 export class BeliefMatrix {
   #nodes = [];

@@ -6,7 +6,8 @@ import { formatValue } from "./replay.js";
 
 const isInAlarm = (value, { alarm }) => value != null && alarm != null && value >= alarm;
 
-// Return a node's tone, and its state in words.
+// Return a node's tone, and its state in words. "Running" and "stopped" are facts, while
+// "suspected" and "dead" are the opinions of its peers.
 function describeState({ nodes, metrics }, index) {
   const node = nodes[index];
   const peers = nodes.filter((peer) => peer !== node && !peer.stopped);
@@ -15,13 +16,13 @@ function describeState({ nodes, metrics }, index) {
   const dead = count("dead", "left");
   // A peer that started after the node had stopped has never heard of it.
   const audience = dead + count("alive", "suspect");
-  if (node.stopped)
-    return ["dead", `${node.lost ? "silent" : "down"}, ${dead} of ${audience} know`];
-  if (dead) return ["suspect", `dead to ${dead} of ${peers.length}`];
+  if (node.stopped) return ["dead", `stopped, ${dead} of ${audience} know`];
+  if (dead) return ["suspect", `declared dead by ${dead}`];
   if (count("suspect")) return ["suspect", `suspected by ${count("suspect")}`];
   if (!node.live) return ["suspect", "not reporting"];
   if (metrics.some((metric, i) => isInAlarm(node.values[i], metric))) return ["alarm", "alarm"];
-  return ["alive", node.known < peers.length + 1 ? `knows ${node.known} of ${nodes.length}` : "up"];
+  if (node.known < peers.length + 1) return ["alive", `knows ${node.known} of ${nodes.length}`];
+  return ["alive", "running"];
 }
 
 function createHeading(scope, ...children) {
@@ -67,6 +68,7 @@ class Row {
     this.power.value = node.stopped ? "restart" : "crash";
     setText(this.power, node.stopped ? "Bring back" : "Crash");
     this.power.disabled = state.phase !== "live" || node.lost;
+    this.power.title = node.lost ? "Its agent does not respond" : "";
     this.alarm.disabled = this.power.disabled || node.stopped;
     for (const button of [this.alarm, this.power])
       button.ariaLabel = `${button.textContent} ${node.name}`;

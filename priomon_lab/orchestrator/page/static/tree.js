@@ -161,7 +161,7 @@ export class TreeView {
     [...this.labels.children].forEach((label, node) => {
       const arrival = this.#scene?.arrivalTimes[node];
       let role = node === this.#scene?.alarm.node ? "alarm" : "";
-      if (this.#faults.states[node]) role = "down";
+      if (this.#faults.states[node]) role = "stopped";
       label.className = role;
       setText(label, role || (arrival <= time ? formatLatency(arrival) : ""));
       const side = stage.y(node) < stage.height / 2 - 0.9 * stage.radius ? -1 : 1;
