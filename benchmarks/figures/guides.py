@@ -41,10 +41,10 @@ def sweeps(folder: Path) -> None:
 
 
 def tuning(folder: Path) -> None:
-    """Draw the trials of the first search in the guide to tuning."""
+    """Draw the trials of the search that the guide to tuning runs on its own scenario."""
     write_examples("guides/tuning.md", folder)
     page = (ROOT / "docs/guides/tuning.md").read_text("utf-8")
-    command = re.findall(r"^\$ python -m priomon_sim (tune .*)", page, re.M)[0]
+    command = re.findall(r"^\$ python -m priomon_sim (tune site\.yaml .*)", page, re.M)[0]
     simulate(f"{command} --on serial --quiet", folder)
     publish_picture(folder / "results/site/plots/frontier.png", "tuning")
 
