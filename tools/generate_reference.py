@@ -70,8 +70,8 @@ METRICS = """\
 ## Built-in metrics
 
 A scenario or an agent's settings file can override any of these values under `metrics`.
-[MetricSettings](scenario-settings.md#metricsettings) explains the keys. The metrics from `load` onwards
-exist only in agents, which [detect them](metric-definitions.md#detected-metrics).
+[MetricSettings](scenario-settings.md#metricsettings) explains the keys. The metrics from `load`
+onwards exist only in agents, which [detect them](metric-definitions.md#detected-metrics).
 """
 STORED = """\
 # Result tables
