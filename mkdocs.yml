@@ -81,6 +81,7 @@ nav:
           - reference/heartbeat-pings.md
           - reference/metric-definitions.md
           - reference/health-states.md
+          - reference/stored-state.md
           - reference/logs.md
           - reference/limits.md
           - reference/failure-modes.md

@@ -14,7 +14,7 @@ from tests.histories.history import CHANNELS, MOUNT_POINTS
 RULE_WAIT_SECONDS = 10
 CRON_INTERVAL_SECONDS = 30
 CRON_GRACE_SECONDS = 30
-# These are in docs/design/alerting.md.
+# These are documented, most of them in docs/reference/alert-rules.md.
 AWAY_SECONDS = 600
 BOOT_SECONDS = 180
 CLOCK_WAIT_SECONDS = 300
