@@ -9,10 +9,11 @@ invariants. Each group of modules below imports only from itself and the groups 
     tree/, failure/             dissemination of metric updates; failure detection
     reads                       quorum reads
     repair, relays, shared/     anti-entropy, NAT relays, replicated key-value stores
-    strategy                    the base class of dissemination strategies
+    strategy, strategy_hooks    the base class of dissemination strategies
     congestion/                 round-trip measurements, and limits on the sending rate
     encoding, state/            basic fields as bytes; what a node knows, and what it sends
     filter, metrics, config     what a node publishes, and its settings
+    subclassing                 keeps users' names apart from those of the base classes
 
 Modules that have a .pxd file can be compiled with Cython (see setup.py). The same source runs as
 plain Python, only slower, if nothing was compiled, if PRIOMON_PURE is set, or if a source file in a

@@ -18,7 +18,6 @@ from random import Random
 
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
-from priomon_core.compat.strategy_hooks import guard_hooks
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
 from priomon_core.congestion.echoes import Echo, LineMonitor
 from priomon_core.failure.detection import FailureDetection
@@ -32,6 +31,7 @@ from priomon_core.shared.sync import Sync
 from priomon_core.state.messages import Answer, Call, Message, Notes, Query, State
 from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer, Receiver, Strategy, create_strategy
+from priomon_core.strategy_hooks import guard_hooks
 
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
 

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable, Sequence
-from operator import attrgetter
 from typing import Any
 
-from priomon_core.compat.shadowable import shadowable
-from priomon_core.compat.strategy_methods import adopt_old_overrides, old_method
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.errors import SettingError
@@ -15,6 +12,7 @@ from priomon_core.state.messages import Buckets, Digest, Feedback, Message, Push
 from priomon_core.state.peers import Outbox as Outbox
 from priomon_core.state.peers import Peer as Peer
 from priomon_core.state.replica import Replica
+from priomon_core.subclassing import adopt_alias_overrides, alias, method_alias
 
 
 def no_peers() -> Sequence[Peer]:
@@ -55,22 +53,14 @@ class Strategy(Receiver):
         throttle_factor: A node that is overspending its data budget sends updates only with every
             n-th pulse. This is n; see `data_budget.throttle_factor`.
 
-    A user's subclass may already use any name that a release adds. PrioMon therefore keeps new
-    state under names that start with `_core_`, and offers it through `shadowable` properties.
+    The prefix `_core_` keeps a name apart from those of users' subclasses; see subclassing.py.
     """
 
     streams = False
     adapts_rate = False
 
-    congestion_control = shadowable(attrgetter("_core_congestion"))
-    throttle_factor = shadowable(attrgetter("_core_throttle_factor"))
-
-    # The names of 0.3.0.
-    congestion = shadowable(attrgetter("_core_congestion"))
-    thrift = shadowable(attrgetter("_core_throttle_factor"))
-    assume_told = old_method("assume_told")
-    gathers = old_method("gathers")
-    seeks = old_method("seeks")
+    congestion_control = alias("_core_congestion")
+    throttle_factor = alias("_core_throttle_factor")
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
@@ -137,13 +127,20 @@ class Strategy(Receiver):
     def _core_avoid(self, unreachable: Container[int]) -> None:
         """Route around the nodes with these keys. The node keeps the container up to date."""
 
+    # Deprecated aliases, which PrioMon does not use.
+    congestion = alias("_core_congestion")
+    thrift = alias("_core_throttle_factor")
+    assume_told = method_alias("assume_synchronized")
+    gathers = method_alias("batches_updates")
+    seeks = method_alias("needs_peers")
+
 
 def create_strategy(
     replica: Replica, settings: GossipSettings, cls: type | None = None
 ) -> Strategy:
     """Create a `cls`, or the strategy that the settings name. Raises `SettingError`."""
     strategy: Strategy = (cls or STRATEGIES.load(settings.strategy))(replica, settings)
-    adopt_old_overrides(type(strategy))
+    adopt_alias_overrides(type(strategy), Strategy)
     return strategy
 
 

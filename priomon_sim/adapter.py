@@ -15,18 +15,16 @@ from __future__ import annotations
 import reprlib
 from collections.abc import Callable
 from numbers import Real
-from operator import attrgetter
 from typing import Any
 
 from priomon_core import IS_COMPILED
-from priomon_core.compat.overrides import accepts, call_override
-from priomon_core.compat.shadowable import shadowable
-from priomon_core.compat.strategy_hooks import guard_hooks
 from priomon_core.config import NEVER, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Message
 from priomon_core.strategy import Outbox, Strategy
+from priomon_core.strategy_hooks import guard_hooks
+from priomon_core.subclassing import accepts, alias, call_override
 from priomon_sim.hooks import find_method
 from priomon_sim.message_checks import check_peer
 
@@ -65,7 +63,7 @@ class Adapter(Scuttlebutt):
     watch_roster = _forward("watch_roster")
     is_stable = _forward("is_stable")
 
-    # Older protocols may use these names for other methods.
+    # A protocol may use these names for other methods.
     needs_peers = _forward_if_override("needs_peers")
     batches_updates = _forward_if_override("batches_updates")
     sees_loss = _forward_if_override("sees_loss")
@@ -139,7 +137,7 @@ def _run_on_adapter(name: str) -> Any:
 
 
 def _read_from_adapter(name: str) -> Any:
-    return shadowable(attrgetter(f"_core_adapter.{name}"))
+    return alias(f"_core_adapter.{name}")
 
 
 class Adapted(Scuttlebutt):

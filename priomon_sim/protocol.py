@@ -29,8 +29,6 @@ from typing import Any
 
 from numpy.typing import ArrayLike
 
-from priomon_core.compat.overrides import call_override
-from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.state.identity import KEY_BYTES
@@ -45,6 +43,7 @@ from priomon_core.state.table import (
     zero_row,
 )
 from priomon_core.strategy import Peer
+from priomon_core.subclassing import call_override, shadowable
 from priomon_results.measure.custom import CustomMeasures, Headline, RunEvent
 from priomon_sim import compat
 from priomon_sim.adapter import Adapted, Adapter, adapter_of

@@ -15,9 +15,7 @@ from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from operator import attrgetter
 
-from priomon_core.compat.shadowable import shadowable
 from priomon_core.config import SECOND
 from priomon_core.data_budget import send_interval
 from priomon_core.errors import VersionOverflowError
@@ -38,6 +36,7 @@ from priomon_core.state.table import (
     zero_row,
 )
 from priomon_core.state.update_log import PeerGroup
+from priomon_core.subclassing import alias
 
 MAX_EVENTS = 4096  # in each queue of events
 MAX_ORIGINS = 20_000  # limits the memory that a hostile or faulty peer can make an agent use
@@ -67,9 +66,9 @@ class Replica:
         displaced: The keys of origins whose address another origin has taken. Also agents only.
     """
 
-    # The names of 0.3.0.
-    audience = shadowable(attrgetter("add_peer_group"))
-    audiences = shadowable(attrgetter("peer_groups"))
+    # Deprecated aliases, which PrioMon does not use.
+    audience = alias("add_peer_group")
+    audiences = alias("peer_groups")
 
     def __init__(self, values: Values, versions: Row, own: int) -> None:
         self.values = values

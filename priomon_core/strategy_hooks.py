@@ -1,14 +1,14 @@
-"""Keeps the names that 0.4.0 added to `Strategy` free for subclasses that are older."""
+"""Calls the optional hooks of a user's strategy, which may use their names for something else."""
 
 from __future__ import annotations
 
-from priomon_core.compat.overrides import call_override, is_built_in
 from priomon_core.congestion import Congestion
 from priomon_core.strategy import Strategy
+from priomon_core.subclassing import call_override, is_built_in
 
 
 class GuardedHooks(Strategy):
-    """Forwards the hooks of 0.4.0 to a user's strategy; see overrides.py."""
+    """Forwards each optional hook to a user's strategy with `call_override`."""
 
     def __init__(self, strategy: Strategy) -> None:
         self._strategy = strategy
