@@ -5,7 +5,7 @@ invariants. Each group of modules below imports only from itself and the groups 
 
     alerting/                   outages, incidents, and who sends each notification
     cluster/, conflicts         members, verdicts on checks; identity conflicts
-    node, wire/                 one node's inputs and outputs; messages as bytes
+    node, dispatch, wire/       one node's inputs and outputs; messages as bytes
     tree/, failure/             dissemination of metric updates; failure detection
     reads                       quorum reads
     repair, relays, shared/     anti-entropy, NAT relays, replicated key-value stores

@@ -22,7 +22,7 @@ cdef class GossipNode(Receiver):
     cdef public long long deadline, round_due, sample_due
     cdef long long _period, _round_interval, _sample_every, _sample_interval, _nominal_sample_at
     cdef double _silence_phase
-    cdef object _random, _directory, _settings, _notes
+    cdef object _random, _directory, _settings, _stores, _notes
     cdef public Strategy strategy, hooks
     cdef public list outbox
     cdef public FailureDetection detection

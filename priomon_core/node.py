@@ -16,10 +16,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from random import Random
 
-from priomon_core.compat.notes_bridge import NotesBridge
-from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
 from priomon_core.congestion.echoes import Echo, LineMonitor
+from priomon_core.dispatch import HANDLERS, NotesHandler, create_notes_handler
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.failure.unreachable import Unreachable
 from priomon_core.filter import Publisher
@@ -27,25 +26,13 @@ from priomon_core.metrics import Metric
 from priomon_core.reads import Level, Outcome, Reads
 from priomon_core.relays import Directory
 from priomon_core.shared.stores import Stores
-from priomon_core.shared.sync import Sync
-from priomon_core.state.messages import Answer, Call, Message, Notes, Query, State
+from priomon_core.state.messages import Message, State
 from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer, Receiver, Strategy, create_strategy
 from priomon_core.strategy_hooks import guard_hooks
+from priomon_core.subclassing import alias
 
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
-
-HANDLERS: dict[type[Message], str] = {
-    Call: "detection",
-    Query: "reads",
-    Answer: "reads",
-    Sync: "stores",
-    Notes: "notes",
-}
-"""The attribute of `GossipNode` that handles each kind of message.
-
-Echoes go to the monitor, and the strategy gets the rest.
-"""
 
 
 class GossipNode(Receiver):
@@ -107,7 +94,8 @@ class GossipNode(Receiver):
 
         self._directory = directory
         self._settings = gossip
-        self._notes: NotesView | None = None  # created lazily with the stores; see `notes`
+        self._stores: Stores | None = None
+        self._notes: NotesHandler | None = None
 
         self.congestion = self.strategy._core_congestion
         controller = self.congestion.controller
@@ -144,25 +132,24 @@ class GossipNode(Receiver):
 
     @property
     def stores(self) -> Stores:
-        """The key-value stores that all nodes share."""
-        return self.notes.stores
-
-    @property
-    def notes(self) -> NotesView:
-        """The shared key-value stores, wrapped in the interface of releases before 0.3.0.
+        """The key-value stores that all nodes share.
 
         They are created on first use, because most simulated nodes never need them.
         """
-        if self._notes is None:
-            replica, outbox, settings = self.replica, self.outbox, self._settings
-            stores = Stores(replica, outbox, self._locate_live, settings, self._random)
-            self._notes = NotesView(stores, NotesBridge(stores, replica, outbox, settings))
-        return self._notes
+        if self._stores is None:
+            self._stores = Stores(
+                self.replica, self.outbox, self._locate_live, self._settings, self._random
+            )
+        return self._stores
 
     @property
-    def watch(self) -> FailureDetection | None:
-        """An alias of `detection`, which had this name before release 0.3.0."""
-        return self.detection
+    def notes(self) -> NotesHandler:
+        """A view of `stores` as one table. It is created on first use; see dispatch.py."""
+        if self._notes is None:
+            self._notes = create_notes_handler(
+                self.stores, self.replica, self.outbox, self._settings
+            )
+        return self._notes
 
     def set_metrics(self, metrics: Sequence[Metric]) -> None:
         """Expect samples of these metrics from now on. The first value of each is published."""
@@ -289,10 +276,9 @@ class GossipNode(Receiver):
             for key in strategy.silent + detection.relays.due_keepalives(now):
                 detection.probe(key, now)
             strategy.silent.clear()
-        if self._notes is not None and self.stores.is_active:
-            self.stores.replicator.is_lossy = self.hooks.sees_loss(now)
-            self.stores.round(now)
-            self.notes.round(partners, now)
+        if self._stores is not None and self._stores.is_active:
+            self._stores.replicator.is_lossy = self.hooks.sees_loss(now)
+            self._stores.round(now)
 
     def _schedule_round(self, now: int) -> None:
         self.round_due = self.strategy.step(self.round_due + self._round_interval)
@@ -367,3 +353,5 @@ class GossipNode(Receiver):
     def _require_reads(self) -> Reads:
         assert self.reads is not None, "this node was created with reads=False"
         return self.reads
+
+    watch = alias("detection")  # deprecated

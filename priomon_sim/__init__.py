@@ -7,6 +7,8 @@ Scenarios are written in YAML or passed as keyword arguments. The main entry poi
 from typing import TYPE_CHECKING, Any
 
 import priomon_core as priomon_core  # importing it selects compiled or plain modules, here too
+from priomon_sim import hooks
+from priomon_sim.compat import placeholders
 
 if TYPE_CHECKING:
     from priomon_sim.api import (
@@ -42,6 +44,8 @@ __all__ = [
     "run",
     "sweep",
 ]
+
+hooks.join_listeners.append(placeholders.fill_placeholders)
 
 
 def __getattr__(name: str) -> Any:

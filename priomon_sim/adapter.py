@@ -14,6 +14,8 @@ from __future__ import annotations
 
 import reprlib
 from collections.abc import Callable
+from functools import cache
+from inspect import signature
 from numbers import Real
 from typing import Any
 
@@ -129,6 +131,17 @@ def adapter_of(protocol: Adapted, method: str) -> Adapter:
     else:
         cause = "there is none before super().__init__(replica, settings), or in measure_cluster()"
     raise SettingError(f"{type(protocol).__name__}: {method}() needs a replica, but {cause}")
+
+
+@cache
+def takes_deltas(send: Callable[..., Any]) -> bool:
+    """Return whether a protocol's `send` overrides `Scuttlebutt.send(draft, peer, now)`.
+
+    Such a method expects to be called with every delta (a message that carries updates).
+    `Protocol.send(peer, message, size)` also has three parameters, so only their names differ.
+    """
+    names = [*signature(send).parameters][1:]
+    return names[:1] in (["draft"], ["delta"]) or names[1:2] == ["peer"] or names[2:3] == ["now"]
 
 
 def _run_on_adapter(name: str) -> Any:

@@ -45,9 +45,8 @@ from priomon_core.state.table import (
 from priomon_core.strategy import Peer
 from priomon_core.subclassing import call_override, shadowable
 from priomon_results.measure.custom import CustomMeasures, Headline, RunEvent
-from priomon_sim import compat
-from priomon_sim.adapter import Adapted, Adapter, adapter_of
-from priomon_sim.hooks import find_hook, find_method
+from priomon_sim.adapter import Adapted, Adapter, adapter_of, takes_deltas
+from priomon_sim.hooks import find_hook, find_method, join_listeners
 from priomon_sim.message_checks import check_size
 from priomon_sim.outgoing import OutgoingMessage
 
@@ -189,7 +188,8 @@ class Protocol(Adapted):
         """Store the simulator's services, `host`, then call `join` with `arguments`."""
         self.__host = host
         call_override(self, "join", *arguments)
-        compat.fill_placeholders(self, Protocol)
+        for listener in join_listeners:
+            listener(self, Protocol)
 
     def _core_observe(self, host: Host) -> None:
         """Make this the instance of a `ClusterObserver`."""
@@ -381,7 +381,7 @@ class Protocol(Adapted):
             requests=requests,
             size=size,
         )
-        if compat.takes_deltas(type(self).send):
+        if takes_deltas(type(self).send):
             self.send(delta, peer, self.now)
         else:
             super().send(delta, peer, self.now)

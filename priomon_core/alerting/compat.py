@@ -1,40 +1,17 @@
-"""Reads the notification records of releases before 0.4.0 as receipts.
+"""Ends the notification records of releases before 0.4.0, whose format ledger.py describes.
 
-Those releases kept one record per incident for all channels of a scope, under the key
-"SCOPEtold INCIDENT" or "SCOPEtold:INCIDENT". Its text is "STATE TIMES SEVERITY SINCE NODE". An
-open record stands in for the receipts of these channels, so an upgrade repeats no notification and
-loses no resolution. Older agents in the cluster go on writing such records, and read no receipts.
+Older agents in the cluster go on writing such records, and read no receipts.
 """
 
 from __future__ import annotations
 
 from collections.abc import Container
 
-from priomon_core.alerting.incidents import CLUSTER, CUT_OFF, MACHINES
-from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
+from priomon_core.alerting.incidents import CLUSTER, MACHINES
+from priomon_core.alerting.ledger import read_record
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.store import Change
 from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
-
-OLDER_RULE_VERSION = "older"  # older agents do not publish which rules they have changed
-_SENT_STATES = ("firing", "handed-on")
-
-
-def read_record(entry: Entry) -> tuple[str, str, Receipt | None]:
-    """Return a record's scope, incident and receipt. The incident is "" for any other entry."""
-    scope = CLUSTER if entry.key.startswith(CLUSTER) else MACHINES
-    name = entry.key.removeprefix(scope)
-    if not name.startswith(("told ", "told:")):
-        return scope, "", None
-    incident = name[len("told ") :]
-    state, _, severity, since, node = [*entry.text.split(" ", 4), "", "", "", ""][:5]
-    if state == "over":
-        return scope, incident, None
-    if incident == CUT_OFF:  # its key named no machine
-        incident = f"{CUT_OFF} {node}".rstrip()
-    if state not in _SENT_STATES:
-        severity = UNCONFIRMED
-    return scope, incident, Receipt(1, severity, int(since) if since.isdecimal() else 0)
 
 
 def find_resolution(store: IncidentStore, incident: str, now: int) -> Entry | None:

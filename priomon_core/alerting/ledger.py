@@ -2,11 +2,15 @@
 
     episode:INCIDENT           an `Episode`
     sent:INCIDENT<tab>CHANNEL  a `Receipt`
+    SCOPEtold INCIDENT         a record, "STATE TIMES SEVERITY SINCE NODE"; also with "told:"
 
 The ledger follows the store's changes, and keeps only the open episodes parsed, so resolved
 incidents cost no time and no further memory. Episodes and receipts can arrive in either order. A
 receipt that is ahead of its episode proves that the episode has advanced, so the ledger then
 reports the receipt's phase.
+
+Only releases before 0.4.0 create records. An open one stands in for the receipts of all channels of
+its scope, so an upgrade repeats no notification and loses no resolution.
 """
 
 from __future__ import annotations
@@ -14,9 +18,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from priomon_core.alerting.compat import OLDER_RULE_VERSION, read_record
 from priomon_core.alerting.episodes import Episode
-from priomon_core.alerting.incidents import CLUSTER, MACHINES
+from priomon_core.alerting.incidents import CLUSTER, CUT_OFF, MACHINES
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import FOREVER, MAX_ENTRY_BYTES, MAX_LIFE_SECONDS, Entry
@@ -25,6 +28,8 @@ from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentSt
 
 EPISODE, RECEIPT = "episode:", "sent:"
 RESOLVED_TTL_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND
+OLDER_RULE_VERSION = "older"  # a record does not say which version of its rule has fired
+_SENT_STATES = ("firing", "handed-on")  # of a record
 
 
 class Stamp(NamedTuple):
@@ -44,6 +49,23 @@ def _incident_of(key: str) -> str:
     if key.startswith(RECEIPT):
         return key.removeprefix(RECEIPT).rpartition("\t")[0]
     return key.removeprefix(EPISODE) if key.startswith(EPISODE) else ""
+
+
+def read_record(entry: Entry) -> tuple[str, str, Receipt | None]:
+    """Return a record's scope, incident and receipt. The incident is "" for any other entry."""
+    scope = CLUSTER if entry.key.startswith(CLUSTER) else MACHINES
+    name = entry.key.removeprefix(scope)
+    if not name.startswith(("told ", "told:")):
+        return scope, "", None
+    incident = name[len("told ") :]
+    state, _, severity, since, node = [*entry.text.split(" ", 4), "", "", "", ""][:5]
+    if state == "over":
+        return scope, incident, None
+    if incident == CUT_OFF:  # its key named no machine
+        incident = f"{CUT_OFF} {node}".rstrip()
+    if state not in _SENT_STATES:
+        severity = UNCONFIRMED
+    return scope, incident, Receipt(1, severity, int(since) if since.isdecimal() else 0)
 
 
 class Ledger:

@@ -1,7 +1,7 @@
 """The record of notifications that releases before 0.4.0 kept, for programs that use it.
 
-PrioMon itself uses episodes and receipts (cluster/ledger.py). An *audience* is a group of channels:
-those configured on single machines, or those of the whole cluster.
+PrioMon itself uses episodes and receipts (alerting/ledger.py). An *audience* is a group of
+channels: those configured on single machines, or those of the whole cluster.
 """
 
 from __future__ import annotations

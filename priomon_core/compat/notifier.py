@@ -1,7 +1,7 @@
 """The notifier of releases before 0.4.0, for programs that use it.
 
-PrioMon itself uses cluster/recorder.py and cluster/outbox.py. In this older model, one record per
-incident says what was sent, and the node that sent a notification owns the incident.
+PrioMon itself uses alerting/recorder.py and alerting/delivery.py. In this older model, one record
+per incident says what was sent, and the node that sent a notification owns the incident.
 """
 
 from __future__ import annotations

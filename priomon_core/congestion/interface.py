@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core.activity import Activity
-from priomon_core.compat.congestion import ControllerAttributes
 from priomon_core.congestion import timeouts
 from priomon_core.congestion.budget import Kind
 from priomon_core.congestion.controller import Controller
@@ -18,7 +17,7 @@ PAIRS_PER_LINK = 8  # see `has_room_to_link`
 MAX_CLAIMS_BYTES = 44  # of forwarded membership claims in a message that may meet a queue
 
 
-class Congestion(Activity, ControllerAttributes):
+class Congestion(Activity):
     """A node's congestion control. It takes signs of trouble, and gives a rate, room or a timeout.
 
     Rates are in bytes per second, where 0 means no limit. Times are in ns.

@@ -223,6 +223,7 @@ class Stores(Receiver):
             random,
         )
         self.write_listeners: list[Callable[[Store, Sequence[Entry], int], None]] = []
+        self.round_listeners: list[Callable[[int], None]] = []
         self.timekeeper: Timekeeper | None = None
         """The result of `keep_time`. Simulated nodes have none."""
         self.is_active = False
@@ -262,6 +263,8 @@ class Stores(Receiver):
         self.status.reassert(now)
         self.replicator.round(now)
         self.is_active = self.replicator.startup_comparisons > 0 or any(self.all)
+        for listener in self.round_listeners:
+            listener(now)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a `Sync` message."""

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from hashlib import blake2b
 from typing import Any, NamedTuple
 
+from priomon_core.compat import notes_wire
 from priomon_core.congestion.echoes import Echo
 from priomon_core.encoding import (
     CLAIMS_FLAG,
@@ -123,7 +124,7 @@ _FORMS: dict[type[Message], _Form] = {
     Summary: _Form(0x52, repair.put_summary, repair.read_summary),
     Buckets: _Form(0x53, repair.put_buckets, repair.read_buckets),
     Selection: _Form(0x54, repair.put_selection, repair.read_selection),
-    Notes: _Form(0x55, shared.put_notes, shared.read_notes),
+    Notes: _Form(0x55, notes_wire.put_notes, notes_wire.read_notes),
     Sync: _Form(0x56, shared.put_sync, shared.read_sync),
     Echo: _Form(0x57, requests.put_echo, requests.read_echo),
 }

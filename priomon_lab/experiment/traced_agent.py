@@ -101,7 +101,7 @@ class TracedAgent(Tracer):
             self,
         )
         # As in the simulation, skip the startup sync of the replicated stores and trust all nodes.
-        self.agent.node.notes.young = 0
+        self.agent.node.stores.start(0)
         self.agent.replica.trusts = True
 
     def _local_time(self) -> int:

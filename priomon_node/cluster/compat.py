@@ -22,6 +22,7 @@ async def import_newer_notes(
     agent: Agent, state: StateDirectory, saved_at: Mapping[Store, float]
 ) -> None:
     """Import notes.json, unless every store was saved later (`saved_at`, in Unix seconds)."""
+    _ = agent.node.notes  # starts to share the stores with older agents
     if (notes := await state.read(NOTES)) is None:
         return
     notes_time, _ = notes

@@ -28,12 +28,12 @@ from priomon_core.alerting.incidents import DOWN, rule_of
 from priomon_core.alerting.outage_alerts import OutageAlerts
 from priomon_core.alerting.receipts import Kind
 from priomon_core.cluster.members import Member, MemberRegistry
-from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.events import Died
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import Entry
+from priomon_core.shared.replication import STARTUP_COMPARISONS
 from priomon_core.strategy import create_strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
@@ -374,7 +374,7 @@ class ChaosRun:
         driver = self._driver
         self._log(f"{self._names[node]} restarts")
         driver.start(node, driver.generations.origins[driver.slots[node]].generation + 1)
-        driver.nodes[node].notes.young = STARTUP_ROUNDS
+        driver.nodes[node].stores.start(STARTUP_COMPARISONS)
         self._healthy_since[node] = driver.now
         self._start_alerting(node)
         if node not in self._minority:

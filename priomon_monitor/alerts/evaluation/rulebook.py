@@ -13,9 +13,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, S
 from dataclasses import replace
 from hashlib import blake2b
 
-from priomon_core.alerting.compat import OLDER_RULE_VERSION
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import DOWN, Incident
+from priomon_core.alerting.ledger import OLDER_RULE_VERSION
 from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
 from priomon_core.state.description import STORAGE_PREFIX

@@ -1,0 +1,1 @@
+"""Support for users' code that was written for earlier releases."""

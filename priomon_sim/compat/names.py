@@ -1,0 +1,44 @@
+"""Keeps names of earlier releases importable. PrioMon itself does not use them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from priomon_core.state.messages import Message
+from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
+
+
+class _IncludesStrategies(type):
+    """A metaclass that makes every `Strategy` count as an `Exchange`, as it did in 0.1.0."""
+
+    def __instancecheck__(cls, instance: object) -> bool:
+        return cls.__subclasscheck__(type(instance))
+
+    def __subclasscheck__(cls, subclass: type) -> bool:
+        return super().__subclasscheck__(subclass) or (
+            cls is Exchange and issubclass(subclass, Strategy)
+        )
+
+
+class Exchange(Receiver, metaclass=_IncludesStrategies):
+    """The base class of `Strategy` and of strategy wrappers in 0.1.0.
+
+    Subclasses send by appending (peer, message) to `outbox`.
+    """
+
+    outbox: Outbox
+
+    def greet(self, peer: Peer, now: int) -> None:
+        """Start an exchange with a newly discovered node."""
+        raise NotImplementedError
+
+    def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
+        """Ask a peer for newer data about the nodes whose replica indexes are in `slots`.
+
+        `key` is the peer's ID, and `peer` is the peer's address.
+        """
+        raise NotImplementedError
+
+
+STREAM = -1  # `priomon_sim.links` exported this marker of TCP messages
+NO_MESSAGE = Message(0, 0)  # `priomon_sim.driver` exported this placeholder
