@@ -12,8 +12,7 @@ from priomon_core.alerting.incidents import HasStores, Subject
 from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, SettingError
 from priomon_core.shared.stores import SILENCE_PREFIX as SILENCE_PREFIX
-from priomon_monitor.alerts.compat.split_rules import FORMER_RULES
-from priomon_node.settings.rules import matches, matches_service
+from priomon_node.settings.rules import PARENT_RULES, matches, matches_service
 
 MAX_KEY_BYTES = 190
 MAX_SILENCE_BYTES = 192  # for key and reason together; older agents accept no more
@@ -64,7 +63,7 @@ class Silence(NamedTuple):
         self, rule_names: Collection[str], subject: Subject, tags: Sequence[str]
     ) -> bool:
         """Return whether this silence mutes an alert. `rule_names` are the names of its rule."""
-        if self.rule and self.rule not in (*rule_names, *map(FORMER_RULES.get, rule_names)):
+        if self.rule and self.rule not in (*rule_names, *map(PARENT_RULES.get, rule_names)):
             return False
         if subject.is_cluster_wide:
             return not self.subject and self.covers(subject.name)

@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_monitor.checks.compat import hide_from_older_agents, reveal_target
 from priomon_monitor.checks.definitions import (
     CHECK_FIELDS,
     CheckDefinition,
@@ -21,6 +20,9 @@ from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import suggest_name
 
 REVISION_BYTES = 3
+# An API check stores its target under this key. Agents of 0.3.0 then keep and forward the check,
+# but skip it; otherwise they would probe without its headers and conditions.
+API_TARGET_KEY = "url"
 
 
 class UnknownCheckError(SettingError):
@@ -89,7 +91,11 @@ class CheckCatalog:
         if stored is not None and stored.probes_like(definition):
             revision = stored.revision
         fields = {**definition.to_fields(), "revision": revision}
-        return hide_from_older_agents(fields) if definition.is_api_check else fields
+        return _rename_key(fields, "target", API_TARGET_KEY) if definition.is_api_check else fields
+
+
+def _rename_key(fields: Mapping[str, Any], old: str, new: str) -> dict[str, Any]:
+    return {new if key == old else key: value for key, value in fields.items()}
 
 
 def _blank_to_none(fields: Mapping[str, Any]) -> dict[str, Any]:
@@ -97,6 +103,7 @@ def _blank_to_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _parse_stored(name: str, fields: dict[str, Any]) -> CheckDefinition:
+    fields = _rename_key(fields, API_TARGET_KEY, "target")
     # A later release may store keys that this one lacks.
-    known = {key: value for key, value in reveal_target(fields).items() if key in CHECK_FIELDS}
+    known = {key: value for key, value in fields.items() if key in CHECK_FIELDS}
     return replace(parse_definition(known, name), revision=str(fields["revision"]))

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from datetime import date
 from typing import Any
 
-from priomon_monitor.checks.compat import convert_hourly_counters
 from priomon_monitor.checks.uptime_record import Interval, Record, Summary
 from priomon_monitor.checks.views import CheckView
 from priomon_node.state.directory import SavedFile, Stored, unchanged
@@ -22,6 +22,8 @@ MAX_CHECKS = 1000
 MAX_STEP_SECONDS = 30.0  # a longer time between two calls is a suspend or a change of the clock
 SAVE_SECONDS = 900  # the file is also saved within a minute after a check went up or down
 SUMMARY_SECONDS = 60  # how long the summary of a check that is up is reused
+_HOUR_SECONDS = 3600
+_EPOCH_ORDINAL = date(1970, 1, 1).toordinal()
 
 CheckKey = tuple[str, str]  # the machine of an own check or "", and the check's name
 
@@ -43,8 +45,25 @@ def parse_records(content: Mapping[str, Any]) -> dict[CheckKey, Record]:
     }
 
 
+def _convert_hourly_counters(content: dict[str, Any]) -> dict[str, Any]:
+    """Convert version 1, which has a counter for each hour and for each local calendar day.
+
+    An hour becomes an interval that begins with the hour, and a day keeps its date.
+    """
+    checks = []
+    for node, name, hours, days in content["checks"]:
+        intervals = []
+        for hour, up, down in sorted(hours):
+            if seconds := min(up + down, _HOUR_SECONDS):
+                start = hour * _HOUR_SECONDS
+                intervals.append([start, start + seconds, up / (up + down)])
+        counters = [[day - _EPOCH_ORDINAL, up, down] for day, up, down in days]
+        checks.append([node, name, intervals, counters])
+    return {"checks": checks}
+
+
 UPTIME_FILE = Stored(
-    "uptime.json", parse_records, (unchanged, convert_hourly_counters), durable=True
+    "uptime.json", parse_records, (unchanged, _convert_hourly_counters), durable=True
 )
 
 

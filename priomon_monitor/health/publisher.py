@@ -15,11 +15,10 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.shared.health import Health, HealthItem, ItemKey, publish_health, read_health
 from priomon_monitor.health.inspection import systemd
-from priomon_monitor.health.inspection.compat import upgrade_readings
 from priomon_monitor.health.inspection.host import Host
 from priomon_monitor.health.inspection.inspector import Inspector
 from priomon_monitor.health.inspection.items import Item, Reading, make_item, unreadable
-from priomon_monitor.health.inspection.runner import SOURCES
+from priomon_monitor.health.inspection.runner import SOURCES, upgrade_readings
 from priomon_monitor.health.inspection.snapshot import INTERVAL_SECONDS, Snapshot
 from priomon_monitor.health.required import RequiredItems
 from priomon_monitor.health.tracker import Memory, Tracker

@@ -4,11 +4,13 @@ A heartbeat has these entries, each of which any agent may overwrite:
 
     reset ID      the heartbeat was added, resumed or given a new schedule, or a run has changed its
                   state; the text is "added", or "reset" if the original entry was lost
-    start ID      the latest run began; see compat.py
+    start ID      the latest run began; the text is "run" if that run has an entry of its own
     end ID        the latest run ended; the text is "ok", "fail" or an exit code, or "resumed" if
                   resuming the heartbeat has cleared a failure
     open ID RUN   a run has started; the text is a JSON list of the `STORED_FIELDS` of a `Run`
     run ID RUN    a run is over; the text is the same kind of list
+
+A ping leaves only `start ID` or `end ID` if the store is full, or if an agent of 0.3.0 receives it.
 
 A run's start and end have different keys, so neither can overwrite the other. A removed entry may
 come back from a machine that was off, which is harmless: the next ping removes it again.
@@ -27,9 +29,10 @@ from priomon_core.errors import SettingError
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.store import Change, Store, StoreFullError
 from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN, TIMER_RESET
-from priomon_monitor.heartbeats import compat
 from priomon_monitor.heartbeats.runs import (
+    AGE_TOLERANCE_SECONDS,
     FAILURE,
+    FROM_OLD_AGENT,
     START,
     SUCCESS,
     UNFINISHED,
@@ -40,6 +43,7 @@ from priomon_monitor.heartbeats.runs import (
 )
 
 RESUMED = "resumed"
+START_OF_RUN = "run"
 ADDED, RESET = "added", "reset"
 STORED_FIELDS = ("outcome", "seconds", "machine", "receiver", "output_id")
 MAX_EXIT_CODE = 255
@@ -123,7 +127,7 @@ class PingLog:
             is_new=end is None and reset is not None and reset.text == ADDED,
             writer=None if latest is None else latest.writer,
         )
-        has_start = self._store.find(f"{OPEN_RUN}{job} ", now) or compat.old_start(start, end)
+        has_start = self._store.find(f"{OPEN_RUN}{job} ", now) or _unlisted_start(start, end)
         if not (has_start or pings.has_failed):
             return pings
         runs = self.runs(job, grace_seconds, now)
@@ -134,10 +138,10 @@ class PingLog:
         """Return the runs of a job, the latest first."""
         _, start, end = (self._store.get(key, now) for key in _keys(job))
         stored = [run for entry in self._run_entries(job, now) if (run := _decode(entry))]
-        old_runs = [compat.old_start(start, end)]
+        unlisted = [_unlisted_start(start, end)]
         if end is not None and end.text != RESUMED:
-            old_runs.append(compat.old_end(end, stored))
-        return match_runs([*stored, *filter(None, old_runs)], grace_seconds)
+            unlisted.append(_unlisted_end(end, stored))
+        return match_runs([*stored, *filter(None, unlisted)], grace_seconds)
 
     def record(
         self, job: str, ping: Run, grace_seconds: float, limit: int, now: int, is_up: bool = True
@@ -150,7 +154,7 @@ class PingLog:
         reset_key, start_key, end_key = _keys(job)
         runs = add_ping(self.runs(job, grace_seconds, now), ping)
         runs = trim_runs(match_runs(runs, grace_seconds), limit)
-        latest = {start_key: compat.START_OF_RUN} if ping.is_open else {end_key: ping.outcome}
+        latest = {start_key: START_OF_RUN} if ping.is_open else {end_key: ping.outcome}
         if ping.has_ended and (ping.has_failed or not is_up):
             latest[reset_key] = self._reset_text(reset_key, now)
         try:
@@ -239,3 +243,25 @@ def _decode(entry: Entry) -> Run | None:
         return None
     texts = str(machine), str(receiver), str(output_id)
     return Run(run_id, str(outcome), seconds, *texts, entry.age, entry.counter) if run_id else None
+
+
+def _unlisted_start(start: Entry | None, end: Entry | None) -> Run | None:
+    """Return the open run that only the entry `start ID` records, or None."""
+    if start is None or start.text != START:
+        return None
+    # A quick job may ping two agents, whose clocks put the end before the start.
+    follows_end = end is None or (
+        start.version > end.version and start.age + AGE_TOLERANCE_SECONDS < end.age
+    )
+    return _as_run(start) if follows_end else None
+
+
+def _unlisted_end(end: Entry, runs: Iterable[Run]) -> Run | None:
+    """Return the run that only the entry `end ID` records, or None if it is among `runs`."""
+    is_listed = any(run.has_ended and run.counter >= end.counter for run in runs)
+    return None if is_listed else _as_run(end)
+
+
+def _as_run(entry: Entry) -> Run:
+    run_id = f"{FROM_OLD_AGENT}{entry.counter:x}"
+    return Run(run_id, entry.text, age=entry.age, counter=entry.counter)

@@ -1,7 +1,7 @@
 """The cluster-wide settings, which are entries of the replicated configuration store.
 
 Each setting has an entry of its own, so changes to different settings never overwrite each other.
-A cluster without a key can share them, except the secret ones; see cluster/settings.py.
+A cluster without a key can share them, except the secret ones; see store.py.
 """
 
 from __future__ import annotations

@@ -30,10 +30,10 @@ from priomon_core.formatting import format_exact_duration, format_quantity
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.state.description import STORAGE_PREFIX
 from priomon_core.state.identity import truncate_utf8
-from priomon_node.settings.compat import matches_former_name
 from priomon_node.settings.fields import (
     DURATION,
 )
+from priomon_node.settings.instance_names import matches_instance_name
 from priomon_node.settings.rule_fields import RULE_FIELDS, read_severity
 from priomon_node.settings.rule_fields import Severity as Severity
 from priomon_node.settings.rule_fields import normalize_mount_point as normalize_mount_point
@@ -233,6 +233,8 @@ CLUSTER_RULES: dict[Rule, str] = {
     Rule(CLUSTER_DOWN, "critical", MINUTE): "all permanent machines were off at the same time",
 }
 SOURCE_RULE_NAMES = frozenset(rule.name for rule in (*PART_RULES, *CLUSTER_RULES))
+# A rule follows the user's changes to its parent, and silences of the parent cover it.
+PARENT_RULES = {"dns_failing": "no_internet"}
 
 CONDITION_TEXTS = {  # for the rules without a metric
     DOWN: "a machine is unreachable",
@@ -310,8 +312,8 @@ def matches(patterns: Iterable[str], names: Sequence[str]) -> bool:
 
 
 def matches_service(patterns: Sequence[str], name: str) -> bool:
-    """Return whether any pattern matches a container or unit, by its current or former name."""
-    return matches(patterns, [name]) or any(matches_former_name(each, name) for each in patterns)
+    """Return whether any pattern matches a container or unit, or the name of an instance of it."""
+    return matches(patterns, [name]) or any(matches_instance_name(each, name) for each in patterns)
 
 
 def rule_for(machine: HasLabels, candidates: Iterable[Rule], subject: str = "") -> Rule | None:

@@ -15,7 +15,7 @@
     disks.json        mount points, so that a disk that is missing after a reboot is noticed
     health.json       which units had failed at first sight, and the health collectors' counters
     running.json      when the agent last ran, and whether it stopped cleanly; see last_run.py
-    containers/       a week of the containers' usage; see inventory/container_history.py
+    containers/       a week of the containers' usage; see health/container_history.py
 
 Each file is described by a `Stored` and has a version, so that later releases can read it. Files
 are replaced atomically and are readable only by their owner. A damaged file is renamed to

@@ -9,7 +9,7 @@ machines publish the versions of the rules that they have changed.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from hashlib import blake2b
 
@@ -19,13 +19,13 @@ from priomon_core.alerting.ledger import OLDER_RULE_VERSION
 from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
 from priomon_core.state.description import STORAGE_PREFIX
-from priomon_monitor.alerts.compat.split_rules import add_inherited_rules
 from priomon_monitor.alerts.evaluation.threshold import Threshold
 from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import (
     ALARM,
     AWAY,
     BUILT_IN_RULES,
+    PARENT_RULES,
     HasLabels,
     Rule,
     alarm_name,
@@ -87,7 +87,7 @@ class Rulebook:
 
     def _regroup(self) -> None:
         self.changes += 1
-        self.rules = tuple(add_inherited_rules((*self._shared, *self._local)))
+        self.rules = tuple(_add_inherited_rules((*self._shared, *self._local)))
         self.by_name = group_rules(self.rules, self._metrics)
         used = {rule.metric for rules in self.by_name.values() for rule in rules}
         names = (metric.name for metric in self._metrics if metric.unit != CHECK_UNIT)
@@ -216,6 +216,20 @@ class Rulebook:
 def runs_older_release(machine: Machine) -> bool:
     """Return whether a machine is known to run a release before 0.4.0."""
     return bool(machine.version) and (machine.release or "0.1.").startswith(OLDER_RELEASES)
+
+
+def _add_inherited_rules(rules: Sequence[Rule]) -> Iterator[Rule]:
+    """Yield the rules, with the user's changes to a parent rule ahead of its child's defaults.
+
+    The user's changes to the child come earlier in `rules`, and so take precedence.
+    """
+    for rule in rules:
+        if rule.name in PARENT_RULES and not rule.explicit_keys:
+            for parent in rules:
+                is_changed = parent.explicit_keys and parent.has_source
+                if is_changed and parent.name == PARENT_RULES[rule.name]:
+                    yield replace(parent, name=rule.name)
+        yield rule
 
 
 def _setting_names(rule: str) -> Collection[str]:

@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from priomon_monitor.health.inspection import btrfs, containers, md, smart, systemd, zfs
-from priomon_monitor.health.inspection.compat import upgrade_readings
 from priomon_monitor.health.inspection.host import Host, ReadError
 from priomon_monitor.health.inspection.items import (
     Item,
@@ -44,6 +43,25 @@ SEEN = "seen"  # the key of the readings that hold `Report.seen` by kind
 
 def _parse_readings(content: Any) -> dict[str, Reading]:
     return {kind: dict(reading) for kind, reading in content["readings"].items()}
+
+
+def upgrade_readings(content: Any) -> Any:
+    """Convert a state file with the key "readings" from version 1 to version 2."""
+    readings = content["readings"]
+    # Version 1 remembered only disks, among their counters.
+    disks = {
+        identity: [disk["name"], disk["verdict"][0], disk["is_usb"]]
+        for identity, disk in readings.get("disk", {}).items()
+        if "verdict" in disk
+    }
+    if disks:
+        readings["seen"] = {"disk": disks}
+    # Its units have too few properties, so they must be read again.
+    if units := readings.get("unit"):
+        units["changed_at"] = None
+        for unit in units["units"].values():
+            unit["version"] = None
+    return content
 
 
 READINGS = Stored("readings.json", _parse_readings, (unchanged, upgrade_readings))

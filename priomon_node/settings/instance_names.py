@@ -1,6 +1,6 @@
-"""Matches the patterns of rules and silences against the names that items had in release 0.3.0.
+"""Matches the patterns of rules and silences against the instances that an item stands for.
 
-That release listed each disposable container or unit under its own name, which has random IDs.
+One item covers a service's disposable containers or units, whose own names contain random IDs.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from fnmatch import fnmatchcase
 from functools import lru_cache
 
-_ID = "\0"  # stands for any ID in a former name; only a wildcard matches it
+_ID = "\0"  # stands for any ID in an instance's name; only a wildcard matches it
 # The IDs in a pattern that names one container or unit.
 _LITERAL_ID = re.compile(
     r"(?<=\.)[a-z0-9]{25}\b"  # of a Swarm task or node
@@ -21,15 +21,15 @@ _LITERAL_ID = re.compile(
 
 
 @lru_cache(maxsize=4096)
-def matches_former_name(pattern: str, name: str) -> bool:
-    """Return whether a pattern matched the containers or units that the item `name` stands for."""
+def matches_instance_name(pattern: str, name: str) -> bool:
+    """Return whether a pattern matches the containers or units that the item `name` stands for."""
     general = _LITERAL_ID.sub(_ID, pattern)
     if not re.search(r"[A-Za-z0-9]", general):  # such as *.*, which would match every item
         return False
-    return any(fnmatchcase(former, general) for former in _list_former_names(name))
+    return any(fnmatchcase(instance, general) for instance in _list_instance_names(name))
 
 
-def _list_former_names(name: str) -> Iterator[str]:
+def _list_instance_names(name: str) -> Iterator[str]:
     if name.count("/") == 2:  # Kubernetes
         namespace, pod, container = name.split("/")
         for pod_name in (pod, f"{pod}-{_ID}-{_ID}", f"{pod}-{_ID}"):
