@@ -40,9 +40,10 @@ def test_tutorial(empty_folder):
         assert after < before
 
         summary = run(commands.take("bad-day.yaml"))
-        assert "Crashes 3 " in summary
+        assert "Crashes 1 " in summary
         assert "No running, reachable node was declared dead" in summary
-        assert "node01 is fine" in run(commands.take("why"))
+        explanation = run(commands.take("why"))
+        assert re.search(r"node07 has been down .* could not reach it.* dead", explanation)
 
         run(commands.take("--seeds"))
         run(commands.take("gossip.period=2s"))
