@@ -42,10 +42,10 @@ export class BeliefMatrix {
   #drawCells(context, width, height) {
     const gap = Math.min(3, height / 6);
     const colours = new Map(Object.entries(TOKENS).map(([key, name]) => [key, readToken(name)]));
-    const noOpinion = readToken("track");
+    const unknown = readToken("track");
     this.#nodes.forEach(({ beliefs }, column) => {
       for (const row of this.#nodes.keys()) {
-        context.fillStyle = colours.get(beliefs[row]) ?? noOpinion;
+        context.fillStyle = colours.get(beliefs[row]) ?? unknown;
         context.beginPath();
         context.roundRect(
           column * width + gap / 2,

@@ -7,7 +7,7 @@ import { formatValue } from "./replay.js";
 const isInAlarm = (value, { alarm }) => value != null && alarm != null && value >= alarm;
 
 // Return a node's tone, and its state in words. "Running" and "stopped" are facts, while
-// "suspected" and "dead" are the opinions of its peers.
+// "suspected" and "dead" are the verdicts of its peers.
 function describeState({ nodes, metrics }, index) {
   const node = nodes[index];
   const peers = nodes.filter((peer) => peer !== node && !peer.stopped);
