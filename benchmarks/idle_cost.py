@@ -134,7 +134,7 @@ def add_resolved_incidents(program: run.Program, member: Identity, count: int) -
         )
         for index in range(count)
     }
-    ledger = program.alerts.ledger
+    ledger = program.monitor.alerting.evaluator.ledger
     ledger.put_receipts("0123abcd", dict.fromkeys(episodes, Receipt(2, "warning", ended)), now)
     ledger.put_episodes(episodes, now)
 
@@ -143,8 +143,8 @@ def add_votes(program: run.Program, members: Iterable[Identity]) -> None:
     """Let each member report that the checks which it should probe are passing."""
     stores = program.agent.node.stores
     votes: dict[str, dict[str, tuple[str, Vote]]] = defaultdict(dict)
-    for row in program.checks.rows():
-        if check := program.checks.catalog.definitions.get(row["name"]):
+    for row in program.monitor.checks.rows():
+        if check := program.monitor.checks.catalog.definitions.get(row["name"]):
             vote = vote_stamp(check.revision, GENERATION), Vote(Outcome.PASSING, seconds=0.05)
             for result in row["results"]:
                 votes[result["node"]][row["name"]] = vote
@@ -206,7 +206,7 @@ async def measure(program: run.Program, members: int, incidents: int, seconds: f
     await asyncio.sleep(seconds)
     share = (time.process_time() - cpu_began) / (time.monotonic() - began)
     stores = program.agent.node.stores
-    alive = sum(machine.is_live for machine in program.alerts.machines.values())
+    alive = sum(machine.is_live for machine in program.monitor.alerting.evaluator.machines.values())
     rows = [
         ("Live members", f"{alive:,}"),
         ("Status and incident entries", f"{len(stores.status.table) + len(stores.incidents):,}"),

@@ -24,6 +24,7 @@ from benchmarks import forwarding_cost, idle_cost
 from benchmarks.tables import format_table
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node import run
+from priomon_node.cluster.machines import list_machines
 
 ROOT = Path(__file__).parents[1]
 FILESYSTEMS = 3
@@ -69,7 +70,7 @@ async def measure(program: run.Program, members: int, _: int, seconds: int) -> N
     with patch.object(AlertEvaluator, "evaluate", timed_evaluate):
         await publish_updates(program, seconds)
     share, megabytes = (time.process_time() - began) / seconds, idle_cost.peak_megabytes()
-    if sum(machine.is_live for machine in program.alerts.machines.values()) != members:
+    if sum(machine.is_live for machine in list_machines(agent)) != members:
         sys.exit("the agent has lost members; try again on an idle machine")
     receiving, sending = forwarding_cost.measure(members)
     shares = share + receiving, share + receiving + sending, sum(evaluations) / len(evaluations)

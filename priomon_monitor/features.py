@@ -1,4 +1,4 @@
-"""Lists the features. They start in this order, so each can use those before it."""
+"""Lists what the features add to the command line. assembly.py runs them in an agent."""
 
 from priomon_monitor import (
     alerts,
@@ -8,12 +8,9 @@ from priomon_monitor import (
     heartbeats,
     history,
     metrics,
-    overview,
     page,
-    recording,
     renaming,
     settings,
-    status,
     top,
 )
 
@@ -26,10 +23,7 @@ FEATURES = (
     settings.FEATURE,
     metrics.FEATURE,
     configuration.FEATURE,
-    recording.FEATURE,
     renaming.FEATURE,
-    overview.FEATURE,
     page.FEATURE,
-    status.FEATURE,
     top.FEATURE,
 )

@@ -1,7 +1,7 @@
-"""The interface through which features extend a node.
+"""The interface through which the monitor's features extend the command line.
 
-A node measures, gossips and detects failures by itself. Everything else is a feature, which the
-frames (run.py, web/api.py and cli/) find here. This is not an interface for users' plug-ins.
+A node measures, gossips and detects failures by itself. Everything else is a feature of the
+monitor, which may not be installed. This is not an interface for users' plug-ins.
 """
 
 from __future__ import annotations
@@ -46,15 +46,11 @@ class Command(NamedTuple):
 
 
 class Feature(NamedTuple):
-    """The parts of one feature. All are optional.
+    """The parts of one feature that are used outside an agent. All are optional.
 
     Each part is given as "module:name", so that a process imports only the parts that it uses.
     """
 
-    wiring: str | None = None
-    """A subclass of `priomon_node.wiring.Wiring`, which runs the feature in an agent."""
-    routes: str | None = None
-    """A function of a `priomon_node.web.registry.Registry` and the `Program` that adds routes."""
     sections: tuple[str, ...] = ()
     """Subclasses of the monitor's `Section`, one for each part of the cluster's configuration."""
 

@@ -1,4 +1,4 @@
-"""Builds an agent from its settings, runs it with its features, and shuts it down.
+"""Builds an agent from its settings, runs it with the monitor, and shuts it down.
 
 SIGHUP reloads the settings, keys, tokens and TLS certificate, so rotating a key needs no restart.
 An invalid file is logged and changes nothing. If the SIGHUP comes from a closed terminal, the agent
@@ -12,13 +12,13 @@ from __future__ import annotations
 import asyncio
 import gc
 import time
-from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from importlib import import_module
 from random import SystemRandom
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.state.identity import Address, Identity
@@ -41,7 +41,8 @@ from priomon_node.cluster.persistence import (
 from priomon_node.cluster.readings import may_delay
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.cluster.slow_lines import SlowLineNotices
-from priomon_node.features import Feature, installed_features, load
+from priomon_node.features import MONITOR, installed_features, load
+from priomon_node.lifecycle import Lifecycle
 from priomon_node.measure.samples import Sampler
 from priomon_node.network import invitations
 from priomon_node.network.address import LOOPBACK_HOSTS, OwnAddress, is_local, lookup, resolve
@@ -61,12 +62,13 @@ from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.reloading import Reloader, ReloadStep
 from priomon_node.settings.values import is_loopback
 from priomon_node.state.directory import DISKS, MEMBERS, PEERS, SavedFile, StateDirectory
-from priomon_node.wiring import Wiring
 
 if TYPE_CHECKING:
     from starlette.routing import Route
 
-    from priomon_node.web.server import Certificate
+    from priomon_node.web.registry import Registry
+    from priomon_node.web.server import App, Certificate
+    from priomon_node.web.streams import EventSource
 
 SEED_LOOKUP_TIMEOUT_SECONDS = 1.0  # how long the first DNS lookup of the seeds may delay start-up
 DEVICE_SCAN_INTERVAL_SECONDS = 60.0
@@ -76,15 +78,24 @@ FINAL_SAVE_TIMEOUT_SECONDS = 30.0
 HTTP_SHUTDOWN_TIMEOUT_SECONDS = 5.0
 
 Result = TypeVar("Result")
-WiringT = TypeVar("WiringT")
+
+
+class MonitorInterface(Protocol):
+    """The monitor as a node sees it. priomon_monitor/assembly.py has the implementation."""
+
+    async def start(self, features: Collection[str] | None) -> None:
+        """Start the named features, or all. The agent exists, but does not gossip yet."""
+
+    def add_routes(self, registry: Registry) -> None:
+        """Add the HTTP routes of the features that are running."""
 
 
 class Program:
     """An agent together with its sampler, state directory, HTTP API and features.
 
-    `features` defaults to all that are installed. An extension may temporarily run another agent
-    on `transport`, and must then assign that agent to `agent`. Raises `PriomonError` if a key,
-    token or certificate file cannot be used.
+    `features` names the features of the monitor to run: by default all, if it is installed. An
+    extension may temporarily run another agent on `transport`, and must then assign that agent to
+    `agent`. Raises `PriomonError` if a key, token or certificate file cannot be used.
     """
 
     def __init__(
@@ -94,7 +105,7 @@ class Program:
         log: Log,
         stop: asyncio.Event,
         read_settings: Callable[[], AgentSettings],
-        features: Sequence[Feature] | None = None,
+        features: Collection[str] | None = None,
     ) -> None:
         self.settings = settings
         """The settings with which the agent started."""
@@ -115,10 +126,11 @@ class Program:
         self.state = StateDirectory(settings.state_dir, log)
         log.on_error = self.supervisor.record_failure
         self.samples = Sampler(settings, log)
-        self.features = installed_features() if features is None else features
-        self._wirings: list[Wiring[Program]] = [
-            load(feature.wiring)(self) for feature in self.features if feature.wiring
-        ]
+        self.lifecycle = Lifecycle()
+        self._features = features
+        self.monitor: MonitorInterface | None = None
+        if features or (features is None and installed_features()):
+            self.monitor = load(f"{MONITOR}.assembly:Monitor")(self)
         self.tokens = Tokens()
         self.certificate: Certificate | None = None
         if settings.http is not None:
@@ -131,10 +143,6 @@ class Program:
     def keyring(self) -> Keyring | None:
         """The current cluster keys, or None if the agent has none."""
         return self._keys.keyring
-
-    def find_wiring(self, cls: type[WiringT]) -> WiringT:
-        """Return the wiring of a feature that this agent runs, for that feature's routes."""
-        return next(wiring for wiring in self._wirings if isinstance(wiring, cls))
 
     def _load_http_credentials(self) -> None:
         from priomon_node.web.server import Certificate
@@ -171,8 +179,8 @@ class Program:
             sock.close()
             raise
         await self._create_services()
-        for wiring in self._wirings:
-            await wiring.start()
+        if self.monitor is not None:
+            await self.monitor.start(self._features)
         return True
 
     async def _create_agent(self, bound: Address) -> Agent:
@@ -300,13 +308,11 @@ class Program:
             tasks["advertised address"] = partial(
                 track_advertised_name, advertised, self._check_address, lambda: self.agent, self.log
             )
-        for wiring in self._wirings:
-            tasks |= wiring.background_tasks()
-        return tasks
+        return tasks | self.lifecycle.tasks
 
     def periodic_checks(self) -> dict[str, Callable[[], object]]:
         """Return the housekeeping functions that the supervisor calls once a second, by name."""
-        checks: dict[str, Callable[[], object]] = {
+        return {
             "clock steps": self.clock_steps.poll,
             "data keys": self.joining.poll,
             "members": self._members.poll,
@@ -316,10 +322,8 @@ class Program:
             "slow lines": self.slow_line_notices.update,
             "data budget": self.data_usage.update,
             "own address": self.address_tracker.poll,
+            **self.lifecycle.periodic_checks,
         }
-        for wiring in self._wirings:
-            checks |= wiring.periodic_checks()
-        return checks
 
     def saved_files(self) -> list[SavedFile]:
         """Return all files that are kept in the state directory."""
@@ -329,7 +333,7 @@ class Program:
             notes_file(self.agent, self.state),
             self.invitations.saved_file,
             self.data_usage.saved_file,
-            *(file for wiring in self._wirings for file in wiring.saved_files()),
+            *self.lifecycle.saved_files,
             SavedFile(DISKS, lambda: {"disks": self.samples.machine.storage.expected}),
         ]
 
@@ -359,7 +363,7 @@ class Program:
             ReloadStep(lambda new: self.agent.peers.set_seeds(new.seeds), ("seeds",)),
             ReloadStep(self._apply_metrics, ("metrics", "disable", "tags")),
             ReloadStep(lambda new: self.data_usage.set_budget(new.data or 0), ("data",)),
-            *(step for wiring in self._wirings for step in wiring.reload_steps()),
+            *self.lifecycle.reload_steps,
             ReloadStep(lambda _: self.tokens.load()),
         ]
         certificate = self.certificate
@@ -391,7 +395,61 @@ class Program:
 
     # Serving and shutdown
 
-    async def serve(self, extra_routes: Sequence[Route], ready: Callable[[Program], None]) -> None:
+    def create_app(
+        self, extra_routes: Sequence[Route] = (), events: EventSource | None = None
+    ) -> App:
+        """Create the ASGI application. It streams `events`, by default those of the log."""
+        from priomon_node.web.api import create_app
+        from priomon_node.web.streams import EventSource
+
+        if events is None:
+            events = EventSource()
+            self.log.listeners.append(events.publish)
+        registry = self._register_endpoints(events)
+        if self.monitor is not None:
+            self.monitor.add_routes(registry)
+        registry.routes += extra_routes
+        return create_app(registry, events, self.shared_state)
+
+    def _register_endpoints(self, events: EventSource) -> Registry:
+        from priomon_node.web.agent import AgentApi
+        from priomon_node.web.agent_status import StatusApi
+        from priomon_node.web.install import InstallApi
+        from priomon_node.web.invitations import InvitationsApi
+        from priomon_node.web.liveness import LivenessApi
+        from priomon_node.web.machines import MachinesApi
+        from priomon_node.web.metrics import MetricsApi
+        from priomon_node.web.registry import Registry
+
+        get_agent, get_http = lambda: self.agent, lambda: self.http
+        machines = MachinesApi(get_agent, events)
+        install = InstallApi(self.invitations, self.page_url, get_http)
+        control = AgentApi(
+            get_agent, self.shared_state, self.joining, self.reloader, self.reload, self.stop.set
+        )
+        counters = events.counters, self.supervisor.counters, self.shared_state.counters
+        registry = Registry(self.tokens, machines.require_machine)
+        # The error for an unknown path lists the routes in this order, so common ones come first.
+        registry.endpoints += [
+            LivenessApi(get_agent, lambda: control.is_leaving),
+            machines,
+            MetricsApi(get_agent, get_http, self.samples, self.data_usage, counters, registry),
+            StatusApi(
+                get_agent,
+                self.samples,
+                self.state,
+                self.supervisor,
+                self.data_usage,
+                self.problem_sources,
+                registry,
+            ),
+            InvitationsApi(self.invitations, install),
+            control,
+            install,
+        ]
+        return registry
+
+    async def serve(self, app: App | None, ready: Callable[[Program], None]) -> None:
         """Serve the HTTP API, if it is enabled, until the agent stops. Raises `PriomonError`.
 
         `ready` is called once the server is listening, or at once without a server.
@@ -404,18 +462,14 @@ class Program:
             self.service_manager.notify("READY=1")
             ready(self)
 
-        if self.settings.http is None:
+        if app is None or self.settings.http is None:
             on_listening(None)
             await self.stop.wait()
             return
-        from priomon_node.web.api import create_app
         from priomon_node.web.server import serve
-        from priomon_node.web.streams import EventSource
 
-        events = EventSource()
-        self.log.listeners.append(events.publish)
         await serve(
-            create_app(self, self.tokens, events, self.stop.set, extra_routes, self.features),
+            app,
             *self.settings.http,
             self.stop,
             on_listening,
@@ -446,16 +500,20 @@ class Program:
                 waiter.cancel()
             self.stop.set()
             self.service_manager.notify("STOPPING=1")
-            for wiring in self._wirings:
-                await wiring.finish()
+            await self.finish()
             self.agent.leave()  # do not wait for the last HTTP requests
             await asyncio.wait([server], timeout=HTTP_SHUTDOWN_TIMEOUT_SECONDS)
+
+    async def finish(self) -> None:
+        """Complete the work that needs the cluster, which the agent is about to leave."""
+        for work in self.lifecycle.before_leaving:
+            await work()
 
     async def save(self) -> None:
         """Save the state for the next start."""
         saves = [
             self.state.save(self.saved_files(), force=True),
-            *(wiring.close() for wiring in self._wirings),
+            *(close() for close in self.lifecycle.on_close),
         ]
         try:
             async with asyncio.timeout(FINAL_SAVE_TIMEOUT_SECONDS):
@@ -486,7 +544,7 @@ async def run(
     read: Callable[[], AgentSettings] | None = None,
     extend: Extension = lambda _: (),
     ready: Callable[[Program], None] = lambda _: None,
-    features: Sequence[Feature] | None = None,
+    features: Collection[str] | None = None,
 ) -> None:
     """Run an agent until SIGTERM, SIGINT or a request to leave the cluster.
 
@@ -499,17 +557,15 @@ async def run(
     handle_signals(stop, reload_requested, log)
     program = Program(settings, environment, log, stop, read or (lambda: settings), features)
     if settings.http is not None:
-        # These imports are slow. Do them now, so that they do not stall an agent that is gossiping.
+        # This import is slow. Do it now, so that it does not stall an agent whose socket is open.
         import_module("priomon_node.web.api")
-        for feature in program.features:
-            if feature.routes:
-                load(feature.routes)
     if await program.unless_stopped(program.connect()) is None:
         log.info("stopped before it started", name=settings.name)
         return
     agent = program.agent
     identity = agent.identity
     extra_routes = extend(program)
+    app = None if settings.http is None else program.create_app(extra_routes)
     log.info(
         "started",
         name=identity.name,
@@ -533,7 +589,7 @@ async def run(
         agent.start()
         tasks = program.background_tasks() | {"reload": reload_on_request}
         program.supervisor.start(tasks, program.periodic_checks())
-        await program.run_until_stopped(program.serve(extra_routes, ready))
+        await program.run_until_stopped(program.serve(app, ready))
     finally:
         gc.unfreeze()
         agent.leave()

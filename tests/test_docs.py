@@ -22,16 +22,14 @@ from priomon.command import main
 from priomon_core import __version__
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
-from priomon_node.network.tokens import Tokens
 from priomon_node.settings import metrics as metric_settings
 from priomon_node.settings.agent import FILE_ONLY, READERS, deprecated, load
 from priomon_node.settings.values import SettingsError, collect_warnings
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
 from tests.support.doc_examples import command_lines, examples, write_example_files
+from tests.support.fake_agent import fake_app
 from tools import generate_reference as generator
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
@@ -163,9 +161,7 @@ def test_docs_list_every_route_and_every_metric_key() -> None:
     agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))
-        for route in create_app(
-            SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None
-        ).routes
+        for route in fake_app(SimpleNamespace(agent=agent)).routes
     } - {*deprecated.PATHS}
     assert "/v1/nodes" in paths
     assert {

@@ -18,8 +18,6 @@ from priomon_core.errors import PriomonError
 from priomon_node.features import Command, Feature, Heading
 
 FEATURE = Feature(
-    wiring="priomon_monitor.alerts.wiring:AlertsWiring",
-    routes="priomon_monitor.alerts.routes:register",
     sections=(
         "priomon_monitor.alerts.sections.channels:ChannelSection",
         "priomon_monitor.alerts.sections.rules:RuleSection",

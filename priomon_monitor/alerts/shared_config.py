@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from types import SimpleNamespace
 
 from priomon_core.errors import FieldError, SettingError
 from priomon_monitor.alerts.sections.channels import ChannelSection, NamedChannel
@@ -36,8 +35,7 @@ class SharedConfig(SharedStore):
 
     @property
     def _configuration(self) -> Configuration:
-        components = SimpleNamespace(agent=self._agent, shared=self)
-        return Configuration(components, ChannelSection, RuleSection)
+        return Configuration(self._agent, lambda: (ChannelSection(self), RuleSection(self)))
 
     def add_channel(self, line: str) -> None:
         """Add a channel for all machines, unless it exists. Raises `SettingError`."""

@@ -3,8 +3,6 @@
 from priomon_node.features import Command, Feature, Heading
 
 FEATURE = Feature(
-    wiring="priomon_monitor.checks.wiring:ChecksWiring",
-    routes="priomon_monitor.checks.routes:register",
     sections=("priomon_monitor.checks.section:CheckSection",),
     commands=(Command("priomon_monitor.checks.commands:check", Heading.ALERT),),
     show_sections="priomon_monitor.checks.show:sections",

@@ -9,24 +9,29 @@ from starlette.requests import Request
 
 from priomon_monitor.checks import maxima
 from priomon_monitor.checks.recording import describe_metrics, subject_kind
-from priomon_monitor.checks.wiring import WithChecks
 from priomon_monitor.history.routes import Period, query_chart, read_period, require_history
 from priomon_monitor.history.timeline import subject_key
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.types import Json
-from priomon_node.web.endpoints import (
-    endpoint,
-)
+from priomon_node.web.endpoints import endpoint
 
 if TYPE_CHECKING:
-    pass
+    from priomon_monitor.checks.service import CheckService
+    from priomon_monitor.history.service import History
+    from priomon_monitor.machine_queries import MachineQueries
+    from priomon_node.agent import Agent
 
 
 class CheckHistoryApi:
     """The request handlers."""
 
-    def __init__(self, program: WithChecks) -> None:
-        self._program = program
+    def __init__(
+        self, agent: Agent, checks: CheckService, history: History | None, queries: MachineQueries
+    ) -> None:
+        self._agent = agent
+        self._checks = checks
+        self._history = history
+        self._queries = queries
 
     @endpoint("GET /v1/checks/{name}/history")
     async def get_check_history(self, request: Request) -> Json:
@@ -36,11 +41,11 @@ class CheckHistoryApi:
         probing machines whose records are included in the highest response times.
         """
         name = request.path_params["name"]
-        rows = self._program.checks.rows()
+        rows = self._checks.rows()
         kinds = [subject_kind(row) for row in rows if (row["node"], row["name"]) == (None, name)]
-        period = read_period(request, self._program.agent.unix_time())
+        period = read_period(request, self._agent.unix_time())
         for kind in kinds or ("check", "heartbeat"):  # a removed one still has a history
-            result = await query_chart(self._program, subject_key(kind, name), request, period)
+            result = await query_chart(self._history, subject_key(kind, name), request, period)
             if kinds or result["metrics"] or result["events"]:
                 sources = await self._add_maxima(name, result, period)
                 return result | {
@@ -51,26 +56,25 @@ class CheckHistoryApi:
         raise HTTPException(404, f"there is no shared check or heartbeat named {name!r}")
 
     async def _add_maxima(self, check: str, chart: Json, period: Period) -> list[str]:
-        program, series = self._program, chart["metrics"].get(maxima.METRIC)
-        if series is None or check not in program.checks.catalog.definitions:
+        series = chart["metrics"].get(maxima.METRIC)
+        if series is None or check not in self._checks.catalog.definitions:
             return []
-        probing = {result["node"] for result in program.checks.row(check)["results"]}
+        probing = {result["node"] for result in self._checks.row(check)["results"]}
         known = [
-            self._program.agent.identity,
-            *(each for each in live_peers(self._program.agent) if not each.budget),
+            self._agent.identity,
+            *(each for each in live_peers(self._agent) if not each.budget),
         ]
         machines = [each.name for each in known if each.name in probing]
-        queries = program.check_queries
         return await maxima.add_maxima(
-            series, require_history(self._program), queries, machines, check, period
+            series, require_history(self._history), self._queries, machines, check, period
         )
 
     @endpoint("GET /v1/checks/{name}/maxima")
     async def get_check_maxima(self, request: Request) -> Json:
         """Return this machine's highest response times to an agent that draws a check's history."""
-        now = self._program.agent.unix_time()
+        now = self._agent.unix_time()
         period = read_period(request, now, latest=2 * now)  # the peer's clock may be ahead
         highest = await maxima.read_maxima(
-            require_history(self._program), request.path_params["name"], period
+            require_history(self._history), request.path_params["name"], period
         )
-        return {"node": self._program.agent.identity.name, "maxima": highest}
+        return {"node": self._agent.identity.name, "maxima": highest}

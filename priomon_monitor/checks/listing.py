@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from priomon_monitor.checks.service import CheckService
@@ -10,17 +10,10 @@ if TYPE_CHECKING:
     from priomon_node.runtime.supervisor import Supervisor
 
 
-class CheckRowComponents(Protocol):
-    """The parts of a running agent that `list_check_rows` uses."""
-
-    checks: CheckService
-    supervisor: Supervisor
-
-
-def list_check_rows(program: CheckRowComponents) -> list[CheckView]:
+def list_check_rows(checks: CheckService | None, supervisor: Supervisor) -> list[CheckView]:
     """Return the rows of all checks. If that fails, the machines must still be shown."""
     try:
-        return program.checks.rows()
+        return [] if checks is None else checks.rows()
     except Exception as error:
-        program.supervisor.record_failure("list of checks", error)
+        supervisor.record_failure("list of checks", error)
         return []

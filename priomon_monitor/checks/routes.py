@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import replace
 from itertools import count
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -17,11 +17,9 @@ from priomon_monitor.checks.definitions import (
     CheckDefinition,
     parse_definition,
 )
-from priomon_monitor.checks.history_routes import CheckHistoryApi
 from priomon_monitor.checks.listing import list_check_rows
 from priomon_monitor.checks.prometheus import check_families
 from priomon_monitor.checks.views import CheckView
-from priomon_monitor.checks.wiring import WithChecks
 from priomon_monitor.configuration.names import MAX_NAME_BYTES
 from priomon_monitor.configuration.service import Configuration
 from priomon_node.cluster.encrypted_table import MAX_RECORD_BYTES
@@ -34,28 +32,34 @@ from priomon_node.web.registry import Registry
 if TYPE_CHECKING:
     from priomon_monitor.checks.service import CheckService
     from priomon_node.agent import Agent
+    from priomon_node.runtime.supervisor import Supervisor
 
 # JSON escapes make text outside ASCII up to three times as long.
 MAX_DEFINITIONS_BYTES = 4 * MAX_CHECKS * MAX_RECORD_BYTES
 
 
-class Components(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    checks: CheckService
-
-
 class ChecksApi:
     """The request handlers for checks."""
 
-    def __init__(self, program: Components) -> None:
-        self._program = program
-        self._configuration = Configuration(program)
+    def __init__(
+        self,
+        agent: Agent,
+        service: CheckService,
+        configuration: Configuration,
+        supervisor: Supervisor,
+    ) -> None:
+        self._agent = agent
+        self._service = service
+        self._configuration = configuration
+        self._supervisor = supervisor
 
-    @property
-    def _service(self) -> CheckService:
-        return self._program.checks
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints and the series of checks."""
+        registry.endpoints.append(self)
+        registry.durable_paths += ["/v1/checks", "/v1/check-definitions"]
+        registry.metrics.append(
+            lambda: check_families(list_check_rows(self._service, self._supervisor))
+        )
 
     @endpoint("GET /v1/checks")
     def list_checks(self, request: Request) -> Json:
@@ -149,7 +153,7 @@ class ChecksApi:
     @endpoint("GET /v1/uptime")
     def export_uptime(self, request: Request) -> Json:
         """Return the uptime records to an agent that fills a gap (checks/uptime_backfill.py)."""
-        return self._service.uptime.export(self._program.agent.unix_time())
+        return self._service.uptime.export(self._agent.unix_time())
 
     @endpoint("GET /v1/check-definitions")
     def export_definitions(self, request: Request) -> Json:
@@ -249,10 +253,3 @@ def _pop_flag(body: Json, key: str, default: bool = False) -> bool:
     if not isinstance(value, bool):
         raise HTTPException(400, f"{key}: expected true or false")
     return value
-
-
-def register(registry: Registry, program: WithChecks) -> None:
-    """Add the endpoints and series of checks."""
-    registry.endpoints += [CheckHistoryApi(program), ChecksApi(program)]
-    registry.durable_paths += ["/v1/checks", "/v1/check-definitions"]
-    registry.metrics.append(lambda: check_families(list_check_rows(program)))

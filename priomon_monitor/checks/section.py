@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from priomon_monitor.checks.definitions import (
@@ -34,9 +34,8 @@ class CheckSection(Section[CheckDefinition]):
     has_subjects = True
     limit = MAX_CHECKS
 
-    @property
-    def _catalog(self) -> CheckCatalog:
-        return cast("CheckCatalog", self._components.checks.catalog)
+    def __init__(self, catalog: CheckCatalog) -> None:
+        self._catalog = catalog
 
     def read(self) -> Iterable[CheckDefinition]:
         return self._catalog.definitions.values()

@@ -2,68 +2,46 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
-from priomon_monitor.alerts.wiring import WithAlerts
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.checks.instruments import local_check_instrument
 from priomon_monitor.checks.recording import CheckRecorder
 from priomon_monitor.checks.service import CheckService
 from priomon_monitor.checks.uptime import UPTIME_FILE
 from priomon_monitor.checks.uptime_backfill import UptimeBackfill
-from priomon_monitor.machine_queries import MachineQueries
 from priomon_node.probes.guard import NetworkPolicy
+from priomon_node.run import Program
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.reloading import ReloadStep
-from priomon_node.state.directory import SavedFile
-from priomon_node.wiring import PeriodicChecks, Tasks, Wiring
+
+if TYPE_CHECKING:
+    from priomon_monitor.history.service import History
 
 
-class WithChecks(WithAlerts):
-    """An agent that runs shared checks."""
+async def start_checks(
+    program: Program, evaluator: AlertEvaluator, history: History | None
+) -> CheckService:
+    """Probe the targets, alert on the verdicts, and record the uptime."""
+    agent, lifecycle = program.agent, program.lifecycle
+    policy = NetworkPolicy(program.settings.check_networks)
+    checks = CheckService(agent, evaluator, program.data_keys.keyring, policy)
+    checks.uptime.restore(await program.state.read(UPTIME_FILE))
+    recorder = CheckRecorder(
+        agent, checks.rows, program.majority.is_seen, checks.uptime, history, checks.pop_slowest
+    )
+    backfill = UptimeBackfill(agent, checks.uptime, program.peer_client, program.log)
+    program.shared_state.encrypted.append(checks.catalog.entries)
+    evaluator.muting.instruments.append(
+        local_check_instrument(agent, lambda: program.samples.checks)
+    )
+    evaluator.problem_sources.append(checks.uptime.warnings)
 
-    checks: CheckService
-    check_queries: MachineQueries
-    check_recorder: CheckRecorder
+    def apply_networks(settings: AgentSettings) -> None:
+        checks.set_policy(NetworkPolicy(settings.check_networks))
 
-
-class ChecksWiring(Wiring[WithChecks]):
-    """Probes the targets, alerts on the verdicts, and records the uptime."""
-
-    async def start(self) -> None:
-        program = self.program
-        agent, alerts = program.agent, program.alerts
-        policy = NetworkPolicy(program.settings.check_networks)
-        checks = program.checks = CheckService(agent, alerts, program.data_keys.keyring, policy)
-        checks.uptime.restore(await program.state.read(UPTIME_FILE))
-        program.check_queries = MachineQueries(agent, alerts, program.peer_client)
-        program.check_recorder = CheckRecorder(
-            agent,
-            checks.rows,
-            program.majority.is_seen,
-            checks.uptime,
-            program.history,
-            checks.pop_slowest,
-        )
-        program.shared_state.encrypted.append(checks.catalog.entries)
-        alerts.muting.instruments.append(
-            local_check_instrument(agent, lambda: program.samples.checks)
-        )
-        alerts.problem_sources.append(checks.uptime.warnings)
-
-    def background_tasks(self) -> Tasks:
-        program, checks = self.program, self.program.checks
-        backfill = UptimeBackfill(program.agent, checks.uptime, program.peer_client, program.log)
-        return {"probes": checks.run, "gaps in the uptime": backfill.run}
-
-    def periodic_checks(self) -> PeriodicChecks:
-        program = self.program
-        return {"shared checks": program.checks.poll, "uptime": program.check_recorder.poll}
-
-    def saved_files(self) -> Sequence[SavedFile]:
-        return [self.program.checks.uptime.saved_file]
-
-    def reload_steps(self) -> Sequence[ReloadStep]:
-        return [ReloadStep(self._apply_networks, ("check_networks",))]
-
-    def _apply_networks(self, settings: AgentSettings) -> None:
-        self.program.checks.set_policy(NetworkPolicy(settings.check_networks))
+    lifecycle.tasks |= {"probes": checks.run, "gaps in the uptime": backfill.run}
+    lifecycle.periodic_checks |= {"shared checks": checks.poll, "uptime": recorder.poll}
+    lifecycle.saved_files.append(checks.uptime.saved_file)
+    lifecycle.reload_steps.append(ReloadStep(apply_networks, ("check_networks",)))
+    return checks

@@ -19,7 +19,6 @@ ENCRYPTION_PURPOSE = "configuration export"  # see `Keyring.encrypt`
 FORMAT_VERSION = 1  # of a document; one without the key `version` has version 1
 
 FEATURE = Feature(
-    routes="priomon_monitor.configuration.routes:register",
     commands=(
         Command("priomon_monitor.configuration.commands:export", Heading.MAINTAIN, position=-1),
         Command("priomon_monitor.configuration.commands:apply", Heading.MAINTAIN, position=-1),

@@ -6,19 +6,14 @@ docs/reference/http-api.md describes them.
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE, FORMAT_VERSION
-from priomon_monitor.configuration.completeness import (
-    Components,
-    find_unreadable,
-    require_sync,
-    wait_until_in_sync,
-)
 from priomon_monitor.configuration.plan import DocumentError
 from priomon_monitor.configuration.service import Configuration
 from priomon_node.network.tokens import Permission
@@ -29,25 +24,29 @@ from priomon_node.web.endpoints import endpoint, read_json_body
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
+    from priomon_monitor.configuration.completeness import Completeness
     from priomon_node.network.keys import Keyring
 
 MAX_DOCUMENT_BYTES = 2 * MAX_FILE_BYTES
 
 
-class ConfigurationComponents(Components, Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    @property
-    def keyring(self) -> Keyring | None:
-        """The cluster keys, or None."""
-
-
 class ConfigurationApi:
     """The request handlers."""
 
-    def __init__(self, program: ConfigurationComponents) -> None:
-        self._program = program
-        self._configuration = Configuration(program)
+    def __init__(
+        self,
+        configuration: Configuration,
+        completeness: Completeness,
+        keyring: Callable[[], Keyring | None],
+    ) -> None:
+        self._configuration = configuration
+        self._completeness = completeness
+        self._keyring = keyring
+
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints."""
+        registry.endpoints.append(self)
+        registry.durable_paths.append("/v1/configuration")
 
     @endpoint("GET /v1/configuration")
     async def export(self, request: Request) -> Json:
@@ -60,10 +59,11 @@ class ConfigurationApi:
     async def export_encrypted(self, request: Request) -> Json:
         """Return the configuration with its secrets, encrypted with the cluster key."""
         incomplete = await self._prepare_export(request)
-        if self._program.keyring is None:
+        keyring = self._keyring()
+        if keyring is None:
             raise HTTPException(409, "the cluster has no key, and so it has no secrets")
         text = json.dumps(self._configuration.export(with_secrets=True))
-        encrypted = self._program.keyring.encrypt(text, ENCRYPTION_PURPOSE)
+        encrypted = keyring.encrypt(text, ENCRYPTION_PURPOSE)
         return {"version": FORMAT_VERSION, "encrypted": encrypted, "incomplete": incomplete}
 
     @endpoint("POST /v1/configuration")
@@ -77,7 +77,7 @@ class ConfigurationApi:
                 "dry_run": bool(dry_run),
                 **others,
             } if not others:
-                await require_sync(self._program)
+                await self._completeness.require_sync()
             case _:
                 expected = '{"configuration": DOCUMENT, "prune": false, "dry_run": false}'
                 raise HTTPException(400, f"expected {expected}")
@@ -87,7 +87,7 @@ class ConfigurationApi:
             summary = "; ".join(truncate_problems(error.problems))
             problems = [{"path": path, "message": text} for path, text, _ in error.mistakes]
             return JSONResponse({"error": summary, "problems": problems}, 400)
-        result["warnings"] += find_unreadable(self._program)
+        result["warnings"] += self._completeness.find_unreadable()
         return result
 
     async def _prepare_export(self, request: Request) -> list[str]:
@@ -95,12 +95,7 @@ class ConfigurationApi:
         if request.auth is not Permission.COMMAND:  # a check's URL may hold a token
             raise HTTPException(403, ADMIN_REQUIRED_ERROR)
         # The last machine of a cluster must still be able to export what it has.
-        agent, freshness = self._program.agent, self._program.alerts.freshness
-        problem = await wait_until_in_sync(agent, freshness, freshness.isolated_since is None)
-        return [*([f"this agent {problem}"] if problem else []), *find_unreadable(self._program)]
-
-
-def register(registry: Registry, program: ConfigurationComponents) -> None:
-    """Add the endpoints for the whole configuration."""
-    registry.endpoints.append(ConfigurationApi(program))
-    registry.durable_paths.append("/v1/configuration")
+        is_patient = not self._completeness.is_isolated
+        problem = await self._completeness.wait_until_in_sync(is_patient)
+        unreadable = self._completeness.find_unreadable()
+        return [f"this agent {problem}", *unreadable] if problem else unreadable

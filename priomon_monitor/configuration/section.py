@@ -26,7 +26,7 @@ class Section(ABC, Generic[Item]):
     An *entry* is the form that an item has in a document. A name may have a list of entries, as a
     rule has for different machines. An item's *label* identifies it within the section.
 
-    `components` are the parts of a running agent. Only a `Plan` calls `save` and `remove`.
+    Each `Plan` has its own instances, and only a plan calls `save` and `remove`.
     """
 
     key: ClassVar[str]
@@ -56,9 +56,6 @@ class Section(ABC, Generic[Item]):
     """The most items that a cluster can have."""
     limit_error: ClassVar[type[SettingError]] = StoreFullError
     """The error for one item more, which decides the HTTP status."""
-
-    def __init__(self, components: Any) -> None:
-        self._components = components
 
     @abstractmethod
     def read(self) -> Iterable[Item]:

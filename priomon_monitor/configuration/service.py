@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from math import ceil
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from priomon_core.errors import SettingError
 from priomon_core.shared.store import PIECE_BYTES, StoreFullError
 from priomon_monitor.configuration.document import read_document, strip_version
 from priomon_monitor.configuration.plan import Change, DocumentError, Plan
-from priomon_monitor.configuration.section import Fields, Section, list_sections
+from priomon_monitor.configuration.section import Fields, Section
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -24,23 +24,17 @@ OVERHEAD_BYTES = 60  # for a nonce, a tag and stored fields that a document lack
 TEXT_BYTES_PER_PIECE = PIECE_BYTES - 50  # without the key
 
 
-class Components(Protocol):
-    """The parts of a running agent. Each section also uses the part that stores its items."""
-
-    agent: Agent
-
-
 class Configuration:
-    """The configuration that `components` hold in some `sections`, by default in all."""
+    """The configuration in the sections that `create_sections` returns for each plan."""
 
-    def __init__(self, components: Components, *sections: type[Section[Any]]) -> None:
-        self._components = components
-        self._sections = sections
+    def __init__(self, agent: Agent, create_sections: Callable[[], Iterable[Section[Any]]]) -> None:
+        self._agent = agent
+        self._create_sections = create_sections
 
     def plan(self) -> Plan:
         """Return a plan without changes."""
-        sections = self._sections or list_sections()
-        return Plan(self._components.agent, (each(self._components) for each in sections))
+        sections = sorted(self._create_sections(), key=lambda section: section.position)
+        return Plan(self._agent, sections)
 
     def change(
         self, key: str, save: Sequence[Any] = (), remove: Sequence[str] = (), dry_run: bool = False
@@ -107,7 +101,7 @@ class Configuration:
         return changes
 
     def _require_room(self, changes: Sequence[Change]) -> None:
-        store = self._components.agent.node.stores.config
+        store = self._agent.node.stores.config
         # An item that is replaced frees at least one entry.
         growth = sum(
             _estimate_entries(section, after) - (before is not None)

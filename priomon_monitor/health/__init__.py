@@ -18,8 +18,6 @@ inspection/           reads containers, units, arrays and disks; the root servic
 from priomon_node.features import Command, Feature, Heading
 
 FEATURE = Feature(
-    wiring="priomon_monitor.health.wiring:HealthWiring",
-    routes="priomon_monitor.health.routes:register",
     sections=("priomon_monitor.health.section:RequiredSection",),
     commands=(
         Command("priomon_monitor.health.commands.accept:accept", Heading.MONITOR),

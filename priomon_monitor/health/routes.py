@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -18,7 +18,6 @@ from priomon_monitor.health import accepting
 from priomon_monitor.health.container_history import DAY_SECONDS, RETENTION_SECONDS
 from priomon_monitor.health.prometheus import container_families
 from priomon_monitor.health.required import describe_missing_support, parse_requirement
-from priomon_monitor.health.section import RequiredSection
 from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
@@ -30,27 +29,31 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
-class InventoryComponents(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    inventory: Inventory
-
-
 class InventoryApi:
     """The request handlers. `require_machine` raises a 404 for an unknown machine's name."""
 
     def __init__(
-        self, program: InventoryComponents, require_machine: Callable[[str], object]
+        self,
+        agent: Agent,
+        inventory: Inventory,
+        configuration: Configuration,
+        require_machine: Callable[[str], object],
     ) -> None:
-        self._program = program
-        self._configuration = Configuration(program)
+        self._agent = agent
+        self._inventory = inventory
+        self._configuration = configuration
         self._require_machine = require_machine
+
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints, and the series of this machine's containers."""
+        registry.endpoints.append(self)
+        registry.durable_paths += ["/v1/accepted", "/v1/required"]
+        registry.metrics.append(lambda: container_families(self._inventory.containers.list_own()))
 
     @endpoint("GET /v1/accepted")
     def list_accepted(self, request: Request) -> Json:
         """Return the accepted problems, and whether the caller may change them."""
-        agent = self._program.agent
+        agent = self._agent
         return {
             "accepted": accepting.list_accepted(agent.node.stores, agent.now_ns()),
             "may_change": request.auth is Permission.COMMAND,
@@ -62,7 +65,7 @@ class InventoryApi:
         node, kind, name, undo = await _read_change(request)
         if not undo:
             self._require_machine(node)
-        agent = self._program.agent
+        agent = self._agent
         change = accepting.undo_acceptance if undo else accepting.accept_item
         item = change(agent.node.stores, node, kind, name, agent.now_ns())
         agent.flush()
@@ -72,7 +75,7 @@ class InventoryApi:
     @endpoint("GET /v1/required")
     def list_required(self, request: Request) -> Json:
         """Return the required items, and whether the caller may change them."""
-        agent = self._program.agent
+        agent = self._agent
         requirements = list_requirements(agent.node.stores.config, agent.now_ns())
         return {
             "required": [_describe_requirement(each) for each in requirements],
@@ -84,14 +87,14 @@ class InventoryApi:
         """Require an item: {"node": "nas", "name": "web"}. "kind" and "undo" are optional."""
         node, kind, name, undo = await _read_change(request)
         requirement = parse_requirement(node, kind, name)
-        agent = self._program.agent
+        agent = self._agent
         config, now = agent.node.stores.config, agent.now_ns()
         if undo:
             if requirement not in list_requirements(config, now):
                 raise SettingError(
                     f"the {requirement.kind} {requirement.name} is not required on {node}"
                 )
-            label = RequiredSection(self._program).label(requirement)
+            label = self._configuration.plan().sections["required"].label(requirement)
             self._configuration.change("required", remove=[label])
         else:
             self._require_machine(node)
@@ -114,7 +117,7 @@ class InventoryApi:
     async def get_containers(self, request: Request) -> Json:
         """Return all containers of any machine."""
         name = self._select_machine(request)
-        return {"node": name, "containers": await self._program.inventory.containers.describe(name)}
+        return {"node": name, "containers": await self._inventory.containers.describe(name)}
 
     @endpoint("GET /v1/container-history")
     async def get_own_container_history(self, request: Request) -> Json:
@@ -129,9 +132,7 @@ class InventoryApi:
         if not container:
             raise HTTPException(400, "container: expected the name of a container")
         seconds = number_parameter(request, "seconds", DAY_SECONDS, RETENTION_SECONDS)
-        history = await self._program.inventory.containers.describe_history(
-            name, container, seconds
-        )
+        history = await self._inventory.containers.describe_history(name, container, seconds)
         return {"node": name, "history": history}
 
     @endpoint("GET /v1/busiest")
@@ -143,13 +144,13 @@ class InventoryApi:
     async def get_busiest(self, request: Request) -> Json:
         """Return the busiest processes of any machine."""
         name = self._select_machine(request)
-        return {"node": name, "busiest": await self._program.inventory.busiest.describe(name)}
+        return {"node": name, "busiest": await self._inventory.busiest.describe(name)}
 
     def _select_machine(self, request: Request) -> str:
         """Return the machine that a request's path names, or else this one."""
         name: str | None = request.path_params.get("name")
         if name is None:
-            return self._program.agent.identity.name
+            return self._agent.identity.name
         self._require_machine(name)
         return name
 
@@ -172,10 +173,3 @@ def _ignores_requirements(node: Json) -> bool:
     if node["release"] is None:
         return node["age_seconds"] is not None  # it has sent data, but no version
     return bool(node["release"].startswith(("0.1.", "0.2.", "0.3.")))
-
-
-def register(registry: Registry, program: InventoryComponents) -> None:
-    """Add the endpoints, and the series of this machine's containers."""
-    registry.endpoints.append(InventoryApi(program, registry.require_machine))
-    registry.durable_paths += ["/v1/accepted", "/v1/required"]
-    registry.metrics.append(lambda: container_families(program.inventory.containers.list_own()))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING
 
 from priomon_core.cluster.requirements import (
     Requirement,
@@ -22,6 +23,10 @@ from priomon_node.settings.fields import (
 )
 from priomon_node.settings.values import parse_node_name
 
+if TYPE_CHECKING:
+    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+    from priomon_node.agent import Agent
+
 
 class RequiredSection(Section[Requirement]):
     """Maps the name of each machine to its required containers and units."""
@@ -36,8 +41,12 @@ class RequiredSection(Section[Requirement]):
     )
     required_fields = (("container", "unit"),)
 
+    def __init__(self, agent: Agent, evaluator: AlertEvaluator) -> None:
+        self._agent = agent
+        self._evaluator = evaluator
+
     def read(self) -> Iterable[Requirement]:
-        agent = self._components.agent
+        agent = self._agent
         return list_requirements(agent.node.stores.config, agent.now_ns())
 
     def name(self, item: Requirement) -> str:
@@ -57,19 +66,19 @@ class RequiredSection(Section[Requirement]):
         return parse_requirement(machine, kind, self.fields.parse(fields)[kind])
 
     def find_warnings(self, item: Requirement) -> Iterator[str]:
-        machine = self._components.alerts.machines.get(item.machine)
+        machine = self._evaluator.machines.get(item.machine)
         if machine is not None and runs_older_release(machine):
             yield f"agents before 0.4.0 ignore required items; upgrade {item.machine}"
         elif machine is not None and (problem := describe_missing_support(item, machine.release)):
             yield problem
 
     def save(self, items: Sequence[Requirement]) -> None:
-        agent = self._components.agent
+        agent = self._agent
         for requirement in items:
             add_requirement(agent.node.stores.config, requirement, agent.now_ns())
 
     def remove(self, items: Sequence[Requirement]) -> None:
-        agent = self._components.agent
+        agent = self._agent
         remove_requirements(agent.node.stores.config, items, agent.now_ns())
 
     def list_references(self, item: Requirement) -> list[str]:

@@ -15,8 +15,6 @@ output_exchange  fetches output from other agents
 from priomon_node.features import Command, Feature, Heading
 
 FEATURE = Feature(
-    wiring="priomon_monitor.heartbeats.wiring:HeartbeatsWiring",
-    routes="priomon_monitor.heartbeats.routes:register",
     sections=("priomon_monitor.heartbeats.section:HeartbeatSection",),
     commands=(Command("priomon_monitor.heartbeats.commands.heartbeat:heartbeat", Heading.ALERT),),
 )

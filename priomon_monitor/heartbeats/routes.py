@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.requests import Request
 
-from priomon_monitor.configuration.completeness import (
-    wait_until_in_sync,
-)
 from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.heartbeats import ping_requests
 from priomon_monitor.heartbeats.definitions import Heartbeat, parse_heartbeat
@@ -39,7 +37,7 @@ from priomon_node.web.endpoints import (
 from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
-    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+    from priomon_monitor.configuration.completeness import Completeness
     from priomon_monitor.heartbeats.service import HeartbeatService
     from priomon_node.agent import Agent
     from priomon_node.cluster.shared_state import SharedState
@@ -49,30 +47,35 @@ MAX_FALLBACKS = 2
 RESULTS = {START: "running", UNFINISHED: "unfinished", SUCCESS: "succeeded"}
 
 
-class Components(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    alerts: AlertEvaluator
-    heartbeats: HeartbeatService
-    job_output: OutputExchange
-    peer_client: PeerClient
-    shared_state: SharedState
-
-    def page_url(self) -> str:
-        """Return the URL of this agent's web page, or "" if other machines cannot open it."""
-
-
 class HeartbeatsApi:
     """The request handlers for heartbeats."""
 
-    def __init__(self, program: Components) -> None:
-        self._program = program
-        self._configuration = Configuration(program)
+    def __init__(
+        self,
+        agent: Agent,
+        service: HeartbeatService,
+        job_output: OutputExchange,
+        configuration: Configuration,
+        completeness: Completeness,
+        shared_state: SharedState,
+        peer_client: PeerClient,
+        page_url: Callable[[], str],
+    ) -> None:
+        self._agent = agent
+        self._service = service
+        self._job_output = job_output
+        self._configuration = configuration
+        self._completeness = completeness
+        self._shared_state = shared_state
+        self._peer_client = peer_client
+        self._page_url = page_url
 
-    @property
-    def _service(self) -> HeartbeatService:
-        return self._program.heartbeats
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints, and the other paths under which pings are accepted."""
+        registry.endpoints.append(self)
+        registry.durable_paths.append("/v1/heartbeats")
+        registry.error_statuses[UnknownHeartbeatError] = 404
+        registry.public_middleware.append(Middleware(PingAliasMiddleware))
 
     @endpoint("GET /v1/heartbeats")
     def list_heartbeats(self, request: Request) -> Json:
@@ -90,13 +93,13 @@ class HeartbeatsApi:
         fields = await read_json_body(request)
         fields["notify_output"] = fields.get("notify_output") or None  # "" and [] mean false
         name = parse_heartbeat(
-            fields, self._program.agent.unix_time()
+            fields, self._agent.unix_time()
         ).name  # report mistakes without waiting
         await self._wait_until_in_sync()
         previous = self._service.heartbeats.get(name)
         if previous is not None and fields.get("paused") is None:
             fields["paused"] = previous.paused
-        heartbeat = self._service.prepare(name, fields, self._program.agent.unix_time())
+        heartbeat = self._service.prepare(name, fields, self._agent.unix_time())
         plan = self._configuration.change("heartbeats", [heartbeat])
         return {
             "heartbeat": self._describe(request, heartbeat),
@@ -109,10 +112,7 @@ class HeartbeatsApi:
     def list_runs(self, request: Request) -> Json:
         """Return a heartbeat and its runs, the latest first."""
         heartbeat = self._service.get(request.path_params["name"])
-        runs = [
-            describe_run(run, self._program.agent.unix_time())
-            for run in self._service.runs(heartbeat)
-        ]
+        runs = [describe_run(run, self._agent.unix_time()) for run in self._service.runs(heartbeat)]
         return {"heartbeat": self._describe(request, heartbeat), "runs": runs}
 
     @endpoint("GET /v1/heartbeats/{name}/runs/{run}/output")
@@ -126,14 +126,14 @@ class HeartbeatsApi:
         if run is None or not run.output_id:
             raise HTTPException(404, f"{heartbeat.name} has no run {run_id!r} with output")
         try:
-            return {"output": (await self._program.job_output.read(heartbeat, run)).splitlines()}
+            return {"output": (await self._job_output.read(heartbeat, run)).splitlines()}
         except OutputError as error:
             raise HTTPException(503, str(error)) from None
 
     @endpoint(f"GET {ENCRYPTED_PATH}/{{id}}")
     def read_encrypted_output(self, request: Request) -> Json:
         """Return output that this agent has to another agent, encrypted with the cluster's key."""
-        encrypted = self._program.job_output.encrypt(request.path_params["id"])
+        encrypted = self._job_output.encrypt(request.path_params["id"])
         if encrypted is None:
             raise HTTPException(404, "that agent no longer has it")
         return {"encrypted": encrypted}
@@ -186,19 +186,19 @@ class HeartbeatsApi:
         return PingDetails(
             request.query_params.get("rid", ""),
             ping_requests.read_seconds(request.query_params),
-            ping_requests.name_client(request, self._program.agent),
+            ping_requests.name_client(request, self._agent),
             output,
         )
 
     def _find_fallbacks(self) -> list[str]:
         """Return the URLs of other agents that jobs can ping, preferring the oldest members."""
-        agent, own_url = self._program.agent, self._program.page_url()
+        agent, own_url = self._agent, self._page_url()
         if not own_url:
             return []  # the other agents probably listen only on loopback too
         members = agent.registry.members
         peers = [peer for peer in live_peers(agent) if peer.name in members and not peer.budget]
         peers.sort(key=lambda peer: (members[peer.name].joined, peer.name))
-        urls = dict.fromkeys(map(self._program.peer_client.url_of, peers))
+        urls = dict.fromkeys(map(self._peer_client.url_of, peers))
         return [url for url in urls if url and url != own_url][:MAX_FALLBACKS]
 
     def _find_by_token(self, token: str) -> Heartbeat:
@@ -213,7 +213,7 @@ class HeartbeatsApi:
 
     async def _wait_until_in_sync(self) -> None:
         """Wait until the agent has had the chance to receive all heartbeats, or raise a 503."""
-        if problem := await wait_until_in_sync(self._program.agent, self._program.alerts.freshness):
+        if problem := await self._completeness.wait_until_in_sync():
             raise HTTPException(
                 503,
                 f"nothing was changed: this agent {problem}, so it could replace the URL of a "
@@ -228,7 +228,7 @@ class HeartbeatsApi:
             headers = {"retry-after": str(PING_INTERVAL_SECONDS)}
             raise HTTPException(429, str(error), headers) from None
         # The reason for a failure is not for the holder of a token; it is in the agent's log.
-        if await self._program.shared_state.commit_pings() is not None:
+        if await self._shared_state.commit_pings() is not None:
             raise HTTPException(507, "the ping is in effect, but this machine could not save it")
         return {"ok": True} if self._service.sees_majority() else {"ok": True, "is_cut_off": True}
 
@@ -238,7 +238,7 @@ class HeartbeatsApi:
         path = url = None
         if request.auth is Permission.COMMAND:
             path = PING_PREFIX + heartbeat.token
-            if page_url := self._program.page_url():
+            if page_url := self._page_url():
                 url = page_url + path
         return {
             "name": heartbeat.name,
@@ -272,11 +272,3 @@ def describe_run(run: Run, unix_now: float) -> Json:
         "duration_seconds": run.seconds,
         "has_output": bool(run.output_id),
     }
-
-
-def register(registry: Registry, program: Components) -> None:
-    """Add the endpoints for heartbeats and pings."""
-    registry.endpoints.append(HeartbeatsApi(program))
-    registry.durable_paths.append("/v1/heartbeats")
-    registry.error_statuses[UnknownHeartbeatError] = 404
-    registry.public_middleware.append(Middleware(PingAliasMiddleware))

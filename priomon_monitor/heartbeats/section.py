@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from priomon_core.errors import FieldError
 from priomon_monitor.configuration.section import Fields, Section
@@ -34,9 +34,8 @@ class HeartbeatSection(Section[Heartbeat]):
     has_subjects = True
     limit = MAX_HEARTBEATS
 
-    @property
-    def _service(self) -> HeartbeatService:
-        return cast("HeartbeatService", self._components.heartbeats)
+    def __init__(self, service: HeartbeatService) -> None:
+        self._service = service
 
     def read(self) -> Iterable[Heartbeat]:
         return self._service.heartbeats.values()

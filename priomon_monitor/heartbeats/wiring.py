@@ -2,49 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from priomon_monitor.checks.wiring import WithChecks
+from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+from priomon_monitor.checks.service import CheckService
 from priomon_monitor.heartbeats.alerts import HeartbeatAlerts
 from priomon_monitor.heartbeats.definitions import KIND
 from priomon_monitor.heartbeats.output import OUTPUT_FILE
 from priomon_monitor.heartbeats.output_exchange import OutputExchange
 from priomon_monitor.heartbeats.service import HeartbeatService
-from priomon_node.state.directory import SavedFile
-from priomon_node.wiring import PeriodicChecks, Wiring
+from priomon_node.run import Program
 
 
-class WithHeartbeats(WithChecks):
-    """An agent that accepts the pings of jobs."""
+async def start_heartbeats(
+    program: Program, evaluator: AlertEvaluator, checks: CheckService
+) -> tuple[HeartbeatService, OutputExchange]:
+    """Alert on jobs that fail or are late, and list them among the checks."""
+    agent, lifecycle = program.agent, program.lifecycle
+    service = HeartbeatService(agent, program.data_keys.keyring, evaluator.freshness)
+    service.outputs.restore(await program.state.read(OUTPUT_FILE))
+    job_output = OutputExchange(service, agent, lambda: program.keyring, program.peer_client)
+    checks.row_sources.append(service.rows)
+    program.shared_state.encrypted.append(service.entries)
 
-    heartbeats: HeartbeatService
-    job_output: OutputExchange
+    source = HeartbeatAlerts(service, agent.node.stores.replicator.catch_up)
+    evaluator.add_source(source)
+    evaluator.dependencies.sources.append(source.dependencies)
+    evaluator.dependencies.exists[KIND] = service.is_stored
+    evaluator.dependencies.find_hosts = source.find_hosts
 
-
-class HeartbeatsWiring(Wiring[WithHeartbeats]):
-    """Alerts on jobs that fail or are late, and lists them among the checks."""
-
-    async def start(self) -> None:
-        program = self.program
-        agent, alerts = program.agent, program.alerts
-        service = HeartbeatService(agent, program.data_keys.keyring, alerts.freshness)
-        service.outputs.restore(await program.state.read(OUTPUT_FILE))
-        program.heartbeats = service
-        program.job_output = OutputExchange(
-            service, agent, lambda: program.keyring, program.peer_client
-        )
-        program.checks.row_sources.append(service.rows)
-        program.shared_state.encrypted.append(service.entries)
-
-        source = HeartbeatAlerts(service, agent.node.stores.replicator.catch_up)
-        alerts.add_source(source)
-        alerts.dependencies.sources.append(source.dependencies)
-        alerts.dependencies.exists[KIND] = service.is_stored
-        alerts.dependencies.find_hosts = source.find_hosts
-
-    def periodic_checks(self) -> PeriodicChecks:
-        program = self.program
-        return {"heartbeats": program.heartbeats.poll, "job output": program.job_output.poll}
-
-    def saved_files(self) -> Sequence[SavedFile]:
-        return [self.program.heartbeats.outputs.saved_file]
+    lifecycle.periodic_checks |= {"heartbeats": service.poll, "job output": job_output.poll}
+    lifecycle.saved_files.append(service.outputs.saved_file)
+    return service, job_output

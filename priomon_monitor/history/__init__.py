@@ -10,8 +10,6 @@ service               runs these parts and answers queries
 from priomon_node.features import Command, Feature, Heading
 
 FEATURE = Feature(
-    wiring="priomon_monitor.history.wiring:HistoryWiring",
-    routes="priomon_monitor.history.routes:register",
     commands=(Command("priomon_monitor.history.commands:history", Heading.OBSERVE),),
     findings="priomon_monitor.history.doctor:findings",
     status_rows=(("history", "priomon_monitor.history.doctor:status_rows"),),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from math import ceil
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -36,28 +36,30 @@ class Period(NamedTuple):
     points: int
 
 
-class HistoryComponents(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    history: History | None
-
-
 class HistoryApi:
     """The request handlers. `require_machine` raises a 404 for an unknown machine's name."""
 
-    def __init__(self, program: HistoryComponents, require_machine: Callable[[str], str]) -> None:
-        self._program = program
+    def __init__(
+        self, agent: Agent, history: History | None, require_machine: Callable[[str], str]
+    ) -> None:
+        self._agent = agent
+        self._history = history
         self._require_machine = require_machine
+
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints, and the state of the history to the agent's status."""
+        registry.endpoints.append(self)
+        history = self._history
+        registry.status["history"] = lambda _: None if history is None else history.status()
 
     @endpoint("GET /v1/history/{name:machine}")
     async def get_node_history(self, request: Request) -> Json:
         """Return a node's history: ?seconds=3600&until=UNIX&points=300&metric=cpu."""
         result = await query_chart(
-            self._program,
+            self._history,
             request.path_params["name"],
             request,
-            read_period(request, self._program.agent.unix_time()),
+            read_period(request, self._agent.unix_time()),
         )
         # A removed machine still has a history, so the name is checked only if nothing was found.
         if not result["metrics"] and not result["events"]:
@@ -67,8 +69,8 @@ class HistoryApi:
     @endpoint("GET /v1/happened")
     async def list_past_events(self, request: Request) -> Json:
         """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
-        period = period_parameters(request, DAY_SECONDS, self._program.agent.unix_time())
-        return await require_history(self._program).events(*period)
+        period = period_parameters(request, DAY_SECONDS, self._agent.unix_time())
+        return await require_history(self._history).events(*period)
 
     @endpoint("GET /v1/history")
     async def export_history(self, request: Request) -> Json:
@@ -77,26 +79,24 @@ class HistoryApi:
         tier = tiers.get(request.query_params.get("tier", ""))
         if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
-        now = self._program.agent.unix_time()
+        now = self._agent.unix_time()
         before = number_parameter(request, "before", now, 2 * now)
-        return await require_history(self._program).export_span(tier, before)
+        return await require_history(self._history).export_span(tier, before)
 
 
-def require_history(program: HistoryComponents) -> History:
+def require_history(history: History | None) -> History:
     """Return the agent's history. Raises a 409 if it keeps none."""
-    if program.history is None:
+    if history is None:
         advice = "set `state_dir`, and set `history` to a size"
         raise HTTPException(409, f"this agent keeps no history; {advice}")
-    return program.history
+    return history
 
 
-async def query_chart(
-    program: HistoryComponents, key: str, request: Request, period: Period
-) -> Json:
+async def query_chart(history: History | None, key: str, request: Request, period: Period) -> Json:
     """Return the history of the subject `key`, for all metrics or the one in ?metric=."""
     seconds, until, points = period
     metric = request.query_params.get("metric")
-    return await require_history(program).query_node(key, until - seconds, until, points, metric)
+    return await require_history(history).query_node(key, until - seconds, until, points, metric)
 
 
 def read_period(request: Request, now: float, latest: float | None = None) -> Period:
@@ -105,12 +105,4 @@ def read_period(request: Request, now: float, latest: float | None = None) -> Pe
         number_parameter(request, "seconds", 3600, MAX_PERIOD_SECONDS),
         number_parameter(request, "until", now, latest or now),
         ceil(number_parameter(request, "points", 300, MAX_POINTS)),
-    )
-
-
-def register(registry: Registry, program: HistoryComponents) -> None:
-    """Add the endpoints, and the state of the history to the agent's status."""
-    registry.endpoints.append(HistoryApi(program, registry.require_machine))
-    registry.status["history"] = lambda _: (
-        None if program.history is None else program.history.status()
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from priomon_core.errors import FieldError, SettingError
 from priomon_core.formatting import format_names
@@ -41,9 +41,8 @@ class MetricSection(Section[SharedMetric]):
     fields = SHARED_FIELDS
     is_exported_empty = False  # releases before 0.6.0 refuse a file that has this section
 
-    @property
-    def _agent(self) -> Agent:
-        return cast("Agent", self._components.agent)
+    def __init__(self, agent: Agent) -> None:
+        self._agent = agent
 
     @cached_property
     def _measured(self) -> list[str]:

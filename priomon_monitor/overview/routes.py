@@ -3,59 +3,64 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 from starlette.responses import Response
 
 from priomon_core import __version__
 from priomon_core.state.identity import Address
-from priomon_monitor.checks.listing import CheckRowComponents, list_check_rows
 from priomon_monitor.overview.combined import Overview
 from priomon_node.cluster.data_usage import DataUsage, ResourceUsage
 from priomon_node.cluster.slow_lines import SlowLineNotices
 from priomon_node.network.tokens import Tokens
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, is_admin
-from priomon_node.web.registry import Registry
 from priomon_node.web.streams import Stream, live_updates
 
 if TYPE_CHECKING:
     from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-    from priomon_monitor.history.service import History
+    from priomon_monitor.checks.views import CheckView
     from priomon_node.agent import Agent
 
 
-class LiveComponents(CheckRowComponents, Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    alerts: AlertEvaluator
-    data_usage: DataUsage
-    history: History | None
-    http: Address | None
-    slow_line_notices: SlowLineNotices
-    stop: asyncio.Event
-
-
 class LiveApi:
-    """The request handlers."""
+    """The request handlers. Streams end when `stop` is set."""
 
-    def __init__(self, program: LiveComponents, tokens: Tokens) -> None:
-        self._program = program
+    def __init__(
+        self,
+        get_agent: Callable[[], Agent],
+        get_http: Callable[[], Address | None],
+        evaluator: AlertEvaluator,
+        list_checks: Callable[[], list[CheckView]],
+        slow_lines: SlowLineNotices,
+        data_usage: DataUsage,
+        tokens: Tokens,
+        stop: asyncio.Event,
+        has_history: bool,
+    ) -> None:
+        self._get_agent = get_agent
+        self._get_http = get_http
+        self._evaluator = evaluator
+        self._list_checks = list_checks
+        self._slow_lines = slow_lines
+        self._data_usage = data_usage
         self._tokens = tokens
+        self._stop = stop
+        self._has_history = has_history
         self._tracker = Overview()
         self._resource_usage = ResourceUsage()
 
     @property
     def _agent(self) -> Agent:
-        return self._program.agent
+        return self._get_agent()
 
     @endpoint("GET /v1/overview")
     def get_overview(self, request: Request) -> Json:
         """Return a summary of all machines and the current problems."""
-        return build_page_overview(self._program) | {"cost": self._resource_usage(self._agent)}
+        return self.build_overview() | {"cost": self._resource_usage(self._agent)}
 
     @endpoint("GET /v1/live")
     def stream_overview(self, request: Request) -> Json | Response:
@@ -64,47 +69,30 @@ class LiveApi:
         if "once" in request.query_params:
             _, update = poll(0)
             return update
-        return Stream(live_updates(poll), self._program.stop)
+        return Stream(live_updates(poll), self._stop)
 
     def _live_update(self, request: Request, revision: int) -> tuple[int, Json]:
-        program = self._program
         login_time, key = request.scope.get("since"), request.scope.get("key")
-        revision, changes = self._tracker.changes_since(
-            revision,
-            self._agent,
-            _notices(program),
-            program.alerts.exempt,
-            list_check_rows(program),
-        )
+        revision, changes = self._changes_since(self._tracker, revision)
+        http = self._get_http()
         return revision, changes | {
             "version": __version__,
             "cost": self._resource_usage(self._agent),
-            "data": program.data_usage.status(),
-            "has_history": program.history is not None,
-            "is_catching_up": not program.alerts.freshness.may_act(self._agent.now_ns()),
+            "data": self._data_usage.status(),
+            "has_history": self._has_history,
+            "is_catching_up": not self._evaluator.freshness.may_act(self._agent.now_ns()),
             "may_change": is_admin(request),
             "ticket": self._tokens.issue_ticket(login_time, key),
-            "port": program.http and program.http.port,
+            "port": http and http.port,
         }
 
+    def build_overview(self) -> Json:
+        """Return the complete overview."""
+        _, overview = self._changes_since(Overview(), 0)
+        return overview
 
-def build_page_overview(program: LiveComponents) -> Json:
-    """Return the complete overview."""
-    _, overview = Overview().changes_since(
-        0,
-        program.agent,
-        _notices(program),
-        program.alerts.exempt,
-        list_check_rows(program),
-    )
-    return overview
-
-
-def _notices(program: LiveComponents) -> list[Json]:
-    """Return everything that needs attention, the worst first."""
-    return [*program.alerts.notices(), *program.slow_line_notices.notices()]
-
-
-def register(registry: Registry, program: LiveComponents) -> None:
-    """Add the overview."""
-    registry.endpoints.append(LiveApi(program, registry.tokens))
+    def _changes_since(self, tracker: Overview, revision: int) -> tuple[int, Json]:
+        notices = [*self._evaluator.notices(), *self._slow_lines.notices()]  # the worst first
+        return tracker.changes_since(
+            revision, self._agent, notices, self._evaluator.exempt, self._list_checks()
+        )

@@ -2,7 +2,4 @@
 
 from priomon_node.features import Feature
 
-FEATURE = Feature(
-    routes="priomon_monitor.page.routes:register",
-    serves_page=True,
-)
+FEATURE = Feature(serves_page=True)

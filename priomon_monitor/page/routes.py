@@ -23,11 +23,8 @@ from starlette.responses import (
     RedirectResponse,
     Response,
 )
-from starlette.routing import BaseRoute, Route
+from starlette.routing import Route
 
-from priomon_monitor.heartbeats.wiring import WithHeartbeats
-from priomon_monitor.overview.routes import build_page_overview
-from priomon_monitor.page.recent import RecentApi
 from priomon_node.network.tokens import Tokens
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import (
@@ -59,12 +56,16 @@ PRELOADED_FOLDERS = ("vendor", "lib", "components", "frame", "dialogs", "views")
 
 
 class Pages:
-    """The request handlers of the web page. The attribute `routes` lists their routes."""
+    """The request handlers of the web page."""
 
     def __init__(self, get_overview: Callable[[], Json], tokens: Tokens) -> None:
         self._get_overview = get_overview
         self._tokens = tokens
-        self.routes: list[BaseRoute] = [
+
+    def register(self, registry: Registry) -> None:
+        """Add the page, and show errors as pages to browsers."""
+        registry.render_error = error_response
+        registry.routes += [
             Route("/", self.show_page),
             Route("/text", self.show_text),
             Route("/login", self.show_login_form),
@@ -146,10 +147,3 @@ def _root_path(request: Request) -> str:
         return f"{prefix.rstrip('/')}/"
     depth = request.scope.get("raw_path", b"/").count(b"/") - 1
     return "../" * depth or "./"
-
-
-def register(registry: Registry, program: WithHeartbeats) -> None:
-    """Add the page, and show errors as pages to browsers."""
-    registry.endpoints.append(RecentApi(program))
-    registry.routes += Pages(lambda: build_page_overview(program), registry.tokens).routes
-    registry.render_error = error_response

@@ -2,7 +2,7 @@
 
 In agents:
 
-    wiring.py    starts and discards recorders, as an admin's requests come and go
+    service.py   starts and discards recorders, as an admin's requests come and go
     requests.py  spreads such a request to the machines
     routes.py    accepts requests, and fetches the recordings from the machines
     recorder.py  records one machine, with round_trips.py and traffic.py
@@ -16,13 +16,6 @@ In the command:
     scenario.py  formats the files
 """
 
-from priomon_node.features import Feature
-
 DEFAULT_SECONDS = 600
 MIN_SECONDS = 5
 MAX_SECONDS = 3600
-
-FEATURE = Feature(
-    wiring="priomon_monitor.recording.wiring:RecordingWiring",
-    routes="priomon_monitor.recording.routes:register",
-)

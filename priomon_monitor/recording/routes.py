@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 from urllib.parse import quote
@@ -21,17 +21,17 @@ from priomon_monitor.recording.requests import (
     RecordingRequest,
     hash_name,
 )
-from priomon_monitor.recording.wiring import RecordingWiring
 from priomon_node.agent import Agent
 from priomon_node.cluster.machines import list_machines
 from priomon_node.runtime.concurrency import Worker
 from priomon_node.runtime.types import Json
 from priomon_node.web.access import ADMIN_REQUIRED_ERROR
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
-from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
-    from priomon_node.run import Program
+    from priomon_core.state.identity import Address
+    from priomon_monitor.recording.service import Recordings
+    from priomon_node.client.peers import PeerClient
 
 RELEASES_WITHOUT_RECORDING = ("0.1.", "0.2.", "0.3.", "0.4.", "0.5.")
 REQUEST_COPIES = 3  # nothing repairs a lost lease
@@ -42,12 +42,17 @@ NOT_RUNNING = "its agent is not running"
 class RecordingApi:
     """The request handlers."""
 
-    def __init__(self, program: Program) -> None:
-        self._program = program
-
-    @property
-    def _wiring(self) -> RecordingWiring:
-        return self._program.find_wiring(RecordingWiring)
+    def __init__(
+        self,
+        agent: Agent,
+        recordings: Recordings,
+        peer_client: PeerClient,
+        get_http: Callable[[], Address | None],
+    ) -> None:
+        self._agent = agent
+        self._recordings = recordings
+        self._peer_client = peer_client
+        self._get_http = get_http
 
     @endpoint("POST /v1/recordings")
     async def start(self, request: Request) -> Json:
@@ -55,7 +60,7 @@ class RecordingApi:
         seconds = (await read_json_body(request)).get("seconds")
         if not isinstance(seconds, int | float) or not MIN_SECONDS <= seconds <= MAX_SECONDS:
             raise HTTPException(400, f"seconds: expected {MIN_SECONDS} to {MAX_SECONDS}")
-        agent, http, requests = self._program.agent, self._program.http, self._wiring.requests
+        agent, http, requests = self._agent, self._get_http(), self._recordings.requests
         if len(requests.read()) >= MAX_REQUESTS:
             raise HTTPException(409, f"{MAX_REQUESTS} recordings are in progress; try again later")
 
@@ -70,7 +75,7 @@ class RecordingApi:
         wanted = RecordingRequest(seconds, [*map(hash_name, chosen)], http.port if http else None)
         for _ in range(REQUEST_COPIES):
             requests.publish(recording_id, wanted)
-            self._wiring.follow_requests()
+            self._recordings.follow_requests()
             agent.flush()
             await asyncio.sleep(COPY_INTERVAL_SECONDS)
         return {
@@ -84,10 +89,10 @@ class RecordingApi:
     @endpoint("GET /v1/recordings/{id}")
     def read_own(self, request: Request) -> Json:
         """Return what this machine has recorded so far."""
-        recorder = self._wiring.recorders.get(request.path_params["id"])
+        recorder = self._recordings.recorders.get(request.path_params["id"])
         if recorder is None:
             raise HTTPException(404, "its agent has no such recording, and may have restarted")
-        return {"node": self._program.agent.identity.name, "recording": recorder.read().encode()}
+        return {"node": self._agent.identity.name, "recording": recorder.read().encode()}
 
     @endpoint("GET /v1/recordings/{id}/{name:machine}")
     async def read(self, request: Request) -> Json:
@@ -95,7 +100,7 @@ class RecordingApi:
         if not is_admin(request):
             raise HTTPException(403, ADMIN_REQUIRED_ERROR)
         name = request.path_params["name"]
-        if name == self._program.agent.identity.name:
+        if name == self._agent.identity.name:
             return self.read_own(request)
         try:
             return await self._fetch(request.path_params["id"], name)
@@ -105,18 +110,18 @@ class RecordingApi:
     @endpoint("DELETE /v1/recordings/{id}")
     def discard(self, request: Request) -> Json:
         """Make all machines stop and discard a recording."""
-        self._wiring.requests.withdraw(request.path_params["id"])
-        self._program.agent.flush()
+        self._recordings.requests.withdraw(request.path_params["id"])
+        self._agent.flush()
         return {"id": request.path_params["id"]}
 
     async def _fetch(self, recording_id: str, name: str) -> Json:
         from priomon_node.client.http_client import UnreachableError
 
-        peer = _find_running(self._program.agent).get(name)
+        peer = _find_running(self._agent).get(name)
         if peer is None:
             raise PriomonError(NOT_RUNNING)
-        client = self._program.peer_client
-        url = client.url_of(peer, self._wiring.requests.find_port(recording_id, name))
+        client = self._peer_client
+        url = client.url_of(peer, self._recordings.requests.find_port(recording_id, name))
         if url is None:
             raise PriomonError("it is behind NAT, or has a public address without HTTPS")
         path = f"/v1/recordings/{quote(recording_id)}"
@@ -153,8 +158,3 @@ def _choose_sample(machines: Sequence[Identity]) -> list[str]:
     by_address = sorted(machines, key=lambda machine: machine.address)
     count = min(len(machines), MAX_MACHINES)
     return sorted(by_address[index * len(machines) // count].name for index in range(count))
-
-
-def register(registry: Registry, program: Program) -> None:
-    """Add the endpoints for recordings."""
-    registry.endpoints.append(RecordingApi(program))

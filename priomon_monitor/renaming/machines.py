@@ -9,6 +9,7 @@ an admin decides with `priomon rename`.
 from __future__ import annotations
 
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from priomon_core.cluster import acceptances, renames
 from priomon_core.errors import MemberError, SettingError
@@ -19,12 +20,15 @@ from priomon_monitor.alerts.silences import (
     start_silence,
 )
 from priomon_monitor.configuration.service import Configuration
-from priomon_monitor.renaming import checks as check_renaming
-from priomon_monitor.renaming.checks import Components
+from priomon_monitor.renaming.checks import CheckRenamer
 from priomon_monitor.renaming.references import NameChange, Renamed
 from priomon_node.agent import Agent
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import SavedMembers
+
+if TYPE_CHECKING:
+    from priomon_monitor.checks.service import CheckService
+    from priomon_monitor.heartbeats.service import HeartbeatService
 
 # Until its rules and silences follow it, a renamed machine would raise alerts that they mute.
 HOLD_SECONDS = 60
@@ -45,42 +49,47 @@ def announce_new_name(agent: Agent, saved: SavedMembers | None) -> None:
 
 
 class Renamer:
-    """Renames machines, checks and heartbeats in the configuration that `components` hold."""
+    """Renames machines, checks and heartbeats in `configuration`."""
 
-    def __init__(self, components: Components, log: Log) -> None:
-        self._components = components
+    def __init__(
+        self,
+        agent: Agent,
+        configuration: Configuration,
+        checks: CheckService,
+        heartbeats: HeartbeatService,
+        log: Log,
+    ) -> None:
+        self._agent = agent
+        self._configuration = configuration
+        self._checks = checks
+        self._heartbeats = heartbeats
         self._log = log
+        self._check_renamer = CheckRenamer(agent, configuration, checks, heartbeats)
         self._asked_about: set[str] = set()  # the old names that were left to an admin
         self._seen_changes = -1
-
-    @property
-    def _agent(self) -> Agent:
-        return self._components.agent
 
     def poll(self) -> None:
         """Complete this machine's renaming, and follow those of others. Call this once a second."""
         agent = self._agent
         config, now = agent.node.stores.config, agent.now_ns()
         for pending in renames.list_pending(config, now):
-            if pending.new == agent.identity.name and self._components.heartbeats.is_in_sync():
+            if pending.new == agent.identity.name and self._heartbeats.is_in_sync():
                 self._decide(pending)
         if config.changes != self._seen_changes:
             self._seen_changes = config.changes
             for old, new, _ in renames.list_renames(config, now):
                 if old not in agent.registry.members:
-                    self._components.checks.uptime.rename_machine(old, new, self._agent.unix_time())
-            check_renaming.move_uptime(self._components, self._agent.unix_time())
+                    self._checks.uptime.rename_machine(old, new, self._agent.unix_time())
+            self._check_renamer.move_uptime(self._agent.unix_time())
 
     def rename(self, old: str, new: str, dry_run: bool = False) -> Renamed:
         """Rename a machine, check or heartbeat. Raises `PriomonError`.
 
         If `new` is a member, `old` is taken as a machine, even if a check has that name too.
         """
-        is_check = check_renaming.is_check_or_heartbeat(self._components, old)
+        is_check = self._check_renamer.exists(old)
         if is_check and new not in self._agent.registry.members:
-            return check_renaming.rename_check(
-                self._components, old, new, self._agent.unix_time(), dry_run
-            )
+            return self._check_renamer.rename(old, new, self._agent.unix_time(), dry_run)
         return self._rename_machine(old, new, dry_run)
 
     def _rename_machine(self, old: str, new: str, dry_run: bool = False) -> Renamed:
@@ -91,8 +100,7 @@ class Renamer:
         agent = self._agent
         registry, config, now = agent.registry, agent.node.stores.config, agent.now_ns()
         self._validate_names(old, new)
-        configuration = Configuration(self._components)
-        plan = configuration.plan()
+        plan = self._configuration.plan()
         is_shared = old in plan.current["checks"] or old in plan.current["heartbeats"]
         change = NameChange(old, new, is_machine=True, is_shared=is_shared)
         result = change.plan_references(plan, agent)
@@ -103,7 +111,7 @@ class Renamer:
             result.moved or is_pending or old in registry.members or registry.is_removed(old, now)
         ):
             raise MemberError(f"the cluster has had no machine named {old!r}")
-        configuration.execute(plan, dry_run)
+        self._configuration.execute(plan, dry_run)
         if dry_run:
             return result
 

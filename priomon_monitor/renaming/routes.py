@@ -2,37 +2,33 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from priomon_core.errors import FieldError
-from priomon_monitor.configuration.completeness import (
-    Components,
-    find_unreadable,
-    require_sync,
-)
 from priomon_monitor.configuration.plan import DocumentError
 from priomon_node.runtime.types import Json
 from priomon_node.web.endpoints import endpoint, read_json_body
 
 if TYPE_CHECKING:
+    from priomon_monitor.configuration.completeness import Completeness
     from priomon_monitor.renaming.machines import Renamer
     from priomon_node.web.registry import Registry
-
-
-class RenamingComponents(Components, Protocol):
-    """The parts of a running agent that this endpoint uses."""
-
-    renamer: Renamer
 
 
 class RenamingApi:
     """The request handler."""
 
-    def __init__(self, program: RenamingComponents) -> None:
-        self._program = program
+    def __init__(self, renamer: Renamer, completeness: Completeness) -> None:
+        self._renamer = renamer
+        self._completeness = completeness
+
+    def register(self, registry: Registry) -> None:
+        """Add the endpoint."""
+        registry.endpoints.append(self)
+        registry.durable_paths.append("/v1/renames")
 
     @endpoint("POST /v1/renames")
     async def rename(self, request: Request) -> Json:
@@ -41,17 +37,11 @@ class RenamingApi:
             case {"old": str(old), "new": str(new), "dry_run": bool(dry_run), **others} if (
                 not others
             ):
-                await require_sync(self._program)
+                await self._completeness.require_sync()
             case _:
                 raise HTTPException(400, 'expected {"old": NAME, "new": NAME, "dry_run": false}')
         try:
-            moved, warnings = self._program.renamer.rename(old, new, dry_run)
+            moved, warnings = self._renamer.rename(old, new, dry_run)
         except DocumentError as error:
             raise FieldError("new", "; ".join(error.problems)) from None
-        return {"moved": moved, "warnings": warnings + find_unreadable(self._program)}
-
-
-def register(registry: Registry, program: RenamingComponents) -> None:
-    """Add the endpoint for renaming."""
-    registry.endpoints.append(RenamingApi(program))
-    registry.durable_paths.append("/v1/renames")
+        return {"moved": moved, "warnings": warnings + self._completeness.find_unreadable()}

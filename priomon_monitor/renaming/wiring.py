@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-from priomon_monitor.heartbeats.wiring import WithHeartbeats
+from priomon_monitor.checks.service import CheckService
+from priomon_monitor.configuration.service import Configuration
+from priomon_monitor.heartbeats.service import HeartbeatService
 from priomon_monitor.renaming.machines import Renamer, announce_new_name
-from priomon_node.wiring import PeriodicChecks, Wiring
+from priomon_node.run import Program
 
 
-class WithRenaming(WithHeartbeats):
-    """An agent that renames machines, checks and jobs."""
-
-    renamer: Renamer
-
-
-class RenamingWiring(Wiring[WithRenaming]):
-    """Notices that this machine has a new name, and completes pending renames."""
-
-    async def start(self) -> None:
-        program = self.program
-        announce_new_name(program.agent, program.saved_members)
-        program.renamer = Renamer(program, program.log)
-
-    def periodic_checks(self) -> PeriodicChecks:
-        return {"renaming": self.program.renamer.poll}
+def start_renaming(
+    program: Program,
+    configuration: Configuration,
+    checks: CheckService,
+    heartbeats: HeartbeatService,
+) -> Renamer:
+    """Notice that this machine has a new name, and complete pending renames."""
+    announce_new_name(program.agent, program.saved_members)
+    renamer = Renamer(program.agent, configuration, checks, heartbeats, program.log)
+    program.lifecycle.periodic_checks["renaming"] = renamer.poll
+    return renamer

@@ -3,7 +3,6 @@
 from priomon_node.features import Command, Feature, Heading
 
 FEATURE = Feature(
-    routes="priomon_monitor.settings.routes:register",
     sections=("priomon_monitor.settings.section:SettingSection",),
     commands=(Command("priomon_monitor.settings.commands:settings", Heading.SET_UP, position=-1),),
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 from priomon_core.errors import SettingError
 from priomon_monitor.configuration.section import Fields, Section
@@ -41,9 +41,8 @@ class SettingSection(Section[Setting]):
     fixed_names = FieldTable(*map(_to_field, CLUSTER_SETTINGS))
     shorthand = "value"
 
-    @property
-    def _settings(self) -> ClusterSettings:
-        return cast("ClusterSettings", self._components.shared.settings)
+    def __init__(self, settings: ClusterSettings) -> None:
+        self._settings = settings
 
     def read(self) -> Iterable[Setting]:
         values = self._settings.read()

@@ -5,9 +5,3 @@ summary.py     derives the headline, the days and the incidents from such a repo
 rendering.py   turns the report, and nothing else, into HTML and SVG
 middleware.py  serves the result from a cache
 """
-
-from priomon_node.features import Feature
-
-FEATURE = Feature(
-    routes="priomon_monitor.status.middleware:register",
-)

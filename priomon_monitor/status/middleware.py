@@ -11,17 +11,21 @@ import asyncio
 import re
 from concurrent.futures import Future
 from functools import partial
+from typing import TYPE_CHECKING
 
-from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from priomon_core.config import SECOND
 from priomon_monitor.status.rendering import PAGE_PATH, Document, render_documents
-from priomon_monitor.status.report import Components, build_report
+from priomon_monitor.status.report import build_report
 from priomon_node.runtime.concurrency import Worker
-from priomon_node.web.registry import Registry
+
+if TYPE_CHECKING:
+    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+    from priomon_monitor.checks.service import CheckService
+    from priomon_node.agent import Agent
 
 CACHE_SECONDS = 5
 ACCEPTS_GZIP = re.compile(r"\bgzip(?!\s*;\s*q=0(\.0*)?\s*(,|$))", re.IGNORECASE)  # q=0 refuses it
@@ -35,14 +39,18 @@ HEADERS = {
 
 
 class StatusPageMiddleware:
-    """Answers requests for the status page of `program`, and passes all others on to `app`.
+    """Answers requests for the status page, and passes all others on to `app`.
 
     The documents are rendered in a thread, at most once in `CACHE_SECONDS`, and only on demand.
     """
 
-    def __init__(self, app: ASGIApp, program: Components) -> None:
+    def __init__(
+        self, app: ASGIApp, agent: Agent, evaluator: AlertEvaluator, checks: CheckService
+    ) -> None:
         self._app = app
-        self._program = program
+        self._agent = agent
+        self._evaluator = evaluator
+        self._checks = checks
         self._worker = Worker()
         self._rendering: Future[dict[str, Document]] | None = None  # None while the page is off
         self._expires_at: int | None = None  # on the agent's clock (ns)
@@ -70,15 +78,12 @@ class StatusPageMiddleware:
         return Response(document.body, document.status, document.headers)
 
     async def _documents(self) -> dict[str, Document]:
-        now = self._program.agent.now_ns()
+        now = self._agent.now_ns()
         if self._expires_at is None or now >= self._expires_at:
-            report = build_report(self._program, self._program.agent.unix_time())
+            report = build_report(
+                self._agent, self._evaluator, self._checks, self._agent.unix_time()
+            )
             render = partial(render_documents, report)
             self._rendering = self._worker.submit(render) if report.services else None
             self._expires_at = now + CACHE_SECONDS * SECOND
         return {} if self._rendering is None else await asyncio.wrap_future(self._rendering)
-
-
-def register(registry: Registry, program: Components) -> None:
-    """Serve the status page without a password."""
-    registry.public_middleware.append(Middleware(StatusPageMiddleware, program=program))

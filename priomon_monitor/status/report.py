@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 from enum import StrEnum
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core.alerting.freshness import Standing
 from priomon_core.alerting.incidents import Subject
@@ -27,14 +27,6 @@ if TYPE_CHECKING:
     from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
     from priomon_monitor.checks.service import CheckService
     from priomon_node.agent import Agent
-
-
-class Components(Protocol):
-    """The parts of a running agent that a report is built from."""
-
-    agent: Agent
-    alerts: AlertEvaluator
-    checks: CheckService
 
 
 class State(StrEnum):
@@ -72,14 +64,15 @@ class Report(NamedTuple):
     """The start and end of each period in which the whole cluster was off."""
 
 
-def build_report(program: Components, unix_now: float) -> Report:
+def build_report(
+    agent: Agent, evaluator: AlertEvaluator, checks: CheckService, unix_now: float
+) -> Report:
     """Return a report that shares no mutable data with the agent."""
-    agent, checks = program.agent, program.checks
     now = agent.now_ns()
     is_current = (
         agent.last_round is not None
         and stuck_reason(agent) is None
-        and program.alerts.freshness.standing(now) is Standing.CURRENT
+        and evaluator.freshness.standing(now) is Standing.CURRENT
     )
     verdicts = checks.verdicts() if is_current else {}
     all_windows = _list_windows(agent, unix_now)
@@ -91,7 +84,7 @@ def build_report(program: Components, unix_now: float) -> Report:
         windows = [
             window
             for window, silences in all_windows.items()
-            if program.alerts.is_in_maintenance(subject, silences)
+            if evaluator.is_in_maintenance(subject, silences)
         ]
         state = _state_of(verdicts.get(name))
         is_in_maintenance = any(window.start <= unix_now for window in windows)

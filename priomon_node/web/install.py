@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from hashlib import sha256
-from typing import Protocol
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -22,28 +22,25 @@ BUILD_TIMEOUT_SECONDS = 60
 CACHE_SECONDS = 60  # downloads share one wheel, and an idle agent holds none
 
 
-class InstallComponents(Protocol):
-    """The parts of a running agent that this endpoint uses."""
-
-    http: Address | None
-    invitations: Invitations
-
-    def page_url(self) -> str:
-        """Return the URL of this agent's web page, or "" if other machines cannot open it."""
-
-
 class InstallApi:
     """The request handler. It imports the module that builds wheels only when it is used."""
 
-    def __init__(self, program: InstallComponents) -> None:
-        self._program = program
+    def __init__(
+        self,
+        invitations: Invitations,
+        page_url: Callable[[], str],
+        get_http: Callable[[], Address | None],
+    ) -> None:
+        self._invitations = invitations
+        self._page_url = page_url
+        self._get_http = get_http
         self._worker = DiskWorker(BUILD_TIMEOUT_SECONDS)
         self._building: asyncio.Task[bytes] | None = None
 
     @endpoint("GET /install/{token}/{file}")
     async def download(self, request: Request) -> Response:
         """Return the wheel. `token` is the download token of an open invitation."""
-        if not self._program.invitations.allows_download(request.path_params["token"]):
+        if not self._invitations.allows_download(request.path_params["token"]):
             raise HTTPException(404, "no such invitation is open; `priomon invite` creates one")
         try:
             wheel = await self._build()
@@ -62,7 +59,7 @@ class InstallApi:
             checksum = sha256(await self._build()).hexdigest()
         except (PriomonError, OSError) as error:
             return {"error": str(error)}
-        origin = self._program.page_url() or f"{scheme}://{self._program.http}"
+        origin = self._page_url() or f"{scheme}://{self._get_http()}"
         return {"url": f"{origin}/install/{token}/{FILE_NAME}", "sha256": checksum}
 
     async def _build(self) -> bytes:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
@@ -16,29 +16,19 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
-class LivenessComponents(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-
-
 class LivenessApi:
     """The request handlers."""
 
-    def __init__(self, program: LivenessComponents, is_leaving: Callable[[], bool]) -> None:
-        self._program = program
+    def __init__(self, get_agent: Callable[[], Agent], is_leaving: Callable[[], bool]) -> None:
+        self._get_agent = get_agent
         self._is_leaving = is_leaving
-
-    @property
-    def _agent(self) -> Agent:
-        return self._program.agent
 
     @endpoint("GET /healthz")
     def check_liveness(self, request: Request) -> Response:
         """Return 200 while the agent gossips, and otherwise 503 with the reason."""
         # Pages served by other agents call this to find an agent to fail over to.
         headers = {"access-control-allow-origin": "*"}
-        reason = stuck_reason(self._agent)
+        reason = stuck_reason(self._get_agent())
         if reason is not None:
             return JSONResponse({"healthy": False, "error": f"unhealthy: {reason}"}, 503, headers)
         return JSONResponse({"healthy": True}, 200, headers)
@@ -46,10 +36,11 @@ class LivenessApi:
     @endpoint("GET /readyz")
     def check_readiness(self, request: Request) -> Response:
         """Return 200 once the agent has values to share, and otherwise 503 with the reason."""
-        reason = "it is leaving" if self._is_leaving() else unready_reason(self._agent)
+        agent = self._get_agent()
+        reason = "it is leaving" if self._is_leaving() else unready_reason(agent)
         if reason is not None:
             return JSONResponse({"ready": False, "error": f"not ready: {reason}"}, 503)
         # Network problems do not cause a 503, or a partition would restart every agent. Peers'
         # addresses are left out because this endpoint needs no token.
-        problems = [f"{problem.what}: {problem.likely}" for problem in find_problems(self._agent)]
+        problems = [f"{problem.what}: {problem.likely}" for problem in find_problems(agent)]
         return JSONResponse({"ready": True, "problems": problems})

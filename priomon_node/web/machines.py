@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import islice
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -30,22 +30,16 @@ MAX_QUERY_SECONDS = 60.0
 NODES_PER_BATCH = 10
 
 
-class MachinesComponents(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-
-
 class MachinesApi:
     """The request handlers."""
 
-    def __init__(self, program: MachinesComponents, events: EventSource) -> None:
-        self._program = program
+    def __init__(self, get_agent: Callable[[], Agent], events: EventSource) -> None:
+        self._get_agent = get_agent
         self._events = events
 
     @property
     def _agent(self) -> Agent:
-        return self._program.agent
+        return self._get_agent()
 
     @endpoint("GET /v1/nodes")
     def list_nodes(self, request: Request) -> Response:

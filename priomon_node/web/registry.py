@@ -18,7 +18,7 @@ from priomon_node.web.responses import json_error
 
 @dataclass
 class Registry:
-    """The parts of the server. The `register` function of each feature appends its own."""
+    """The parts of the server. The node and each feature append their own."""
 
     tokens: Tokens
     require_machine: Callable[[str], str]

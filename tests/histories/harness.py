@@ -42,7 +42,6 @@ from priomon_node.probes.result import Cause, ProbeResult
 from priomon_node.runtime.logs import Log
 from priomon_node.settings.agent import load
 from priomon_node.state.root_snapshot import SNAPSHOT_PATH
-from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.histories.conditions import CRON_GRACE_SECONDS, CRON_INTERVAL_SECONDS, RULE_WAIT_SECONDS
 from tests.histories.history import (
@@ -381,7 +380,9 @@ class Host:
     def garble(self, name):
         """Replace an entry of the configuration with one that no agent can parse."""
         program = self._program
-        tables = program.shared.entries, program.checks.catalog.entries, program.heartbeats.entries
+        monitor = program.monitor
+        owners = monitor.alerting.shared_config, monitor.checks.catalog, monitor.heartbeats
+        tables = [owner.entries for owner in owners]
 
         async def garble():
             key, table = next(
@@ -484,7 +485,7 @@ class Host:
 
     def list_warnings(self):
         """Return the problems of the agent itself that its page shows."""
-        notices = self.context.run(self._program.alerting.evaluator.notices)
+        notices = self.context.run(self._program.monitor.alerting.evaluator.notices)
         return [notice["text"] for notice in notices if notice["rule"] == "agent"]
 
     # The agent
@@ -533,11 +534,12 @@ class Host:
             program.background_tasks(),
             {name: check for name, check in checks if name not in UNRELATED_CHECKS},
         )
-        tokens = Tokens(None, self.cluster.token_file)
-        self._program, self._app = program, create_app(program, tokens, EventSource(), lambda: None)
+        self._own_tokens = program.tokens
+        program.tokens = Tokens(None, self.cluster.token_file)
+        self._program, self._app = program, program.create_app(events=EventSource())
 
     async def _stop(self):
-        await self._program.messenger.finish()
+        await self._program.finish()
         self._program.agent.leave()
         await self._program.supervisor.stop()
         await self._program.save()

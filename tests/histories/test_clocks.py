@@ -48,6 +48,6 @@ def test_judge_notices_a_wrong_time_in_a_message(monkeypatch):
 
 def test_judge_notices_a_status_page_that_uses_the_system_clock(monkeypatch):
     build = middleware.build_report
-    monkeypatch.setattr(middleware, "build_report", lambda program, _: build(program, time.time()))
+    monkeypatch.setattr(middleware, "build_report", lambda *given: build(*given[:-1], time.time()))
     steps = [("clock", "a2", "a year behind"), ("settle",), ("clock", "a2", "right")]
     assert {each.kind for each in play(History("a1 a2", steps)).violations} == {"wrong time"}

@@ -12,14 +12,12 @@ from priomon_core.state.identity import Address, Identity
 from priomon_monitor.alerts.silences import start_silence
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import streams
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.node.web.test_api import HOME, admin_tokens, request, with_server
 from tests.node.web.test_api import agent as agent
 from tests.node.web.test_api import app as app
 from tests.support.app_client import call_app
 from tests.support.asgi_requests import ask
-from tests.support.fake_agent import fake_program
+from tests.support.fake_agent import fake_app, fake_program
 
 
 def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_edit(
@@ -32,7 +30,7 @@ def test_silences_endpoint_filters_by_node_and_reports_whether_the_client_may_ed
         {"reader": Permission.READ, "commander": Permission.COMMAND},
         False,
     )
-    app = create_app(fake_program(agent), tokens, EventSource(), lambda: None)
+    app = fake_app(fake_program(agent), tokens)
     for token, may_change in (("reader", False), ("commander", True)):
         _, _, found = ask(app, "/v1/silences?node=a%2Fb", authorization=f"Bearer {token}")
         assert found == {
@@ -75,12 +73,12 @@ def test_live_stream_sends_overview_then_changes(
         assert (await reader.read()).endswith(b"0\r\n\r\n")  # the final chunk
         writer.close()
 
-    with_server(create_app(program, Tokens(), EventSource(), lambda: None), scenario)
+    with_server(fake_app(program), scenario)
 
 
 @pytest.mark.parametrize("path", ["/v1/invitations", "/v1/silences"])
 def test_malformed_body_gives_400(agent: Any, path: str) -> None:
-    app = create_app(fake_program(agent), admin_tokens("token"), EventSource(), lambda: None)
+    app = fake_app(fake_program(agent), admin_tokens("token"))
     for body in [
         "[" * 1000,
         "{",
@@ -98,7 +96,7 @@ def test_overview_shows_the_machines_if_listing_the_checks_fails(agent: Any) -> 
     program, failed_parts = fake_program(agent), []
     program.checks.row_sources.append(lambda: 1 / 0)
     program.supervisor.record_failure = lambda part, error: failed_parts.append(part)
-    app = create_app(program, Tokens(), EventSource(), lambda: None)
+    app = fake_app(program)
     status, overview = asyncio.run(call_app(app, "GET", "/v1/overview"))
     assert (status, len(overview["nodes"]), overview["checks"]) == (200, 2, [])
     assert failed_parts == ["list of checks"]

@@ -21,7 +21,7 @@ def test_every_declared_feature_is_installed():
 def test_parts_of_a_feature_exist_and_are_in_its_own_folder():
     for package, feature in declared_features().items():
         paths = re.findall(r"'([\w.]+:\w+)'", repr(feature))
-        assert paths
+        assert paths or feature.serves_page
         for path in paths:
             assert path.startswith(f"{package}.")
             assert callable(load(path))

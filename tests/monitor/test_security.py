@@ -60,13 +60,12 @@ from priomon_node.settings.values import SettingsError
 from priomon_node.state.directory import replace_file
 from priomon_node.state.root_snapshot import SNAPSHOT_PATH
 from priomon_node.web.access import COOKIE_PREFIX, cookie_value
-from priomon_node.web.api import create_app
 from tests.support import http_access as access
 from tests.support import http_clients as server
 from tests.support.agent_server import Service, run
 from tests.support.checking_cluster import CheckingCluster
 from tests.support.checks_api import ChecksClient
-from tests.support.fake_agent import FakeAgent, fake_program
+from tests.support.fake_agent import FakeAgent, fake_app, fake_program
 from tests.support.fake_host import FakeHost
 from tests.support.liar_scenario import run_liar_scenario
 from tests.support.sites import Site
@@ -645,9 +644,7 @@ def test_lying_member_does_not_crash_agents() -> None:
 
 def test_normal_agent_has_no_experiment_routes(still_agent: Callable[..., Any]) -> None:
     """Agents started with `priomon run` never take part in experiments."""
-    app: Any = create_app(
-        fake_program(still_agent()), tokens.Tokens(), SimpleNamespace(), lambda: None
-    )
+    app: Any = fake_app(fake_program(still_agent()))
     assert not [route for route in app.routes if "experiment" in route.path]
 
 

@@ -22,11 +22,9 @@ from priomon_node.cluster.diagnosis import MIN_SILENCE_NS, find_problems
 from priomon_node.cluster.membership import MemberUpdater
 from priomon_node.cluster.views import describe_agent, describe_nodes, explain_state
 from priomon_node.measure.samples import this_machine
-from priomon_node.network.tokens import Tokens
 from priomon_node.network.udp import BROADCAST_HOST
 from priomon_node.web import prometheus
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
+from tests.support.fake_agent import fake_app
 from tests.support.virtual_cluster import (
     DETECTION,
     PERIOD_SECONDS,
@@ -133,7 +131,7 @@ def test_state_explanation_from_the_http_api_matches_the_core(cluster: VirtualCl
     cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     agent = cluster.agents["n1"]
     assert agent.watch is not None
-    app = create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None)
+    app = fake_app(SimpleNamespace(agent=agent))
     status, answer = cluster.ask(app, "/v1/why/n3")
     known = reasons(agent.watch, "n3", agent.now_ns())
     assert (status, answer) == (

@@ -23,10 +23,8 @@ from priomon_node.agent import Agent
 from priomon_node.cli import main as group
 from priomon_node.client.http_client import Client, ClientError
 from priomon_node.network.peers import Peers
-from priomon_node.network.tokens import Tokens
-from priomon_node.web.api import create_app
 from priomon_node.web.server import serve
-from priomon_node.web.streams import EventSource
+from tests.support.fake_agent import fake_app
 from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
@@ -168,9 +166,7 @@ class Service:
         self._stop, self._loop = asyncio.Event(), asyncio.get_running_loop()
         async with cluster(3) as agents:
             agents[2].connection_lost(None)
-            app = create_app(
-                SimpleNamespace(agent=agents[0]), Tokens(), EventSource(), lambda: None
-            )
+            app = fake_app(SimpleNamespace(agent=agents[0]))
             await serve(app, "127.0.0.1", 0, self._stop, self._tell)
 
     def _tell(self, address: Address) -> None:

@@ -13,10 +13,9 @@ from click.testing import CliRunner, Result
 from priomon_core.state.identity import Address
 from priomon_node.cli import main
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.api import create_app
 from priomon_node.web.server import Certificate, serve
 from priomon_node.web.streams import EventSource, Subscription
-from tests.support.fake_agent import fake_program
+from tests.support.fake_agent import fake_app, fake_program
 from tests.support.waiting import WAIT_SECONDS
 
 
@@ -74,7 +73,7 @@ class Service:
         if self._checks:
             program.checks.rows = lambda: self._checks
         await serve(
-            create_app(program, tokens, BriefEvents(), self.left.set),
+            fake_app(program, tokens, BriefEvents(), self.left.set),
             "127.0.0.1",
             0,
             self._stop,

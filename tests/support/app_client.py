@@ -7,10 +7,8 @@ import json
 from typing import Any
 
 from priomon_node.client.http_client import ClientError
-from priomon_node.network.tokens import Tokens
-from priomon_node.web.api import create_app
 from priomon_node.web.server import App
-from priomon_node.web.streams import EventSource
+from tests.support.fake_agent import fake_app
 
 
 async def call_app(
@@ -53,7 +51,7 @@ class AppClient:
 
     def __init__(self, program: Any, url: str) -> None:
         self.url = url
-        self._app = create_app(program, Tokens(), EventSource(), lambda: None)
+        self._app = fake_app(program)
 
     def request(self, method: str, path: str, *_: Any, **__: Any) -> Any:
         status, response = asyncio.run(call_app(self._app, method, path))

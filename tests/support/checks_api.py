@@ -5,10 +5,9 @@ from types import SimpleNamespace
 from priomon_monitor.heartbeats.service import HeartbeatService
 from priomon_node.client.http_client import ClientError
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.alerting import KEYRING
 from tests.support.app_client import call_app
+from tests.support.fake_agent import fake_app
 
 
 class InlineWorker:
@@ -37,9 +36,9 @@ class ChecksClient:
             heartbeats=self.heartbeats,
             alerts=cluster.evaluators[name],
             checks=cluster.services[name],
-            shared_state=SimpleNamespace(commit=self._commit),
+            shared_state=SimpleNamespace(commit=self._commit, counters=dict),
         )
-        self._app = create_app(program, tokens, EventSource(), lambda: None)
+        self._app = fake_app(program, tokens)
 
     async def _commit(self):
         self.commits += 1

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_monitor.alerts.service import Alerting
+from priomon_monitor.assembly import Monitor
 from priomon_monitor.checks.service import CheckService
-from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.heartbeats.service import HeartbeatService
 from priomon_monitor.renaming.machines import Renamer
 from priomon_node.client.http_client import Client
@@ -17,10 +17,9 @@ from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.settings.rules import BUILT_IN_RULES
 from priomon_node.state.directory import StateDirectory
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.alerting import FakeTransport
 from tests.support.app_client import call_app
+from tests.support.fake_agent import fake_app
 from tests.support.virtual_cluster import VirtualCluster, call_each_second
 
 
@@ -57,14 +56,16 @@ class ConfiguredCluster(VirtualCluster):
 
         alerting = Alerting(agent, BUILT_IN_RULES, (), log, keyring, str, transport=FakeTransport())
         program.alerts = alerts = alerting.evaluator
-        program.shared, program.messenger = alerting.shared_config, alerting.dispatcher
+        program.shared, program.dispatcher = alerting.shared_config, alerting.dispatcher
         program.checks = CheckService(agent, alerts, keyring, NetworkPolicy())
         program.heartbeats = HeartbeatService(agent, keyring, alerts.freshness)
         program.state = StateDirectory(None, log)
         program.shared_state = SharedState(agent, program.state)
         owners = program.shared, program.checks.catalog, program.heartbeats
         program.shared_state.encrypted += [owner.entries for owner in owners]
-        program.renamer = Renamer(program, log)
+        services = {"checks": program.checks, "heartbeats": program.heartbeats}
+        program.configuration = Monitor(program, alerting=alerting, **services).configuration
+        program.renamer = Renamer(agent, program.configuration, log=log, **services)
         return program
 
     def crash(self, name):
@@ -81,7 +82,7 @@ class ConfiguredCluster(VirtualCluster):
         """Return the status and the JSON body of an agent's response."""
         tokens = Tokens()
         tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
-        app = create_app(self.programs[node], tokens, EventSource(), lambda: None)
+        app = fake_app(self.programs[node], tokens)
         return self.loop.run_until_complete(call_app(app, method, path, body, token))
 
     def apply(self, document, **options):
@@ -94,7 +95,7 @@ class ConfiguredCluster(VirtualCluster):
 
     def export(self, node="n0"):
         """Return an agent's configuration with its secrets."""
-        return Configuration(self.programs[node]).export(with_secrets=True)
+        return self.programs[node].configuration.export(with_secrets=True)
 
 
 class ClusterClient(Client):

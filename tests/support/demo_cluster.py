@@ -177,7 +177,7 @@ class DemoCluster:
     def __init__(self, program: Program, count: int, restless: bool, show: str | None) -> None:
         self._program = program
         self.agent: Any = program.agent
-        self.history = program.history
+        self.history = program.monitor.history
         # The peers' addresses are made up, so nothing may be sent to them.
         self.agent.send = lambda payload, peer: len(payload)
         program.peer_client.url_of = lambda identity: None
@@ -278,13 +278,15 @@ class DemoCluster:
         """List sample checks, which no machine probes."""
         samples = sample_checks(failure="shop.example answered HTTP 502 Bad Gateway")
         rows = [row for row in samples if with_failure or row["state"] == "up"]
-        self._program.checks.rows = lambda: rows
+        self._program.monitor.checks.rows = lambda: rows
 
     async def run(self, full_disks=False, health=False) -> None:
         """Generate the history, then update all machines every second."""
         if self.history is not None:
             self.replay_history(self.history)
-            self._program.alerts.set_local_rules([replace(rule, wait=0.0) for rule in RULES])
+            self._program.monitor.alerting.evaluator.set_local_rules(
+                [replace(rule, wait=0.0) for rule in RULES]
+            )
         if self.content:
             self.agent.registry.update(self.agent.now_ns(), int(time.time()))
             await self.content.install()

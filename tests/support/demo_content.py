@@ -119,8 +119,8 @@ class DemoContent:
         for job in JOBS:
             self._add_job(*job)
         self._plan_maintenance()
-        if self._program.history is not None:
-            await self._add_past_incidents(self._program.history)
+        if self._program.monitor.history is not None:
+            await self._add_past_incidents(self._program.monitor.history)
 
     # Machines
 
@@ -201,7 +201,7 @@ class DemoContent:
         async def describe_processes(_machine):
             return describe_busiest(rank_consumers(CONSUMERS, 4))
 
-        inventory = self._program.inventory
+        inventory = self._program.monitor.inventory
         inventory.containers.describe = describe_containers
         inventory.containers.describe_history = describe_history
         inventory.busiest.describe = describe_processes
@@ -210,14 +210,14 @@ class DemoContent:
 
     def _add_checks(self):
         rows = [self._check_row(*check) for check in CHECKS]
-        checks = self._program.checks
+        checks = self._program.monitor.checks
         checks.row_sources.append(lambda: [row.copy() for row in rows])
         names = [name for name, *_ in (*CHECKS, *JOBS)]
         checks.uptime.merge({("", name): self._uptime(name) for name in names}, time.time())
 
         if not self._is_in_trouble:
             return
-        real_notices = self._program.alerts.notices
+        real_notices = self._program.monitor.alerting.evaluator.notices
         failing = [self._notice(row) for row in rows if row["state"] != "up"]
 
         def notices():
@@ -225,7 +225,7 @@ class DemoContent:
             merged = [*real_notices(), *(notice | since for notice in failing)]
             return sorted(merged, key=lambda each: (each["severity"], each["rule"] != "down"))
 
-        self._program.alerts.notices = notices
+        self._program.monitor.alerting.evaluator.notices = notices
 
     def _check_row(self, name, group, target, milliseconds, days):
         state, reason, seconds = "up", "", milliseconds / 1000
@@ -269,7 +269,7 @@ class DemoContent:
 
     def _add_job(self, name, interval, duration, machine, last_ago):
         """Add a heartbeat and its runs, with the agent's clock set back."""
-        agent, service = self._agent, self._program.heartbeats
+        agent, service = self._agent, self._program.monitor.heartbeats
         clock, now = agent.now_ns, agent.now_ns()
         runs = 16
         agent.now_ns = lambda: now - (last_ago + runs * interval) * SECOND
@@ -296,7 +296,9 @@ class DemoContent:
             episodes = {
                 f"down {DEAD_MACHINE}": Episode(1, "critical", since, is_due=True, problem=title)
             }
-            self._program.alerts.ledger.put_episodes(episodes, self._agent.now_ns())
+            self._program.monitor.alerting.evaluator.ledger.put_episodes(
+                episodes, self._agent.now_ns()
+            )
         rows = []
         for rule, subject, severity, title, ago, seconds in PAST_INCIDENTS:
             if subject[0] and subject[0] not in self._machines:

@@ -1,7 +1,6 @@
 """Changes checks and heartbeats through a plan, for tests that have only a part of an agent."""
 
 from dataclasses import replace
-from types import SimpleNamespace
 
 from priomon_monitor.checks.section import CheckSection
 from priomon_monitor.configuration.service import Configuration
@@ -10,8 +9,8 @@ from priomon_monitor.heartbeats.section import HeartbeatSection
 
 def put_check(catalog, definition):
     """Add or replace a check, and return it as stored."""
-    parts = SimpleNamespace(agent=catalog.entries._agent, checks=SimpleNamespace(catalog=catalog))
-    Configuration(parts, CheckSection).change("checks", [catalog.prepare(definition)])
+    configuration = Configuration(catalog.entries._agent, lambda: [CheckSection(catalog)])
+    configuration.change("checks", [catalog.prepare(definition)])
     return catalog.get(definition.name)
 
 
@@ -21,7 +20,7 @@ def pause_check(catalog, name, paused):
 
 def put_heartbeat(service, fields):
     """Add or replace a heartbeat, and return it."""
-    parts = SimpleNamespace(agent=service._agent, heartbeats=service)
-    heartbeat = HeartbeatSection(parts).parse(fields["name"], fields)
-    Configuration(parts, HeartbeatSection).change("heartbeats", [heartbeat])
+    section = HeartbeatSection(service)
+    heartbeat = section.parse(fields["name"], fields)
+    Configuration(service._agent, lambda: [section]).change("heartbeats", [heartbeat])
     return heartbeat

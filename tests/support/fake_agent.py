@@ -8,6 +8,7 @@ from dataclasses import replace
 from random import Random
 from types import SimpleNamespace
 from typing import Any, ClassVar, cast
+from unittest.mock import Mock
 
 from priomon_core.cluster.members import MemberRegistry
 from priomon_core.compat.notes_bridge import NotesBridge
@@ -29,8 +30,11 @@ from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.errors import DatagramErrors
 from priomon_node.network.nat import Routes
+from priomon_node.network.tokens import Tokens
+from priomon_node.run import Program
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import StateDirectory
+from priomon_node.web.streams import EventSource
 
 
 class FakeAgent:
@@ -117,7 +121,7 @@ MACHINE: Any = SimpleNamespace(memory=MemoryUsage(3, 8), disks=[FileSystem("/", 
 
 
 def fake_program(agent: Any, *channels: str) -> Any:
-    """Return a fake `Program` for the HTTP API, which sends notifications to `channels`."""
+    """Return the parts for a `fake_app` that sends notifications to `channels`."""
     log = SimpleNamespace(info=_ignore, warning=_ignore, report=_ignore)
     spent = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
     spending = SimpleNamespace(
@@ -140,6 +144,31 @@ def fake_program(agent: Any, *channels: str) -> Any:
 
         add_monitor(program, channels, log)
     return program
+
+
+class FakeProgram(Program):
+    """A program that consists of the attributes of `parts`, and of mocks for all others."""
+
+    keyring = monitor = None
+
+    def __init__(self, parts):
+        vars(self).update(vars(parts))
+
+    def __getattr__(self, name):
+        return Mock(name=name)
+
+
+def fake_app(parts, tokens=None, events=None, leave=None, extra_routes=()):
+    """Return the HTTP application of a `FakeProgram`. A request to leave calls `leave`."""
+    program = FakeProgram(parts)
+    program.tokens = tokens or Tokens()
+    if leave is not None:
+        program.stop = SimpleNamespace(set=leave)
+    if installed_features():
+        from tests.support.fake_monitor import fake_monitor
+
+        program.monitor = fake_monitor(program)
+    return program.create_app(extra_routes, events or EventSource())
 
 
 def _ignore(*_: object, **__: object) -> None:

@@ -8,6 +8,7 @@ from priomon_core.shared.busiest import read_busiest
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.alerts.shared_config import SharedConfig
+from priomon_monitor.assembly import Monitor
 from priomon_monitor.checks.service import CheckService
 from priomon_node.cluster.machine_status import describe_busiest
 from priomon_node.network.keys import Key, Keyring
@@ -22,10 +23,10 @@ def add_monitor(program, channels, log):
     keyring = Keyring((Key(b"k" * 32),))
     alerts = program.alerts = AlertEvaluator(agent, RULES, log.report)
     alerts.evaluate()
-    program.messenger = Dispatcher(agent, alerts, [*map(Channel.parse, channels)], log, str)
-    program.shared = SharedConfig(agent, alerts, program.messenger, lambda: keyring)
+    program.dispatcher = Dispatcher(agent, alerts, [*map(Channel.parse, channels)], log, str)
+    program.shared = SharedConfig(agent, alerts, program.dispatcher, lambda: keyring)
     program.checks = CheckService(agent, alerts, lambda: keyring, NetworkPolicy())
-    program.history = None
+    program.history = program.heartbeats = None
 
     async def describe_recorded_busiest(machine):
         return describe_busiest(read_busiest(agent.node.stores.status, machine))
@@ -34,3 +35,12 @@ def add_monitor(program, channels, log):
         busiest=SimpleNamespace(describe=describe_recorded_busiest),
         containers=SimpleNamespace(list_own=list),
     )
+
+
+def fake_monitor(program):
+    """Return a monitor whose services are the parts of a `FakeProgram`."""
+    alerting = SimpleNamespace(
+        evaluator=program.alerts, dispatcher=program.dispatcher, shared_config=program.shared
+    )
+    names = "history", "recordings", "checks", "heartbeats", "job_output", "inventory", "renamer"
+    return Monitor(program, alerting=alerting, **{name: getattr(program, name) for name in names})

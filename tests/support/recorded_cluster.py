@@ -18,7 +18,6 @@ from priomon_monitor.configuration.commands import export
 from priomon_monitor.recording import command
 from priomon_node.client.http_client import Client
 from priomon_node.measure.samples import Sampler
-from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.histories.harness import Cluster, Host, current_host
 from tests.histories.truth import Machine
@@ -130,4 +129,5 @@ class RecordedHost(Host):
         await super()._start()
         program = self.program
         program.http = program.settings.http
-        self._app = create_app(program, program.tokens, EventSource(), lambda: None)
+        program.tokens = self._own_tokens
+        self._app = program.create_app(events=EventSource())

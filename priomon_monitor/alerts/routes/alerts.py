@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -12,6 +12,7 @@ from priomon_monitor.alerts import views
 from priomon_node.runtime.types import Json
 from priomon_node.settings.values import SettingsError
 from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
+from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
     from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
@@ -20,30 +21,27 @@ if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 
-class AlertsComponents(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    alerts: AlertEvaluator
-    messenger: Dispatcher
-    shared: SharedConfig
-
-
 class AlertsApi:
     """The request handlers."""
 
-    def __init__(self, program: AlertsComponents) -> None:
-        self._program = program
+    def __init__(
+        self, agent: Agent, evaluator: AlertEvaluator, dispatcher: Dispatcher, shared: SharedConfig
+    ) -> None:
+        self._agent = agent
+        self._evaluator = evaluator
+        self._dispatcher = dispatcher
+        self._shared = shared
 
-    @property
-    def _agent(self) -> Agent:
-        return self._program.agent
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints."""
+        registry.endpoints.append(self)
+        registry.durable_paths.append("/v1/alerts/rules")
 
     @endpoint("GET /v1/alerts")
     def list_alerts(self, request: Request) -> Json:
         """Return the alerts, silences, channels and rules, and whether the caller is an admin."""
         return {
-            "alerts": views.list_alerts(self._agent, self._program.alerts),
+            "alerts": views.list_alerts(self._agent, self._evaluator),
             **views.list_silences(self._agent),
             "channels": self._channels(request),
             "rules": self._rules(),
@@ -57,7 +55,7 @@ class AlertsApi:
         Both forms accept "nodes" and "subjects".
         """
         body = await read_json_body(request)
-        shared = self._program.shared
+        shared = self._shared
         warnings: list[str] = []
         match body:
             case {"remove": str(name)}:
@@ -74,8 +72,7 @@ class AlertsApi:
         return {"rules": self._rules(), "warnings": warnings}
 
     def _channels(self, request: Request) -> list[Json]:
-        program = self._program
-        return views.list_channels(program.messenger, program.shared, is_admin(request))
+        return views.list_channels(self._dispatcher, self._shared, is_admin(request))
 
     def _rules(self) -> list[Json]:
-        return views.list_rules(self._agent, self._program.alerts, self._program.shared)
+        return views.list_rules(self._agent, self._evaluator, self._shared)

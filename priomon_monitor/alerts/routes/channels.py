@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -10,11 +10,11 @@ from starlette.requests import Request
 from priomon_core.alerting.episodes import SEVERITY_RANKS
 from priomon_core.errors import FieldError
 from priomon_monitor.alerts import views
-from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.settings.filters import AlertFilter
 from priomon_node.settings.rules import normalize_mount_point
-from priomon_node.web.endpoints import endpoint, read_json_body
+from priomon_node.web.endpoints import endpoint, is_admin, read_json_body
+from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
     from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
@@ -23,24 +23,26 @@ if TYPE_CHECKING:
 TEXT_KEYS = ("address", "quiet_hours", "name")  # of a request that changes a channel
 
 
-class ChannelComponents(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    messenger: Dispatcher
-    shared: SharedConfig
-
-
 class ChannelsApi:
     """The request handlers."""
 
-    def __init__(self, program: ChannelComponents) -> None:
-        self._program = program
+    def __init__(self, dispatcher: Dispatcher, shared: SharedConfig) -> None:
+        self._dispatcher = dispatcher
+        self._shared = shared
+
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints, and the state of the channels to the agent's status."""
+        registry.endpoints.append(self)
+        registry.durable_paths.append("/v1/alerts/channels")
+        registry.status["channels"] = lambda request: self._dispatcher.status(
+            self._dispatcher.channels, is_admin(request)
+        )
 
     @endpoint("POST /v1/alerts/test")
     async def test_channels(self, request: Request) -> Json:
         """Send a test notification: {"channel": NAME}, or {} for all channels."""
         name = (await read_json_body(request)).get("channel")
-        dispatcher = self._program.messenger
+        dispatcher = self._dispatcher
         if not dispatcher.channels:
             advice = "add one with `priomon alerts notify`"
             raise HTTPException(404, f"this agent has no channel; {advice}")
@@ -65,7 +67,7 @@ class ChannelsApi:
         "address". Older agents refuse that form, whereas they would ignore a filter next to "add".
         """
         body = await read_json_body(request)
-        shared = self._program.shared
+        shared = self._shared
         warnings = []
         match body:
             case {"add": str(channel)} if body.keys().isdisjoint(("filter", "quiet_hours")):
@@ -90,11 +92,11 @@ class ChannelsApi:
             if not isinstance(body.get(key), str | None):
                 raise FieldError(key, "expected text")
         alert_filter = None if fields is None else AlertFilter.from_json(fields)
-        shared = self._program.shared
+        shared = self._shared
         channel = shared.set_channel(
             name, alert_filter, body.get("address"), body.get("quiet_hours"), body.get("name")
         )
-        typos = self._program.messenger.router.find_typos(channel.filter)
+        typos = self._dispatcher.router.find_typos(channel.filter)
         return [*typos, *shared.describe_ignored_filters()]
 
     @endpoint("GET /v1/alerts/route")
@@ -106,7 +108,7 @@ class ChannelsApi:
         rule, node, subject, severity = (
             request.query_params.get(key, "") for key in ("rule", "node", "subject", "severity")
         )
-        dispatcher = self._program.messenger
+        dispatcher = self._dispatcher
         rules = dispatcher.router.rule_names()
         if rule not in rules:
             raise FieldError("rule", f"expected one of {', '.join(rules)}, found {rule!r}")
@@ -130,7 +132,7 @@ class ChannelsApi:
     @endpoint("GET /v1/alerts/unrouted")
     def list_unrouted(self, request: Request) -> Json:
         """Return the alerts that no channel would get, and the likely mistakes in filters."""
-        dispatcher = self._program.messenger
+        dispatcher = self._dispatcher
         unrouted = dispatcher.router.find_unrouted([each.filter for each in dispatcher.channels])
         return {
             "unrouted": [
@@ -138,13 +140,11 @@ class ChannelsApi:
                 for (rule, severity), subjects in unrouted.items()
             ],
             "warnings": [
-                f"{self._program.shared.label(channel)}: {typo}"
+                f"{self._shared.label(channel)}: {typo}"
                 for channel in dispatcher.channels
                 for typo in dispatcher.router.find_typos(channel.filter)
             ],
         }
 
     def _channels(self, request: Request) -> list[Json]:
-        program = self._program
-        is_admin = request.auth is Permission.COMMAND
-        return views.list_channels(program.messenger, program.shared, is_admin)
+        return views.list_channels(self._dispatcher, self._shared, is_admin(request))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
@@ -26,6 +26,7 @@ from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.web.endpoints import RejectedField, endpoint, read_json_body
+from priomon_node.web.registry import Registry
 
 if TYPE_CHECKING:
     from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
@@ -35,24 +36,21 @@ SCHEDULE_KEYS = ("at", "cron", "timezone")
 _SEPARATOR = re.compile(r",(?![^\[]*\])")  # a comma, except in a pattern such as web-[1,2]
 
 
-class Components(Protocol):
-    """The parts of a running agent that these endpoints use."""
-
-    agent: Agent
-    alerts: AlertEvaluator
-
-
 class SilencesApi:
     """The request handlers for silences."""
 
-    def __init__(self, program: Components) -> None:
-        self._program = program
-        self._section = SilenceSection(program)
-        self._configuration = Configuration(program)
+    def __init__(
+        self, agent: Agent, evaluator: AlertEvaluator, configuration: Configuration
+    ) -> None:
+        self._agent = agent
+        self._evaluator = evaluator
+        self._configuration = configuration
+        self._section = SilenceSection(agent, evaluator)
 
-    @property
-    def _agent(self) -> Agent:
-        return self._program.agent
+    def register(self, registry: Registry) -> None:
+        """Add the endpoints."""
+        registry.endpoints.append(self)
+        registry.durable_paths.append("/v1/silences")
 
     @endpoint("GET /v1/silences")
     def list_silences(self, request: Request) -> Json:
@@ -76,7 +74,7 @@ class SilencesApi:
             self._end(silences)
         else:
             for silence in silences:
-                if typo := views.find_typo(self._agent, self._program.alerts, silence):
+                if typo := views.find_typo(self._agent, self._evaluator, silence):
                     raise RejectedField(404, typo.field, typo.message)
                 validate_silence(silence)
             if any(body.get(key) for key in SCHEDULE_KEYS):
@@ -103,7 +101,7 @@ class SilencesApi:
     def _split_targets(self, text: str) -> list[str]:
         """Split a list of targets, unless it is the name of one machine or silence."""
         silenced = (each.nodes for each in active_silences(self._agent.node, self._agent.now_ns()))
-        if text in self._program.alerts.machines or text in silenced:
+        if text in self._evaluator.machines or text in silenced:
             return [text]
         return list(dict.fromkeys(filter(None, map(str.strip, _SEPARATOR.split(text)))))
 
@@ -134,7 +132,7 @@ class SilencesApi:
     def _end(self, silences: Sequence[Silence]) -> None:
         """End the silences and the open windows that have these targets, all or none."""
         node, now, unix_now = self._agent.node, self._agent.now_ns(), self._agent.unix_time()
-        in_effect = self._program.alerts.silences()
+        in_effect = self._evaluator.silences()
         for silence in silences:
             if all(each.key != silence.key for each in in_effect):
                 advice = f"silenced now: {', '.join(map(str, in_effect)) or 'nothing'}"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 from priomon_core.errors import FieldError, SettingError
 from priomon_monitor.alerts.shared_store import KEY_PREFIX, SHAREABLE_CHANNELS, SharedStore
@@ -64,9 +64,8 @@ class ChannelSection(Section[NamedChannel]):
     required_fields = (("address",),)
     subject_fields = ("subjects",)
 
-    @property
-    def _store(self) -> SharedStore:
-        return cast("SharedStore", self._components.shared)
+    def __init__(self, store: SharedStore) -> None:
+        self._store = store
 
     def read(self) -> Iterable[NamedChannel]:
         shared = self._store

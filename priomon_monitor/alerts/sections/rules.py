@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterable, Iterator, Sequence
-from typing import cast
 
 from priomon_core.errors import SettingError
 from priomon_monitor.alerts.shared_store import SharedStore, describe_scope
@@ -41,9 +40,8 @@ class RuleSection(Section[Rule]):
     shorthand = "severity"
     machine_fields = ("nodes",)
 
-    @property
-    def _store(self) -> SharedStore:
-        return cast("SharedStore", self._components.shared)
+    def __init__(self, store: SharedStore) -> None:
+        self._store = store
 
     def read(self) -> Iterable[Rule]:
         self._store.apply()

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
+from typing import TYPE_CHECKING
 
 from priomon_core.errors import FieldError, SettingError
 from priomon_core.formatting import format_names
@@ -15,6 +16,10 @@ from priomon_monitor.alerts.evaluation.rulebook import runs_older_release
 from priomon_monitor.alerts.silence_fields import SILENCE_FIELDS
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_node.settings.durations import write_duration
+
+if TYPE_CHECKING:
+    from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
+    from priomon_node.agent import Agent
 
 DATE = re.compile(r"\d{4}-\d\d-\d\d")
 
@@ -32,13 +37,17 @@ class SilenceSection(Section[maintenance.Plan]):
     limit = maintenance.MAX_PLANS
     limit_error = SettingError
 
+    def __init__(self, agent: Agent, evaluator: AlertEvaluator) -> None:
+        self._agent = agent
+        self._evaluator = evaluator
+
     def read(self) -> Iterable[maintenance.Plan]:
-        agent = self._components.agent
+        agent = self._agent
         plans = maintenance.list_plans(agent.node.stores.config, agent.now_ns())
         return [plan for plan in plans if not self.is_over(plan)]
 
     def count_unreadable(self) -> dict[str, int]:
-        agent = self._components.agent
+        agent = self._agent
         count = maintenance.count_unreadable_plans(agent.node.stores.config, agent.now_ns())
         return {"planned silences": count}
 
@@ -63,9 +72,9 @@ class SilenceSection(Section[maintenance.Plan]):
                 "expected a date and a time as YYYY-MM-DD HH:MM, because a file must mean "
                 "the same on every day; for a recurring silence, use cron",
             )
-        if "," in name and "[" not in name and name not in self._components.agent.registry.members:
+        if "," in name and "[" not in name and name not in self._agent.registry.members:
             raise SettingError("expected one name or pattern; give each its own entry")
-        plan = maintenance.create_plan(name, values, self._components.agent.unix_time())
+        plan = maintenance.create_plan(name, values, self._agent.unix_time())
         # A window that somebody has ended early stays closed when a file is applied.
         return replace(plan, skip_until=self._skipped.get(plan.id, 0))
 
@@ -77,20 +86,20 @@ class SilenceSection(Section[maintenance.Plan]):
         return super().is_same(stored, wanted) and stored.skip_until == wanted.skip_until
 
     def is_over(self, item: maintenance.Plan) -> bool:
-        return item.at is not None and item.window(self._components.agent.unix_time()) is None
+        return item.at is not None and item.window(self._agent.unix_time()) is None
 
     def find_warnings(self, item: maintenance.Plan) -> Iterator[str]:
-        yield from maintenance.find_warnings(item, self._components.agent.unix_time())
-        machines = self._components.alerts.machines.values()
+        yield from maintenance.find_warnings(item, self._agent.unix_time())
+        machines = self._evaluator.machines.values()
         if older := sorted(each.name for each in machines if runs_older_release(each)):
             yield f"agents before 0.4.0 ignore planned silences; upgrade {format_names(older)}"
 
     def save(self, items: Sequence[maintenance.Plan]) -> None:
-        agent = self._components.agent
+        agent = self._agent
         maintenance.put_plans(agent.node.stores.config, items, agent.now_ns(), agent.unix_time())
 
     def remove(self, items: Sequence[maintenance.Plan]) -> None:
-        agent = self._components.agent
+        agent = self._agent
         maintenance.remove_plans(agent.node.stores.config, items, agent.now_ns())
 
     def list_references(self, item: maintenance.Plan) -> list[str]:

@@ -24,11 +24,10 @@ from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from priomon_sim.faults.actions import PauseNode, ResumeNode
 from priomon_sim.network.links import LinkModel
 from tests.support.delays import constant
+from tests.support.fake_agent import fake_app
 
 TOKEN = "s3cret"
 OWN, OTHER = Address("127.0.0.1", 7946), Address("127.0.0.1", 7956)
@@ -141,11 +140,9 @@ class Node:
             {TOKEN: Permission.COMMAND, "reader": Permission.READ},
             False,
         )
-        self.app = create_app(
+        self.app = fake_app(
             self.program,
             tokens,
-            EventSource(),
-            lambda: None,
             extra_routes=[ExperimentApi(self.program, once).route],
         )
 

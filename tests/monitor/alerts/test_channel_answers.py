@@ -10,10 +10,8 @@ from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.answer import Answer
 from priomon_monitor.alerts.delivery.channel import SubprocessTransport
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.app_client import call_app
-from tests.support.fake_agent import fake_program
+from tests.support.fake_agent import fake_app, fake_program
 
 
 @pytest.fixture
@@ -33,11 +31,11 @@ def send_test(still_agent, monkeypatch):
 
         monkeypatch.setattr(SubprocessTransport, "send", send)
         program = fake_program(still_agent(), "http://localhost/hook")
-        (sender,) = program.messenger.senders.values()
+        (sender,) = program.dispatcher.senders.values()
         log = sender._log = MagicMock()
         tokens = Tokens()
         tokens.permissions = {"reader": Permission.READ, "admin": Permission.COMMAND}
-        app = create_app(program, tokens, EventSource(), lambda: None)
+        app = fake_app(program, tokens)
         request("admin", "/v1/alerts/test", "POST")
         return request, log
 

@@ -133,6 +133,11 @@ def test_url_is_neither_shown_nor_stored_in_the_clear_and_survives_a_new_key():
         player.run(("change_key", "replacement", "restart"))
         assert pings_during(player, 20)
         host = player.cluster.host("a1")
-        assert host.context.run(host._program.shared.settings.secret, "watchdog") == URL
+        assert (
+            host.context.run(
+                host._program.monitor.alerting.shared_config.settings.secret, "watchdog"
+            )
+            == URL
+        )
         texts = [file.read_text() for file in player.cluster.folder.rglob("*.json")]
         assert "secret-uuid" not in json.dumps([texts, host.expect("GET", "/v1/configuration")])

@@ -30,11 +30,9 @@ from priomon_node.measure.storage import FileSystem
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import NOTES, StateDirectory
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.alerting import AlertingCluster, FakeChannel
 from tests.support.app_client import call_app
-from tests.support.fake_agent import FakeAgent, fake_program
+from tests.support.fake_agent import FakeAgent, fake_app, fake_program
 from tests.support.member_cluster import NOON, MemberCluster
 from tests.support.virtual_cluster import NatRouter, VirtualCluster
 
@@ -66,7 +64,7 @@ def post_silence(agent, folder):
     program, tokens = fake_program(agent), Tokens()
     program.shared_state = SharedState(agent, StateDirectory(folder, LOG))
     tokens.permissions = {"t": Permission.COMMAND}
-    app = create_app(program, tokens, EventSource(), lambda: None)
+    app = fake_app(program, tokens)
     body = {"nodes": "db-*", "seconds": 600}
     return asyncio.run(call_app(app, "POST", "/v1/silences", body, token="t"))
 

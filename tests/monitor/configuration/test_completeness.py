@@ -10,7 +10,6 @@ import pytest
 import yaml
 
 from priomon_monitor.configuration.section import list_sections
-from priomon_monitor.configuration.service import Configuration
 from priomon_monitor.settings.definitions import CLUSTER_SETTINGS
 from priomon_node.settings.filters import AlertFilter
 
@@ -54,7 +53,7 @@ def defaults_in_use(item):
 
 def test_sample_sets_every_attribute_of_every_kind_of_item(cluster, everything):
     cluster.apply(everything)
-    plan = Configuration(cluster.programs["n0"]).plan()
+    plan = cluster.programs["n0"].configuration.plan()
     found = {
         usage
         for items in plan.current.values()

@@ -7,11 +7,9 @@ import pytest
 
 from priomon_core.shared.health import Counts, HealthItem, State, publish_health
 from priomon_node.network.tokens import Tokens
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.agent_server import Service, run
 from tests.support.app_client import call_app
-from tests.support.fake_agent import FakeAgent, fake_program
+from tests.support.fake_agent import FakeAgent, fake_app, fake_program
 from tests.support.secret_files import write_secret
 
 TOKEN = "admin-token-0123456789abcdef0123456789"
@@ -83,8 +81,6 @@ def test_mistakes_are_explained(accept, words, error):
     "body", [{}, {"node": "me", "name": 0}, {"node": "me", "name": "md0", "undo": "no"}]
 )
 def test_malformed_request_is_refused(body, token_file):
-    app = create_app(
-        fake_program(FakeAgent()), Tokens(None, token_file), EventSource(), lambda: None
-    )
+    app = fake_app(fake_program(FakeAgent()), Tokens(None, token_file))
     status, _ = asyncio.run(call_app(app, "POST", "/v1/accepted", body, TOKEN))
     assert status == 400

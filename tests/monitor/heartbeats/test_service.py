@@ -18,12 +18,11 @@ from priomon_monitor.heartbeats.ping_requests import read_output
 from priomon_monitor.heartbeats.service import PING_BURST, HeartbeatService
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, Tokens
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.alerting import KEYRING
 from tests.support.alerting_site import NAMES, Site
 from tests.support.app_client import call_app
 from tests.support.editing import put_heartbeat
+from tests.support.fake_agent import fake_app
 
 NEW_KEY = Key(b"n" * 32)
 SHOP = parse_definition({"target": "shop.test:443"}, "shop")
@@ -72,13 +71,13 @@ class HeartbeatSite(Site):
             job_output=self.exchanges[node],
             peer_client=self.peer_client,
             checks=SimpleNamespace(catalog=SimpleNamespace(definitions={"shop": SHOP})),
-            shared_state=SimpleNamespace(commit=commit, commit_pings=commit),
+            shared_state=SimpleNamespace(commit=commit, commit_pings=commit, counters=dict),
             page_url=lambda: "http://10.0.0.1:7947",
         )
         tokens = Tokens()
         tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
         tokens.trusts_localhost = False
-        app = create_app(program, tokens, EventSource(), lambda: None)
+        app = fake_app(program, tokens)
         return self.loop.run_until_complete(call_app(app, method, path, body, token, headers))
 
     def ping(self, suffix="", node="n0"):

@@ -107,7 +107,7 @@ def run_history(
         history=history,
         checks=SimpleNamespace(rows=list, catalog=SimpleNamespace(definitions={})),
         slow_line_notices=SimpleNamespace(notices=list),
-        alerts=SimpleNamespace(notices=list, exempt=frozenset()),
+        alerts=SimpleNamespace(notices=list, freshness=None, exempt=frozenset()),
     )
     monkeypatch.setattr(http_client, "Client", lambda url, *_, **__: AppClient(program, url))
     request = AppClient.request

@@ -40,11 +40,9 @@ from priomon_monitor.history.timeline import (
     remove_duplicates,
     subject_key,
 )
-from priomon_node.network.tokens import Tokens
 from priomon_node.state.last_run import LastRun, LastRunFile
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.app_client import get
+from tests.support.fake_agent import fake_app
 
 START = 300 * 5_000_000
 OTHER = Identity("b", 1, Address("10.0.0.2", 7946))
@@ -552,9 +550,7 @@ def test_slow_repair_is_reported_when_it_finishes(
 
 def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
     def ask(query: str, name: str = "b") -> tuple[int, Any]:
-        return get(
-            create_app(program, Tokens(), EventSource(), lambda: None), f"/v1/history/{name}", query
-        )
+        return get(fake_app(program), f"/v1/history/{name}", query)
 
     program: Any = SimpleNamespace(agent=harness.agent, history=harness.history)
     harness.publish(100)
@@ -627,7 +623,7 @@ def test_own_probes_count_towards_the_maxima_that_peers_fetch(harness: Harness) 
         recorder.poll()
         harness.wait(5)
     program: Any = SimpleNamespace(agent=harness.agent, history=harness.history)
-    app = create_app(program, Tokens(), EventSource(), lambda: None)
+    app = fake_app(program)
     _, answer = get(app, "/v1/checks/shop/maxima", f"seconds=20&until={START + 80}&points=2")
     maxima = {"high": pytest.approx([140, 100], rel=0.05)}
     assert answer == {"node": harness.agent.identity.name, "maxima": maxima}

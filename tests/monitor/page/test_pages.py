@@ -14,9 +14,8 @@ import pytest
 from priomon_core.state.identity import Address, Identity
 from priomon_node.network.keys import Key
 from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
-from priomon_node.web.api import create_app
 from priomon_node.web.server import App
-from priomon_node.web.streams import EventSource
+from tests.support.fake_agent import fake_app
 
 New = Callable[..., Any]
 BROWSER = {"accept": "text/html,*/*;q=0.8", "host": "web-1:7947"}
@@ -39,9 +38,9 @@ def site(still_agent: New) -> Callable[[Tokens], App]:
         stop=asyncio.Event(),
         slow_line_notices=SimpleNamespace(notices=list),
         checks=SimpleNamespace(rows=list),
-        alerts=SimpleNamespace(notices=list, exempt=()),
+        alerts=SimpleNamespace(notices=list, freshness=None, exempt=()),
     )
-    return lambda tokens: create_app(program, tokens, EventSource(), lambda: None)
+    return lambda tokens: fake_app(program, tokens)
 
 
 def ask(app: App, path: str, body: str = "", **headers: str) -> tuple[int, dict[str, str], str]:

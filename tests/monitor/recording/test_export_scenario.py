@@ -11,7 +11,6 @@ import pytest
 import priomon_sim as sim
 from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_monitor.recording import recorder, requests, routes
-from priomon_monitor.recording.wiring import RecordingWiring
 from priomon_node.network.tokens import Permission, derive_token, sign_ticket
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.scenario.document import load
@@ -44,8 +43,8 @@ def read_samples(name, metric="cpu"):
 
 
 def find_recorders(cluster):
-    wirings = [host.program.find_wiring(RecordingWiring) for host in cluster.hosts.values()]
-    return [each for wiring in wirings for each in wiring.recorders.values()]
+    services = [host.program.monitor.recordings for host in cluster.hosts.values()]
+    return [each for service in services for each in service.recorders.values()]
 
 
 def admin_token(host):

@@ -20,10 +20,9 @@ from priomon_monitor.status import middleware
 from priomon_monitor.status.report import build_report
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.probes.result import Cause
-from priomon_node.web.api import create_app
-from priomon_node.web.streams import EventSource
 from tests.support.asgi_requests import scope
 from tests.support.checking_cluster import CheckingCluster
+from tests.support.fake_agent import fake_app
 from tests.support.virtual_cluster import VirtualLoop, call_each_second
 
 NOON = 1_780_315_200  # 1 June 2026, UTC
@@ -70,7 +69,7 @@ class Site(CheckingCluster):
         tokens = Tokens()
         tokens.permissions = {"admin": Permission.COMMAND}
         self.program = SimpleNamespace(agent=self.agent, alerts=alerts, checks=checks)
-        self._app = create_app(self.program, tokens, EventSource(), lambda: None)
+        self._app = fake_app(self.program, tokens)
 
     def get(self, path="/status", method="GET", headers=None):
         sent = []
@@ -304,7 +303,7 @@ def test_state_in_the_report(virtual_loop, monkeypatch, fails, situations, state
     site.wait(60)
     for situation in situations:
         SITUATIONS[situation](site)
-    report = build_report(site.program, time.time())
+    report = build_report(site.agent, site.program.alerts, site.program.checks, time.time())
     assert (report.services[0].state, report.is_current) == (state, state != "unknown")
 
 

@@ -28,7 +28,7 @@ from priomon_node.cli.greeting import local_greeting
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.web.agent import AgentApi
+from priomon_node.web.agent_status import StatusApi
 from priomon_node.web.machines import MachinesApi
 from priomon_node.web.server import Certificate
 from tests.support.agent_server import Service, run
@@ -110,7 +110,7 @@ def test_missing_field_or_route_is_reported_as_release_mismatch(
 
     monkeypatch.setattr(MachinesApi, "list_nodes", answer)
     monkeypatch.setattr(MachinesApi, "explain_node", answer)
-    monkeypatch.setattr(AgentApi, "get_status", answer)
+    monkeypatch.setattr(StatusApi, "get_status", answer)
 
     class Elsewhere(Route):
         def __init__(self, path: str, *more: Any, **named: Any) -> None:

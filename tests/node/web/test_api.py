@@ -23,12 +23,11 @@ from priomon_node.features import installed_features
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import access, prometheus, streams
 from priomon_node.web import server as http_server
-from priomon_node.web.api import create_app
 from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource
 from tests.support.app_client import call_app
 from tests.support.asgi_requests import ask, scope
-from tests.support.fake_agent import MACHINE, fake_program
+from tests.support.fake_agent import MACHINE, fake_app, fake_program
 from tests.support.waiting import WAIT_SECONDS
 
 HOME = Address("10.0.0.1", 7946)
@@ -47,7 +46,7 @@ def agent(still_agent: New) -> Any:
 
 @pytest.fixture
 def app(agent: Any) -> App:
-    return create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
+    return fake_app(fake_program(agent))
 
 
 def admin_tokens(token: str) -> Tokens:
@@ -62,7 +61,7 @@ def as_json(found: Any) -> Any:
 
 
 def test_delete_removes_only_a_machine_that_is_gone(agent: Any) -> None:
-    app = create_app(fake_program(agent), admin_tokens("t"), EventSource(), lambda: None)
+    app = fake_app(fake_program(agent), admin_tokens("t"))
     agent.registry.update(0, 1_800_000_000)
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
@@ -84,7 +83,7 @@ def test_delete_removes_only_a_machine_that_is_gone(agent: Any) -> None:
 
 
 def test_leave_removes_this_machine_from_the_cluster(agent: Any) -> None:
-    app = create_app(fake_program(agent), admin_tokens("t"), EventSource(), lambda: None)
+    app = fake_app(fake_program(agent), admin_tokens("t"))
     agent.registry.update(0, 1_800_000_000)
     assert ask(app, "/v1/leave", "POST", **COMMAND)[0] == 202
     assert agent.notes.find("removed me", agent.now) and "me" not in agent.registry.members
@@ -133,7 +132,7 @@ def test_service_discovery_omits_machines_behind_other_routers(
 def test_service_discovery_lists_live_nodes(agent: Any) -> None:
     agent.add_node(Identity("six", 2, Address("fd00::6", 7946)), 3, ((0, 10),))
     program = SimpleNamespace(agent=agent, history=None, http=Address("0.0.0.0", 7950))
-    app = create_app(program, Tokens(), EventSource(), lambda: None)
+    app = fake_app(program)
     found = {each["labels"]["instance"]: each["targets"] for each in ask(app, "/v1/http_sd")[2]}
     assert found == {"a/b": ["10.0.0.1:7950"], "me": ["10.0.0.1:7950"], "six": ["[fd00::6]:7950"]}
     assert [
@@ -156,11 +155,10 @@ def test_metrics_endpoint_serves_prometheus_format(app: App) -> None:
 
 def test_health_and_readiness_need_no_token(agent: Any) -> None:
     left: list[bool] = []
-    app = create_app(
+    app = fake_app(
         SimpleNamespace(agent=agent),
         admin_tokens("s3cret"),
-        EventSource(),
-        lambda: left.append(True),
+        leave=lambda: left.append(True),
     )
     assert ask(app, "/healthz")[::2] == (200, {"healthy": True})
     agent.now = 61 * SECOND
@@ -191,9 +189,7 @@ def test_health_and_readiness_need_no_token(agent: Any) -> None:
     "path", ["/v1/nodes", "/v1/nodes/me", "/v1/status", "/v1/events", "/metrics", "/x"]
 )
 def test_other_endpoints_need_a_token(agent: Any, path: str) -> None:
-    app = create_app(
-        SimpleNamespace(agent=agent), admin_tokens("s3cret"), EventSource(), lambda: None
-    )
+    app = fake_app(SimpleNamespace(agent=agent), admin_tokens("s3cret"))
     status, headers, body = ask(app, path)
     assert (status, headers["www-authenticate"]) == (401, "Bearer")
     assert body == {"error": "a valid token is required: send it as `Authorization: Bearer TOKEN`"}
@@ -201,9 +197,7 @@ def test_other_endpoints_need_a_token(agent: Any, path: str) -> None:
 
 def test_leave_is_rejected_without_an_admin_token(agent: Any) -> None:
     left: list[bool] = []
-    app = create_app(
-        SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: left.append(True)
-    )
+    app = fake_app(SimpleNamespace(agent=agent), Tokens(), leave=lambda: left.append(True))
     assert ask(app, "/v1/leave", "POST", origin="http://evil.example")[0] == 403
     assert ask(app, "/v1/nodes", host="evil.example")[0] == 403
     assert ask(app, "/v1/leave", "POST")[0] == 403
@@ -230,7 +224,7 @@ def test_unknown_node_or_path_gives_404_with_a_hint(app: App, path: str, error: 
 
 
 def test_unexpected_exception_gives_500_and_is_reraised(agent: Any) -> None:
-    app = create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None)
+    app = fake_app(fake_program(agent))
     answers: list[Any] = []
 
     async def send(message: MutableMapping[str, Any]) -> None:
@@ -293,7 +287,7 @@ def test_event_stream_ends_when_the_server_stops(agent: Any) -> None:
         assert (await reader.read()).endswith(b"0\r\n\r\n")  # the final chunk
         writer.close()
 
-    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), scenario)
+    with_server(fake_app(SimpleNamespace(agent=agent), Tokens(), events), scenario)
 
 
 def test_new_stream_replaces_the_oldest_at_the_limit(
@@ -321,7 +315,7 @@ def test_new_stream_replaces_the_oldest_at_the_limit(
             writer.close()
 
     events = EventSource()
-    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), scenario)
+    with_server(fake_app(SimpleNamespace(agent=agent), Tokens(), events), scenario)
 
 
 def test_stream_ends_before_its_ticket_expires(virtual_loop: Any) -> None:
@@ -391,7 +385,7 @@ def test_disconnected_client_is_unsubscribed(agent: Any) -> None:
         events.publish("joined")
         assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 0}
 
-    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), scenario)
+    with_server(fake_app(SimpleNamespace(agent=agent), Tokens(), events), scenario)
 
 
 def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -410,7 +404,7 @@ def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) 
             await asyncio.Event().wait()
             return {"type": "http.disconnect"}
 
-        app = create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None)
+        app = fake_app(SimpleNamespace(agent=agent), Tokens(), events)
         streaming = asyncio.ensure_future(
             app(scope("/v1/events", "GET", {"host": "localhost"}), receive, send)
         )
@@ -454,9 +448,7 @@ def test_idle_stream_sends_heartbeats(agent: Any, monkeypatch: pytest.MonkeyPatc
         await reader.readuntil(b": alive\n\n")
         writer.close()
 
-    with_server(
-        create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None), scenario
-    )
+    with_server(fake_app(SimpleNamespace(agent=agent)), scenario)
 
 
 def test_server_installs_no_signal_handlers(app: App) -> None:
@@ -521,7 +513,7 @@ def test_large_response_is_sent_in_parts(still_agent: New, monkeypatch, path) ->
     agent = still_agent()
     for number in range(6):
         agent.add_node(Identity(f"n{number}", 1, Address("10.0.0.9", number + 1)), 1, ((0, 1),))
-    app = create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
+    app = fake_app(fake_program(agent))
     sent = []
 
     async def send(message):
@@ -543,7 +535,7 @@ def test_long_list_of_nodes_lets_other_tasks_run(still_agent: New, monkeypatch) 
     agent = still_agent()
     for number in range(6):
         agent.add_node(Identity(f"n{number}", 1, Address("10.0.0.9", number + 1)), 1, ((0, 1),))
-    app = create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
+    app = fake_app(fake_program(agent))
 
     async def count_turns() -> tuple[int, Any]:
         request = asyncio.ensure_future(call_app(app, "GET", "/v1/nodes"))

@@ -19,7 +19,7 @@ from priomon_node.network.tokens import (
 )
 from priomon_node.web import access
 from priomon_node.web.access import AccessMiddleware
-from priomon_node.web.agent import AgentApi
+from priomon_node.web.invitations import InvitationsApi
 from priomon_node.web.streams import Stream
 from tests.support.http_access import ask, ok_app, render_error, with_token_files
 from tests.support.secret_files import write_secret
@@ -124,20 +124,20 @@ def test_login_expires_on_the_server_and_cannot_be_extended(days, status):
 
 @pytest.mark.parametrize(("password", "status"), [(None, 403), ("reader", 403), ("commander", 200)])
 def test_invitation_needs_more_than_a_cookie(password, status):
-    program = MagicMock()
+    invitations = MagicMock()
     body = json.dumps({"seconds": 60, "uses": 1, "password": password}).encode()
 
     async def read_body():
         return {"type": "http.request", "body": body}
 
     async def app(scope, receive, send):
-        api = AgentApi(program, leave=None, install=AsyncMock(), registry=None)
+        api = InvitationsApi(invitations, install=AsyncMock())
         await api.create_invitation(Request(scope, read_body))
         await ok_app(scope, receive, send)
 
     cookie = f"priomon={access.cookie_value('commander')}"
     assert ask(with_token_files(app), "POST", cookie=cookie)[0] == status
-    assert program.invitations.invite.called == (status == 200)
+    assert invitations.invite.called == (status == 200)
     assert ask(with_token_files(app), "POST", authorization="Bearer commander")[0] == 200
 
 

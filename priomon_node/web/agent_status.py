@@ -1,0 +1,66 @@
+"""The endpoint for the status of the agent and its components."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from starlette.requests import Request
+
+from priomon_node.cluster.data_usage import DataUsage
+from priomon_node.cluster.slow_lines import slow_lines
+from priomon_node.cluster.views import describe_agent, describe_capacity
+from priomon_node.measure import AccessDenied
+from priomon_node.runtime.types import Json
+from priomon_node.web.endpoints import endpoint
+from priomon_node.web.registry import Registry
+
+if TYPE_CHECKING:
+    from priomon_node.agent import Agent
+    from priomon_node.measure.samples import Sampler
+    from priomon_node.runtime.supervisor import Supervisor
+    from priomon_node.state.directory import StateDirectory
+
+
+class StatusApi:
+    """The request handler."""
+
+    def __init__(
+        self,
+        get_agent: Callable[[], Agent],
+        samples: Sampler,
+        state: StateDirectory,
+        supervisor: Supervisor,
+        data_usage: DataUsage,
+        problem_sources: Iterable[Callable[[], Iterable[str]]],
+        registry: Registry,
+    ) -> None:
+        self._get_agent = get_agent
+        self._samples = samples
+        self._state = state
+        self._supervisor = supervisor
+        self._data_usage = data_usage
+        self._problem_sources = problem_sources
+        self._registry = registry
+
+    @endpoint("GET /v1/status")
+    def get_status(self, request: Request) -> Json:
+        """Return the state of the agent and of each of its components."""
+        agent = self._get_agent()
+        unmeasured = [
+            {"what": what, "why": why, "broken": not isinstance(why, AccessDenied)}
+            for what, why in self._samples.missing.items()
+        ]
+        paths = agent.routes.paths.alternatives()
+        return describe_agent(agent) | {
+            "machine": describe_capacity(self._samples.machine),
+            "unmeasured": unmeasured,
+            "checks": [check.describe() for check in self._samples.checks.values()],
+            "state_dir_trouble": self._state.failure,
+            "failing": self._supervisor.status(),
+            "warnings": [text for source in self._problem_sources for text in source()],
+            "data": self._data_usage.status(),
+            "slow_lines": slow_lines(agent),
+            "paths": {str(announced): str(used) for announced, used in paths.items()},
+            **{key: describe(request) for key, describe in self._registry.status.items()},
+        }
