@@ -507,13 +507,13 @@ class Program:
     async def finish(self) -> None:
         """Complete the work that needs the cluster, which the agent is about to leave."""
         for work in self.lifecycle.before_leaving:
-            await work()
+            await self.supervisor.run_once("shutdown", work)
 
     async def save(self) -> None:
         """Save the state for the next start."""
         saves = [
             self.state.save(self.saved_files(), force=True),
-            *(close() for close in self.lifecycle.on_close),
+            *(self.supervisor.run_once("shutdown", close) for close in self.lifecycle.on_close),
         ]
         try:
             async with asyncio.timeout(FINAL_SAVE_TIMEOUT_SECONDS):

@@ -70,6 +70,13 @@ class Supervisor:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
+    async def run_once(self, part: str, work: TaskFunction) -> None:
+        """Run `work`, and record its failure instead of raising it."""
+        try:
+            await work()
+        except Exception as error:
+            self.record_failure(part, error)
+
     async def _run_with_restarts(self, part: str, work: TaskFunction) -> None:
         delay = 0.0
         while True:

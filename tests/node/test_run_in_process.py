@@ -34,15 +34,17 @@ from tests.support.waiting import WAIT_SECONDS
 class Inside:
     """An agent on free ports.
 
-    `said` holds its log messages. `transport` is set once it has started.
+    `said` holds its log messages. `program` and `transport` are set once it has started.
     """
 
     def __init__(
         self,
         monkeypatch: pytest.MonkeyPatch,
         environment: dict[str, str] | None = None,
+        features: list[str] | None = None,
         **settings: Any,
     ) -> None:
+        self._features = features
         self.said: list[tuple[str, dict[str, Any]]] = []
         self.transport: UdpTransport | None = None
         self._settings = AgentSettings(
@@ -56,6 +58,10 @@ class Inside:
     def _open(self, *arguments: Any) -> UdpTransport:
         self.transport = UdpTransport(*arguments)
         return self.transport
+
+    def _keep(self, program):
+        self.program = program
+        return ()
 
     def _say(self, kind: str, **fields: Any) -> None:
         self.said.append((kind, fields))
@@ -78,7 +84,13 @@ class Inside:
 
         async def both() -> None:
             async with asyncio.timeout(WAIT_SECONDS):
-                agent = running.run(self._settings, self._environment, log)
+                agent = running.run(
+                    self._settings,
+                    self._environment,
+                    log,
+                    extend=self._keep,
+                    features=self._features,
+                )
                 await asyncio.gather(agent, scenario())  # fails at once if either raises
 
         asyncio.run(both())
