@@ -70,7 +70,7 @@ STRATEGIES = PluginKind(
     "priomon.strategies",
     {
         "scuttlebutt": "priomon_core.repair:Scuttlebutt",
-        "rumor": "priomon_sim.strategies.rumor:Rumor",
+        "rumor": "priomon_core.baselines.rumor:Rumor",
         "tree": "priomon_core.tree:Tree",
     },
 )
@@ -78,8 +78,8 @@ DETECTORS = PluginKind(
     "priomon.detectors",
     {
         "swim": "priomon_core.failure.swim:Swim",
-        "phi": "priomon_sim.strategies.phi:Phi",
-        "count": "priomon_sim.strategies.count:Count",
+        "phi": "priomon_core.baselines.phi:Phi",
+        "count": "priomon_core.baselines.count:Count",
         "none": "",  # switches detection off
     },
 )
@@ -87,7 +87,7 @@ FILTERS = PluginKind(
     "priomon.filters",
     {
         "none": "priomon_core.filter:Filter",
-        "schedule": "priomon_sim.strategies.schedule:Schedule",
+        "schedule": "priomon_core.baselines.schedule:Schedule",
         "bounded": "priomon_core.filter:Bounded",
         "weighted": "priomon_core.filter:Weighted",
     },

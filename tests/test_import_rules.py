@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from priomon_core.config import DETECTORS, FILTERS, STRATEGIES
+
 ROOT = Path(__file__).parent.parent
 HEAVY = {
     "numpy",
@@ -98,6 +100,12 @@ def test_forbidden_import_is_reported(
     done = python(LINT, *PACKAGE_CONTRACTS, folder=tmp_path)
     assert done.returncode == 1
     assert f"{contract}" in done.stdout.split("Broken contracts")[1]
+
+
+def test_built_in_plugins_are_part_of_the_core() -> None:
+    """They are loaded by name, so import-linter would miss one that is in another package."""
+    paths = [path for kind in (STRATEGIES, DETECTORS, FILTERS) for path in kind.built_in.values()]
+    assert {path.partition(".")[0] for path in paths if path} == {"priomon_core"}
 
 
 def imports(tree: ast.AST) -> Iterator[str]:

@@ -1,4 +1,1 @@
-"""Alternative strategies, failure detectors and filters, kept as baselines for comparison.
-
-Real agents can run all of them except `demon`.
-"""
+"""Strategies that only the simulator can run, because their messages have no wire format."""

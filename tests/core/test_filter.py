@@ -8,11 +8,11 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from priomon_core.baselines.schedule import SCHEDULE
 from priomon_core.config import SECOND
 from priomon_core.errors import SampleError
 from priomon_core.filter import Publisher
 from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, STEPS_PER_BOUND, Metric, Priority
-from priomon_sim.strategies.schedule import SCHEDULE
 
 LINEAR = Metric("temperature", "K", 3.0, Priority.LOW, signed=True, filter="bounded")
 WEIGHTED = replace(LINEAR, filter="weighted")

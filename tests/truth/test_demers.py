@@ -16,6 +16,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from priomon_core.baselines.rumor import Rumor, reset_counters
 from priomon_core.config import GossipSettings
 from priomon_core.metrics import Priority
 from priomon_core.state.messages import Feedback, Push, Summary
@@ -23,7 +24,6 @@ from priomon_core.state.replica import Replica
 from priomon_core.state.table import Row, copy_versions, row_of
 from priomon_core.strategy import Peer
 from priomon_sim.engine.driver import Driver
-from priomon_sim.strategies.rumor import Rumor, reset_counters
 
 NODES = 1000
 RUNS = 3

@@ -6,14 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from priomon_core.baselines.count import Count
+from priomon_core.baselines.phi import Phi, z_score
 from priomon_core.config import NEVER, SECOND, DetectionSettings
 from priomon_core.errors import SettingError
 from priomon_core.failure.swim import Awareness, Detector, Swim
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.replica import AgentReplica, Replica
-from priomon_sim.strategies.count import Count
-from priomon_sim.strategies.phi import Phi, z_score
 
 TARGET = 99
 HALF = SECOND // 2

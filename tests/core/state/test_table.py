@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from priomon_core.baselines import phi
 from priomon_core.state import table
 from priomon_core.state.table import (
     MAX_VERSION,
@@ -19,7 +20,6 @@ from priomon_core.state.table import (
     row_of,
     varint_size,
 )
-from priomon_sim.strategies import phi
 
 VERSION = st.integers(0, 5) | st.integers(0, MAX_VERSION)
 # A cell of a delta: 0, an update or a request.

@@ -3,11 +3,11 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
+from priomon_core.baselines.rumor import apply_feedback, mark_known, reset_counters
 from priomon_core.config import NEVER
 from priomon_core.state import table, update_log
 from priomon_core.state.table import Row, Values, long_row_of, row_of, varint_size
 from priomon_core.state.update_log import INTRODUCED, PeerGroup, new_entries
-from priomon_sim.strategies.rumor import apply_feedback, mark_known, reset_counters
 from tests.support.datagrams import entries_of
 
 METRICS = 3

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from priomon_core.baselines.rumor import Rumor
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
 from priomon_core.filter import Change
 from priomon_core.metrics import Metric, Priority
@@ -15,7 +16,6 @@ from priomon_core.state.messages import Delta, State
 from priomon_core.state.replica import AgentReplica
 from priomon_core.tree import Tree
 from priomon_core.tree.links import Flow, Link, SyncState
-from priomon_sim.strategies.rumor import Rumor
 from tests.support.core_cluster import CoreCluster
 from tests.support.lossy_network import CRITICAL, METRICS, Factory, LossyNetwork, LossyNode
 

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from priomon_core.baselines.rumor import Rumor
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.repair import Scuttlebutt
@@ -20,7 +21,6 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
-from priomon_sim.strategies.rumor import Rumor
 from tests.support.delays import uniform
 from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS

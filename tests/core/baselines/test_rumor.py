@@ -2,10 +2,10 @@
 
 import pytest
 
+from priomon_core.baselines.rumor import Rumor
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.state.messages import Feedback, Push
 from priomon_core.state.table import row_of
-from priomon_sim.strategies.rumor import Rumor
 from tests.support.lone_node import METRICS, replica_with_peers
 from tests.support.lone_tree import CRITICAL, HIGH, LOW
 
