@@ -5,7 +5,7 @@ one, and a datagram is built only when it can be sent. All traffic counts agains
 order of precedence:
 
 1. Probes, acknowledgements, reads, leases, incidents and joins are never held back.
-2. The links of the tree share most of the rate, and spend it by priority (see tree/throttle.py).
+2. The links of the tree share most of the rate, and spend it by priority (see tree/scheduler.py).
 3. Anti-entropy exchanges and other bulk messages get what is left; see `admit_bulk`.
 
 A node publishes its rate limit (see line_reports.py), and its neighbours each stay within their

@@ -6,16 +6,14 @@ origins, and it is shaped by the root's heartbeats, which are called *pulses*.
 
 Each line below imports only from the lines under it:
 
-    strategy                      `Tree`: handles the node's inputs, and keeps its timer
-    shape, sync                   parent and children; anti-entropy over new links
-    senders, sites                chooses the sender for a link; tells near peers from far ones
-    shared, metered, throttled    one sender for each kind of link
-    sender                        acknowledgements and retransmissions, which all kinds need
-    neighbours                    the state that these parts have in common
-    intervals                     the send intervals of metered links
-    links                         push numbers, the state of one link, and the timing of pulses
-    redundancy                    stops the copies of critical pushes when they do not help
-    throttle                      the priority scheduler of a throttled link
+    strategy           `Tree`: handles the node's inputs, and keeps its timer
+    shape, sync        parent and children; anti-entropy over new links
+    senders/, sites    sends pushes over each kind of link; tells near peers from far ones
+    neighbours         the state that these parts have in common
+    intervals          the send intervals of metered links
+    links              push numbers, the state of one link, and the timing of pulses
+    redundancy         stops the copies of critical pushes when they do not help
+    scheduler          decides by priority what a throttled link carries, and when
 """
 
 from priomon_core.tree.strategy import Tree

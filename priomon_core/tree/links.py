@@ -34,7 +34,7 @@ from priomon_core.state.replica import Replica
 from priomon_core.state.table import REQUEST_FLAG, hash_version, varint_size, zero_row
 from priomon_core.state.update_log import Entries, PeerGroup, new_entries
 from priomon_core.strategy import Peer
-from priomon_core.tree.throttle import Throttle
+from priomon_core.tree.scheduler import Throttle
 
 MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # with a pulse number below 2^35
 PUSH_NUMBERS_BYTES = 4 * 5  # the four sequence numbers of a push, at their largest

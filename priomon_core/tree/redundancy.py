@@ -1,4 +1,4 @@
-"""Decides whether copies of pushes are worth their bytes; see sender.py.
+"""Decides whether copies of pushes are worth their bytes; see senders/base.py.
 
 Copies help only if datagrams are lost independently. A full queue or an outage drops a push
 together with its copies, which then only keep the queue full.

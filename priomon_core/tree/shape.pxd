@@ -11,7 +11,7 @@ from priomon_core.state.table cimport varint_size
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.tree.senders cimport Senders
+from priomon_core.tree.senders.dispatch cimport Senders
 from priomon_core.tree.sites cimport Sites
 
 cdef int EXPLORE_PERIODS, MEASURE_PERIODS, FIRST_SEARCH_DIVISOR, PRUNE_COPIES, MIN_LINKS, NO_FREE_LINK_HOPS

@@ -29,7 +29,7 @@ from priomon_core.state.table import varint_size
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, RUNNING_PULSES, Link
 from priomon_core.tree.neighbours import Neighbours
-from priomon_core.tree.senders import Senders
+from priomon_core.tree.senders.dispatch import Senders
 from priomon_core.tree.sites import Sites
 
 EXPLORE_PERIODS = 6  # after a parent change, look for a better parent each round for this long

@@ -12,7 +12,7 @@ from priomon_core.state.table cimport Row
 from priomon_core.tree.intervals cimport LinkIntervals
 from priomon_core.tree.links cimport Link, PulseTracker
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.tree.senders cimport Senders
+from priomon_core.tree.senders.dispatch cimport Senders
 from priomon_core.tree.shape cimport Shape
 from priomon_core.tree.sync cimport must_sync_with_parent, receive_comparison
 from priomon_core.state.update_log cimport has_alarm

@@ -25,7 +25,7 @@ from priomon_core.state.update_log import has_alarm
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.tree.links import Link
 from priomon_core.tree.neighbours import Neighbours
-from priomon_core.tree.senders import Senders
+from priomon_core.tree.senders.dispatch import Senders
 from priomon_core.tree.shape import Shape
 from priomon_core.tree.sync import must_sync_with_parent, receive_comparison
 

@@ -1,13 +1,13 @@
-# Cython type declarations for senders.py.
+# Cython type declarations for dispatch.py.
 
 cimport cython
 
 from priomon_core.tree.links cimport Link
-from priomon_core.tree.metered cimport MeteredSender
+from priomon_core.tree.senders.metered cimport MeteredSender
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.tree.sender cimport Sender
-from priomon_core.tree.shared cimport SharedSender
-from priomon_core.tree.throttled cimport ThrottledSender
+from priomon_core.tree.senders.base cimport Sender
+from priomon_core.tree.senders.shared cimport SharedSender
+from priomon_core.tree.senders.throttled cimport ThrottledSender
 
 cdef long long NEVER
 

@@ -12,8 +12,8 @@ from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
 from priomon_core.tree.neighbours import Neighbours
-from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
-from priomon_core.tree.throttle import Throttle
+from priomon_core.tree.scheduler import Throttle
+from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
 THROTTLE_TICKS = 8  # how often per period throttled links are polled
 MAX_PULSE_PAUSE_PERIODS = 3  # after this long, a pulse or keepalive is sent even under congestion

@@ -5,7 +5,7 @@ cimport cython
 from priomon_core.state.messages cimport Pulse, Push
 from priomon_core.tree.links cimport Link
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.tree.sender cimport Sender
+from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport PeerGroup
 
 cdef class ThrottledSender(Sender):

@@ -6,7 +6,7 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.tree.links import Flow
-from priomon_core.tree.throttle import MIN_BATCH, PUSH_OVERHEAD, Throttle
+from priomon_core.tree.scheduler import MIN_BATCH, PUSH_OVERHEAD, Throttle
 from tests.support.lone_node import METRICS, MS, replica_with_peers, report_of
 from tests.support.lone_tree import CRITICAL, HIGH, LOW
 

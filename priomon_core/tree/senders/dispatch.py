@@ -7,11 +7,11 @@ from priomon_core.metrics import Priority
 from priomon_core.state.update_log import Entries
 from priomon_core.strategy import Strategy
 from priomon_core.tree.links import Link
-from priomon_core.tree.metered import MeteredSender
 from priomon_core.tree.neighbours import Neighbours
-from priomon_core.tree.sender import Sender
-from priomon_core.tree.shared import SharedSender
-from priomon_core.tree.throttled import ThrottledSender
+from priomon_core.tree.senders.base import Sender
+from priomon_core.tree.senders.metered import MeteredSender
+from priomon_core.tree.senders.shared import SharedSender
+from priomon_core.tree.senders.throttled import ThrottledSender
 
 
 class Senders:

@@ -1,4 +1,4 @@
-# Cython type declarations for sender.py.
+# Cython type declarations for base.py.
 
 cimport cython
 

@@ -15,7 +15,7 @@ from priomon_core.strategy import Strategy
 from priomon_core.tree.links import IDLE_PULSE_PERIODS, Link
 from priomon_core.tree.neighbours import Neighbours
 from priomon_core.tree.redundancy import CopyCredit
-from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
+from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
 KEEPALIVE_PERIODS = 2  # the longest pause between pushes to the parent in a busy cluster
 MAX_COPIES_PER_ROUND = 32  # of critical pushes, on each link

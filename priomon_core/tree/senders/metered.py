@@ -11,7 +11,7 @@ from priomon_core.metrics import Priority
 from priomon_core.state.messages import Push
 from priomon_core.state.update_log import INTRODUCED, Entries
 from priomon_core.tree.links import Link
-from priomon_core.tree.sender import LINK_TIMEOUT_PERIODS, Sender
+from priomon_core.tree.senders.base import LINK_TIMEOUT_PERIODS, Sender
 
 # metered.pxd declares these as C integers.
 _LOW = Priority.LOW

@@ -6,7 +6,7 @@ from priomon_core.state.messages cimport Push
 from priomon_core.repair cimport Repair
 from priomon_core.tree.links cimport Flow, Link
 from priomon_core.tree.neighbours cimport Neighbours
-from priomon_core.tree.sender cimport Sender
+from priomon_core.tree.senders.base cimport Sender
 from priomon_core.state.update_log cimport Entries, PeerGroup
 from priomon_core.state.table cimport Values
 
