@@ -5,6 +5,7 @@ invariants. Each group of modules below imports only from itself and the groups 
 
     alerting/                   outages, incidents, and who sends each notification
     cluster/, conflicts         members, verdicts on checks; identity conflicts
+    baselines/                  other strategies, detectors and filters, for comparison
     node, dispatch, wire/       one node's inputs and outputs; messages as bytes
     tree/, failure/             dissemination of metric updates; failure detection
     reads                       quorum reads

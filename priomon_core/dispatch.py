@@ -5,7 +5,7 @@ from __future__ import annotations
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import GossipSettings
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_core.shared.sync import Sync
 from priomon_core.state.messages import Answer, Call, Message, Notes, Query
 from priomon_core.state.peers import Outbox

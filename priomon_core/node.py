@@ -25,7 +25,7 @@ from priomon_core.filter import Publisher
 from priomon_core.metrics import Metric
 from priomon_core.reads import Level, Outcome, Reads
 from priomon_core.relays import Directory
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_core.state.messages import Message, State
 from priomon_core.state.replica import Replica
 from priomon_core.strategy import Peer, Receiver, Strategy, create_strategy

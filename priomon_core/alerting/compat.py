@@ -10,8 +10,8 @@ from collections.abc import Container
 from priomon_core.alerting.incidents import CLUSTER, MACHINES
 from priomon_core.alerting.ledger import read_record
 from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 from priomon_core.shared.store import Change
-from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 
 
 def find_resolution(store: IncidentStore, incident: str, now: int) -> Entry | None:

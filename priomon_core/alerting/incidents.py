@@ -9,7 +9,7 @@ from functools import lru_cache
 from hashlib import blake2b
 from typing import NamedTuple, Protocol
 
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_core.state.identity import truncate_utf8
 
 DOWN = "down"  # the rule for a node that is dead or does not come back

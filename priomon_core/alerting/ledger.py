@@ -23,8 +23,8 @@ from priomon_core.alerting.incidents import CLUSTER, CUT_OFF, MACHINES
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_core.config import SECOND
 from priomon_core.shared.entry import FOREVER, MAX_ENTRY_BYTES, MAX_LIFE_SECONDS, Entry
+from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 from priomon_core.shared.store import Change
-from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, IncidentStore
 
 EPISODE, RECEIPT = "episode:", "sent:"
 RESOLVED_TTL_NS = MAX_INCIDENT_DOWNTIME_SECONDS * SECOND

@@ -5,7 +5,7 @@ But users must still learn that a machine is missing. So each node keeps a regis
 driver saves. A machine becomes a member when it is first seen, and stays one until it is removed.
 
 *Missing members.* While all members are present, nothing is sent. A missing member gets an entry in
-the member store (shared/stores.py), so that new nodes and nodes without a state folder learn of it.
+the member store (shared/kinds.py), so that new nodes and nodes without a state folder learn of it.
 The member deletes that entry when it returns.
 
 *Removals* are entries too. A removal names the last generation that it applies to and lasts for a
@@ -36,8 +36,8 @@ from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
+from priomon_core.shared.kinds import MISSING, REMOVED
 from priomon_core.shared.store import PIECE_BYTES, Change, StoreFullError
-from priomon_core.shared.stores import MISSING, REMOVED
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import State
 

@@ -25,8 +25,9 @@ from priomon_core.compat.notes import (
 )
 from priomon_core.config import GossipSettings
 from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.kinds import MISSING, REMOVED
+from priomon_core.shared.registry import Stores
 from priomon_core.shared.store import Store
-from priomon_core.shared.stores import MISSING, REMOVED, Stores
 from priomon_core.shared.sync import FORMAT
 from priomon_core.state.messages import Notes
 from priomon_core.state.replica import Replica

@@ -8,8 +8,8 @@ from priomon_core.compat.notes import EXPIRY_MARGIN_NS, Note, NoteTable, note_er
 from priomon_core.compat.notes_bridge import NotesBridge, import_notes, store_for, to_note
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.shared.registry import Stores
 from priomon_core.shared.store import Store
-from priomon_core.shared.stores import Stores
 from priomon_core.state.messages import Message, Notes
 from priomon_core.strategy import Peer
 

@@ -27,7 +27,7 @@ from priomon_core.compat.notification_log import (
 from priomon_core.config import SECOND
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import Entry
-from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS
+from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS
 from priomon_core.state.identity import KEY_BYTES
 
 Change = tuple[str, bool]  # an incident's key, and whether it fires

@@ -8,28 +8,40 @@ corrected before the comparison passes any entry on.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from priomon_core.config import SECOND
 from priomon_core.shared.clock import STEADY_NS, ClusterClock, Reading, Trust
+from priomon_core.shared.kinds import IncidentStore
+from priomon_core.shared.replication import Replicator
+from priomon_core.shared.status import StatusStore
+from priomon_core.shared.store import Store, Writer
 from priomon_core.shared.sync import EntryItem, Sync
-
-if TYPE_CHECKING:
-    from priomon_core.shared.store import Writer
-    from priomon_core.shared.stores import Stores
 
 READING = 63  # the store number of a reading on the wire, which releases before 0.5.0 ignore
 MIN_CORRECTION_NS = 5 * SECOND
 
 
 class Timekeeper:
-    """Applies the time of `clock` to `stores`, whose entries `writer` writes, from `now` (ns)."""
+    """Applies the time of `clock` to `writer` and the `persistent` stores, from `now` (ns) on."""
 
-    def __init__(self, stores: Stores, writer: Writer, clock: ClusterClock, now: int) -> None:
+    def __init__(
+        self,
+        clock: ClusterClock,
+        writer: Writer,
+        replicator: Replicator,
+        persistent: Sequence[Store],
+        status: StatusStore,
+        incidents: IncidentStore,
+        now: int,
+    ) -> None:
         self.clock = clock
         self.corrections = 0
         """Grows whenever the time of the stores jumps."""
-        self._stores = stores
+        self._replicator = replicator
+        self._persistent = persistent
+        self._status = status
+        self._incidents = incidents
         self._writer = writer
         self._started = now
         self._started_in_doubt = clock.is_in_doubt
@@ -39,13 +51,13 @@ class Timekeeper:
 
     def tick(self, unix_ns: int, now: int) -> None:
         """Read the system clock. Call this once a second."""
-        if self.clock.tick(unix_ns, now, self._stores.status.table.members):
-            self._stores.replicator.catch_up()
+        if self.clock.tick(unix_ns, now, self._status.table.members):
+            self._replicator.catch_up()
         self._follow_clock(now)
 
     def readings(self, now: int) -> tuple[EntryItem, ...]:
         """Return the items with which a message carries this machine's clock."""
-        reading = self.clock.reading(self._stores.status.own_name(), now)
+        reading = self.clock.reading(self._status.own_name(), now)
         return (EntryItem(READING, reading.to_entry()),)
 
     def receive(self, message: Sync, now: int) -> bool:
@@ -54,12 +66,12 @@ class Timekeeper:
         reading = None if entry is None else Reading.from_entry(entry, now)
         if reading is not None:
             if self.clock.hear(reading):
-                self._stores.replicator.catch_up()
+                self._replicator.catch_up()
             self._follow_clock(now)
         if not message.ranges:
             return False
         if self._is_provisional:  # the comparison is about to pass them on
-            self._stores.incidents.drop_if_outdated(self.clock.downtime_seconds)
+            self._incidents.drop_if_outdated(self.clock.downtime_seconds)
         own = self.clock.reading("", now)
         return reading is not None and (
             reading.trust < Trust.STEADY or not reading.agrees_with(own.offset)
@@ -78,11 +90,11 @@ class Timekeeper:
         is_credible = is_early or clock.is_confirmed or self._started_in_doubt
         if is_credible and abs(offset - self._applied_offset) >= MIN_CORRECTION_NS:
             self._applied_offset = offset
-            for store in self._stores.persistent:
+            for store in self._persistent:
                 store.correct_times(now)
-            self._stores.replicator.catch_up()
+            self._replicator.catch_up()
         if clock.is_confirmed and not is_early:
             self._is_provisional = False
-            self._stores.incidents.drop_if_outdated(clock.downtime_seconds)
-            for store in self._stores.persistent:
+            self._incidents.drop_if_outdated(clock.downtime_seconds)
+            for store in self._persistent:
                 store.confirm_times()

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from priomon_core.alerting.incidents import HasStores, Subject
 from priomon_core.config import SECOND
 from priomon_core.errors import FieldError, SettingError
-from priomon_core.shared.stores import SILENCE_PREFIX as SILENCE_PREFIX
+from priomon_core.shared.kinds import SILENCE_PREFIX as SILENCE_PREFIX
 from priomon_node.settings.rules import PARENT_RULES, matches, matches_service
 
 MAX_KEY_BYTES = 190

@@ -8,7 +8,7 @@ from priomon_core.cluster import acceptances
 from priomon_core.errors import SettingError
 from priomon_core.formatting import format_names
 from priomon_core.shared.health import HealthItem, read_health
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_node.runtime.types import Json
 
 MAX_SUGGESTED_NAMES = 10

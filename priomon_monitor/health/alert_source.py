@@ -19,7 +19,7 @@ from priomon_core.shared.health import (
     read_health,
     read_new_items,
 )
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason, Statement
 from priomon_monitor.health.inspection.runner import SERVICE_KINDS

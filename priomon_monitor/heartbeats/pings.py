@@ -27,8 +27,8 @@ from typing import NamedTuple
 
 from priomon_core.errors import SettingError
 from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.kinds import CLOSED_RUN, OPEN_RUN, TIMER_RESET
 from priomon_core.shared.store import Change, Store, StoreFullError
-from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN, TIMER_RESET
 from priomon_monitor.heartbeats.runs import (
     AGE_TOLERANCE_SECONDS,
     FAILURE,

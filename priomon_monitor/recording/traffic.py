@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 
 from priomon_core.config import SEAL_OVERHEAD, UDP_IPV4_HEADERS
+from priomon_core.shared.registry import Stores
 from priomon_core.shared.status import VOTE_TOPIC, topic_of
-from priomon_core.shared.stores import Stores
 from priomon_core.shared.sync import EntryItem, Sync
 from priomon_core.state.messages import Answer, Message, Notes, Query
 from priomon_monitor.recording.requests import KEY_PREFIX

@@ -13,7 +13,7 @@ from priomon_core.formatting import format_duration, format_quantity
 from priomon_core.shared.busiest import FIELD_BY_METRIC, Busiest, read_busiest
 from priomon_core.shared.facts import Facts, read_facts
 from priomon_core.shared.health import Counts, Health, HealthItem, State, read_health
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_node.runtime.types import Json
 
 # The word for one item of each kind, in the order in which kinds are listed.

@@ -9,8 +9,8 @@ from functools import partial
 from priomon_core.config import SECOND
 from priomon_core.shared.clock import EPOCH_NS, ClusterClock
 from priomon_core.shared.entry import Entry
+from priomon_core.shared.kinds import CLOSED_RUN, OPEN_RUN
 from priomon_core.shared.store import Store
-from priomon_core.shared.stores import CLOSED_RUN, OPEN_RUN
 from priomon_core.shared.timekeeper import Timekeeper
 from priomon_node.agent import Agent
 from priomon_node.cluster.compat import import_newer_notes

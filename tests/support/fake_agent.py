@@ -17,7 +17,7 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.filter import Change, Publisher
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Update

@@ -14,7 +14,7 @@ from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.failure.detection import FailureDetection
 from priomon_core.metrics import BUILT_IN, Metric, Priority
 from priomon_core.repair import Scuttlebutt
-from priomon_core.shared.stores import Stores
+from priomon_core.shared.registry import Stores
 from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Ask, Call

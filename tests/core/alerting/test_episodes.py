@@ -19,8 +19,8 @@ from priomon_core.alerting.incidents import CLUSTER, MACHINES
 from priomon_core.alerting.ledger import RESOLVED_TTL_NS, Ledger, firing_age
 from priomon_core.alerting.receipts import Kind, Receipt, owed
 from priomon_core.config import SECOND
+from priomon_core.shared.kinds import IncidentStore
 from priomon_core.shared.store import Writer
-from priomon_core.shared.stores import IncidentStore
 
 NOON = 1_800_000_000
 WARNING = Episode(severity="warning", since=NOON, problem="disk is full", is_due=True)

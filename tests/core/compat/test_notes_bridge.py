@@ -10,8 +10,8 @@ from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.registry import Stores
 from priomon_core.shared.status import StatusItem
-from priomon_core.shared.stores import Stores
 from priomon_core.state.description import Release
 from tests.support.lone_node import identity_of, introduce, replica_with_peers
 

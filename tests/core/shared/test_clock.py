@@ -5,7 +5,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.shared.clock import MAX_READING_AGE_NS, ClusterClock, Reading, Trust
 from priomon_core.shared.entry import FOREVER, Entry
-from tests.core.shared.test_stores import config_texts, running, stores_of
+from tests.core.shared.test_registry import config_texts, running, stores_of
 
 NOON = 1_800_000_000
 HOUR = 3600

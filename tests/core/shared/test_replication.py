@@ -8,8 +8,8 @@ from priomon_core.config import SECOND, GossipSettings
 from priomon_core.data_budget import MONTH, PACKET_OVERHEAD_BYTES
 from priomon_core.shared.entry import FOREVER, Entry
 from priomon_core.shared.ranges import Range
+from priomon_core.shared.registry import Stores
 from priomon_core.shared.status import StatusItem
-from priomon_core.shared.stores import Stores
 from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync
 from tests.support.lone_node import identity_of, introduce, replica_with_peers
 

@@ -6,8 +6,8 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from priomon_core.shared.kinds import ConfigStore
 from priomon_core.shared.store import Writer
-from priomon_core.shared.stores import ConfigStore
 from priomon_monitor.alerts import maintenance
 from priomon_monitor.alerts.maintenance import list_plans, parse_plan, put_plans
 

@@ -9,8 +9,8 @@ from priomon_core.alerting.freshness import Standing
 from priomon_core.alerting.incidents import CLUSTER
 from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import SECOND
+from priomon_core.shared.kinds import IncidentStore
 from priomon_core.shared.store import Writer
-from priomon_core.shared.stores import IncidentStore
 from priomon_monitor.alerts.compat import upgrade
 
 

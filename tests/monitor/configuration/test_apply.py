@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_core.shared.stores import ConfigStore
+from priomon_core.shared.kinds import ConfigStore
 from priomon_core.state.description import Release, format_description
 from priomon_monitor.alerts import maintenance
 from priomon_monitor.alerts.sections import silences

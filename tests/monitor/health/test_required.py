@@ -7,7 +7,7 @@ from priomon_core.cluster.requirements import Requirement, add_requirement, list
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.shared.health import read_health
-from priomon_core.shared.stores import REMOVED
+from priomon_core.shared.kinds import REMOVED
 from priomon_monitor.health.inspection.host import Output
 from priomon_monitor.health.required import (
     RequiredItems,

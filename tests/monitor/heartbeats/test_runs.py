@@ -5,8 +5,8 @@ from random import Random
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.shared.kinds import PingStore
 from priomon_core.shared.store import Writer
-from priomon_core.shared.stores import PingStore
 from priomon_monitor.heartbeats.definitions import MAX_HEARTBEATS, Heartbeat
 from priomon_monitor.heartbeats.pings import MAX_RUNS, PingLog, run_limit
 from priomon_monitor.heartbeats.runs import ANONYMOUS, MAX_OPEN_RUNS, Run, client_run_id

@@ -15,9 +15,9 @@ from priomon_core.shared.filesystems import (
     publish_filesystems,
     read_filesystems,
 )
+from priomon_core.shared.kinds import MAX_INCIDENT_DOWNTIME_SECONDS
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_core.shared.store import StoreFullError, Writer
-from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS
 from priomon_core.state.description import Release
 from priomon_core.state.messages import Notes
 from tests.support.core_cluster import CoreCluster
