@@ -233,7 +233,7 @@ def nothing(*_: object) -> int:
 # For each heuristic, a name in priomon_core and the replacement that switches the heuristic off.
 HEURISTICS: dict[str, tuple[str, Any]] = {
     "budget": ("congestion.budget.ControlBudget.note_delay", nothing),
-    "slow-start": ("congestion.Congestion.note_outage_ended", nothing),
+    "slow-start": ("congestion.symptoms.DetectionTimeouts._start_slowly", nothing),
     "few-links": ("congestion.interface.PAIRS_PER_LINK", 1),
     "path-limits": ("congestion.path_limits.rate_at", lambda delay: 10**9),
     "blocking": ("congestion.controller.Controller.is_blocked", nothing),
@@ -247,7 +247,7 @@ HEURISTICS: dict[str, tuple[str, Any]] = {
     "shapers": ("congestion.capacity.Capacity.note_queue", nothing),
     "hearsay": ("congestion.timeouts.note_slow_suspect", nothing),
     "peak-delay": ("congestion.paths.Paths.peak_delay", nothing),
-    "early-budget": ("congestion.Congestion.note_crowded_start", nothing),
+    "early-budget": ("congestion.symptoms.DetectionTimeouts._is_crowded_start", nothing),
     "local-first": ("tree.sites.NEW_ROUNDS", 0),
     "nearer-sites": ("tree.sites.NEARER_FACTOR", math.inf),
     "stepping-down": ("congestion.Congestion.is_slower_than_peers", nothing),

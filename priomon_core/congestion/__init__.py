@@ -5,6 +5,7 @@ Each line below imports only from the lines under it:
     interface       `Congestion`: gives the rest of the core a rate, room or a timeout
     echoes/         measures round trips, and spreads reports
     admission       drops the messages for which there is no room
+    symptoms        gives failure detection its timeouts, and infers queues from its events
     timeouts        how long a healthy node may take to answer, for failure detection and the tree
     controller      detects a queue on the node's own link, and sets its rate limit
     sharing         divides rate limits among tree links and bulk messages

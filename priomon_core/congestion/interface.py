@@ -9,7 +9,7 @@ from priomon_core.congestion import timeouts
 from priomon_core.congestion.budget import Kind
 from priomon_core.congestion.controller import Controller
 from priomon_core.congestion.line_reports import HEARSAY, LineStatus
-from priomon_core.congestion.paths import LONG_DELAY_NS
+from priomon_core.congestion.symptoms import DetectionTimeouts
 from priomon_core.state.peers import Peer
 from priomon_core.state.replica import Replica
 
@@ -43,29 +43,6 @@ class Congestion(Activity):
     def note_reply(self, key: int, round_trip: int, now: int) -> None:
         """Report the round trip of a request to the node `key`."""
         self.controller.note_reply(key, round_trip, now)
-
-    def note_slow_suspect(self, key: int, since: int, now: int) -> None:
-        """Report that a suspect seems slow, and that its answer was delayed from `since` on."""
-        since = max(since, now - LONG_DELAY_NS)  # the answer was not timed
-        self.controller.note_overdue(key, since, now)
-        timeouts.note_slow_suspect(self.controller, key, now)
-
-    def note_outage_ended(self, now: int) -> None:
-        """Start slowly after an outage, because all nodes are about to catch up at once."""
-        was_ever_slow = self.controller.paths.was_ever_slow
-        self.controller.back_off((2 if was_ever_slow else 1) * LONG_DELAY_NS, now)
-
-    def note_crowded_start(self, now: int) -> None:
-        """Report several suspects soon after the start.
-
-        A starting cluster can fill a queue before this node has received any answer through it.
-        """
-        self.controller.back_off(2 * LONG_DELAY_NS, now)
-
-    def note_site_restarting(self, now: int) -> None:
-        """Report that a node has restarted while several others are missing."""
-        if self.controller.paths.was_ever_slow:
-            self.note_outage_ended(now)
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
         """Report how long the oldest update for the node `key` has waited; 0 if none has."""
@@ -149,6 +126,10 @@ class Congestion(Activity):
         """Return whether the budget for control traffic allows a ping to a node."""
         return self._budget.has_room(Kind.PROBE, key, key in self._sharing.neighbours, now)
 
+    def has_room_for_extra_ping(self, key: int, now: int) -> bool:
+        """Return whether there is room for a ping that is not part of a running probe."""
+        return self.has_room(None, now) and self.has_room_to_probe(key, now)
+
     def has_room_to_link(self, key: int, is_same_tree: bool) -> bool:
         """Return whether a node that has links may ask the node `key` for another tree link.
 
@@ -163,10 +144,6 @@ class Congestion(Activity):
     def is_backing_off(self) -> bool:
         """Return whether the budget for control traffic applies."""
         return self._budget.delay > 0
-
-    def was_ever_slow(self) -> bool:
-        """Return whether the node has ever received a slow answer, or assumes a queue now."""
-        return self.controller.paths.was_ever_slow or self.is_backing_off()
 
     def is_blocked(self, now: int) -> bool:
         """Return whether the node's line has room for essential messages only."""
@@ -210,6 +187,6 @@ class Congestion(Activity):
         """Return whether slow answers from a node are due to a queue rather than distance."""
         return timeouts.is_congested(self.controller, key, now)
 
-    def suspicion_factor(self, key: int, period: int, now: int) -> float:
-        """Return how many times longer than usual a node gets to refute a suspicion."""
-        return timeouts.suspicion_factor(self.controller, key, period, now)
+    def create_timeouts(self, period: int) -> DetectionTimeouts:
+        """Create the timeouts for a failure detection whose rounds are `period` apart."""
+        return DetectionTimeouts(self.controller, period)

@@ -3,7 +3,11 @@
 Each line below imports only from the lines under it:
 
     explain              says why a node is in its state
+    unreachable          the nodes that a strategy should route around
     detection            `FailureDetection`: connects a node's messages with the parts below
+    partners             chooses the peers to probe, and the helpers
+    reconnect            keeps looking for departed nodes
     swim, liveness       the default failure detector; the state of each member
     claims, suspicion    the claims that wait to be gossiped; the timeout of a suspicion
+    answers              tells answers from the messages that a node sends unasked
 """

@@ -5,22 +5,16 @@ cimport cython
 from priomon_core.activity cimport Activity
 from priomon_core.data_budget cimport TokenBucket
 from priomon_core.failure.liveness cimport Membership
+from priomon_core.failure.partners cimport Partners
+from priomon_core.failure.reconnect cimport Reconnector
 from priomon_core.relays cimport Relays
-from priomon_core.state.messages cimport Call, Delta, Digest, Message, Selection
+from priomon_core.state.messages cimport Call, Message
 from priomon_core.state.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
 from priomon_core.failure.swim cimport Awareness, Swim
-from priomon_core.state.table cimport Row
 
 cdef int _CONTACT_BUFFER, _MAX_STREAM_BYTES, _PING, _ACK, _PING_REQUEST, _INDIRECT_ACK, _ALIVE
 cdef long long NEVER
-
-cdef class PeerRotation:
-    cdef object _random
-    cdef Py_ssize_t _length, _remaining, _index, _stride
-
-    cpdef list next(self, object peers, Py_ssize_t count, object skip=*)
-    cdef _start_pass(self)
 
 cdef class FailureDetection(Receiver):
     cdef readonly Awareness awareness
@@ -30,13 +24,12 @@ cdef class FailureDetection(Receiver):
     cdef dict _direct
     cdef readonly list outbox
     cdef Strategy _strategy
-    cdef object _directory, _random, _peers, _detector_heard
+    cdef object _directory, _random, _timeouts, _detector_heard
     cdef Activity _congestion
-    cdef PeerRotation _rotation
+    cdef Partners _partners
+    cdef Reconnector _reconnector
     cdef TokenBucket _contact_bucket
-    cdef long long _datagram_limit, _catch_up_at, _greet_at, _rounds, _reconnect_interval
-    cdef double _reconnects_per_period
-    cdef dict _contested
+    cdef long long _datagram_limit, _greet_at, _reconnect_interval
     cdef tuple _reply_claims
     cdef Call _ack
     # Every message reads the following fields, so they are kept together.
@@ -51,12 +44,12 @@ cdef class FailureDetection(Receiver):
 
     cpdef bint needs_to_gossip(self, long long now) except -1
     cpdef list choose_partners(self, object peers, Py_ssize_t count)
-    cdef bint _is_unusually_slow(self, object key) except -1
     @cython.locals(message=Message)
     cpdef on_round_started(self, list messages, long long now)
 
     @cython.locals(deadline=cython.longlong)
     cpdef long long next_deadline(self) except -1
+    @cython.locals(membership=Membership)
     cpdef wake(self, long long now)
 
     @cython.locals(membership=Membership, buffer="long long*", index=int)

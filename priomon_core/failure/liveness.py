@@ -192,6 +192,14 @@ class Membership:
         """Return the details of a node's state, or None if it has always been alive."""
         return self._peers.get(key)
 
+    def count_own_side(self, now: int) -> int:
+        """Return how many nodes, with this one, have stayed reachable during a recent outage."""
+        cutoff = now - SELF_DOUBT_PERIODS * self.period
+        returned = 0
+        for peer in self._peers.values():
+            returned += peer.returns > 0 and peer.returned_at > cutoff and peer.state == State.ALIVE
+        return max(self.live_count - self.suspect_count - returned, 1)
+
     def refused_until(self, name: str) -> int | None:
         """Return until when a forgotten node's updates are refused, or None if they are not."""
         ends = [refusal.until for refusal in self.refused.values() if refusal.name == name]
@@ -270,6 +278,19 @@ class Membership:
                 return False
         was_cut_off_with_us = now < self._recovering_until and self.state(key) == State.ALIVE
         return not was_cut_off_with_us
+
+    def is_sudden_death(self, claim: Claim, now: int) -> bool:
+        """Return whether a report of a death is news, and no lasting suspicion has preceded it."""
+        key = claim.key
+        if key == self.replica.key or self.replica.known(key) is None:
+            return False
+        peer = self._peers.get(key)
+        if peer is None:
+            return True
+        if (claim.incarnation, claim.state) <= (peer.incarnation, peer.state):
+            return False
+        is_hearsay = peer.state == State.SUSPECT and peer.accuser != self.replica.key
+        return peer.state == State.ALIVE or (is_hearsay and now - peer.since < self.period)
 
     def _refute(self, claim: Claim, now: int) -> Claim | None:
         """Handle a claim about this node itself, and return the refutation if it needs one."""
@@ -398,11 +419,11 @@ class Membership:
             suspicion.postpone(by)
         self._update_deadline()
 
-    def extend_suspicions(self, factor_of: Callable[[int], float]) -> None:
-        """Make each suspicion last `factor_of(key)` times as long, to allow for slow links."""
+    def extend_suspicions(self, factor_of: Callable[[int, int], float], now: int) -> None:
+        """Make each suspicion last `factor_of(key, now)` times as long, to allow for slow links."""
         for key, suspicion in self._suspects.items():
             suspicion.allow_for(self.live_count - 2)
-            suspicion.extend(factor_of(key))
+            suspicion.extend(factor_of(key, now))
         self._update_deadline()
 
     def expire(self, now: int) -> None:

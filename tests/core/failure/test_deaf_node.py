@@ -3,15 +3,20 @@
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.congestion.symptoms import START_ROUNDS
+from priomon_core.congestion.timeouts import suspicion_factor
 from priomon_core.events import Died
 from priomon_core.failure.answers import is_answer
-from priomon_core.failure.detection import START_ROUNDS
 from priomon_core.failure.explain import explain_state, format_explanation
 from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Ask, Delta, Push, State
 from priomon_core.tree import Tree
 from tests.support.core_cluster import CoreCluster, seeds
 from tests.support.lone_node import Prober
+
+
+def was_ever_slow(congestion):
+    return congestion.controller.paths.was_ever_slow or congestion.is_backing_off()
 
 
 @pytest.fixture
@@ -34,7 +39,7 @@ def test_deaf_node_is_soon_reported_as_such_and_slows_no_other_node(seed):
     cluster.run(5)
     assert {event.name for by, event in cluster.events(Died) if by != deaf} == {deaf}
     for member in map(cluster.members.get, healthy):
-        assert not member.node.congestion.was_ever_slow()
+        assert not was_ever_slow(member.node.congestion)
         lines = format_explanation(explain_state(member.detection, deaf, cluster.now))
         assert "it sends, but does not answer" in lines[1]
 
@@ -77,7 +82,7 @@ def test_suspect_gets_more_time_only_for_a_late_answer(node, kind, is_slow):
     node.detection.accuse(node.keys[1], node.now, "no answer")
     node.now += 2 * SECOND
     node.receive(1, kind)
-    assert (node.congestion.suspicion_factor(node.keys[1], SECOND, node.now) > 1) is is_slow
+    assert (suspicion_factor(node.congestion, node.keys[1], SECOND, node.now) > 1) is is_slow
     assert node.congestion.is_backing_off() is is_slow
 
 
@@ -87,5 +92,5 @@ def test_new_node_gives_a_suspect_that_only_sends_more_time_but_assumes_no_delay
     for _ in range(3):
         node.now += 2 * SECOND
         node.receive(1, Ask.PING)
-    assert node.congestion.suspicion_factor(node.keys[1], SECOND, node.now) > 1
-    assert not node.congestion.was_ever_slow()
+    assert suspicion_factor(node.congestion, node.keys[1], SECOND, node.now) > 1
+    assert not was_ever_slow(node.congestion)

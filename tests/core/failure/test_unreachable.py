@@ -18,7 +18,7 @@ def test_suspect_is_avoided_on_good_evidence_until_it_refutes(accusers, factor, 
     for accuser in accusers:
         accuser_key = node.replica.key if accuser == "self" else node.keys[accuser]
         membership.apply_claim(Claim(key, State.SUSPECT, 0, accuser_key), node.now)
-    membership.extend_suspicions(lambda _: factor)
+    membership.extend_suspicions(lambda key, now: factor, 0)
     assert (key in unreachable) is is_avoided
     membership.apply_claim(Claim(key, State.ALIVE, 1), node.now)
     assert key not in unreachable

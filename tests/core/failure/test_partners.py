@@ -6,7 +6,7 @@ from random import Random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.failure.detection import PeerRotation
+from priomon_core.failure.partners import PeerRotation
 
 
 @given(st.integers(1, 60), st.integers(0, 1000))

@@ -1,0 +1,148 @@
+"""Chooses the peers that a node probes, and the helpers for its indirect probes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from math import gcd
+from random import Random
+
+from priomon_core.congestion import Congestion
+from priomon_core.failure.liveness import Membership
+from priomon_core.relays import Directory, Relays
+from priomon_core.state.messages import State
+from priomon_core.strategy import Peer
+
+MANY_SUSPECTS = 4  # this many suggest a failed line, which all pings would flood when it returns
+SLOW_CONTACT_SHARE = 0.15  # a slow node is picked as gossip partner this often, relative to others
+
+_ALIVE = State.ALIVE  # partners.pxd declares this as a C integer
+
+
+class PeerRotation:
+    """Visits every peer once before any peer twice (SWIM, section 4.3).
+
+    This bounds the time until each peer is probed. A pass starts at a random index and advances by
+    a random stride that is coprime to the number of peers. Unlike a shuffled copy, this takes no
+    memory: the copies of 1,000 simulated nodes would have a million entries.
+    """
+
+    def __init__(self, random: Random) -> None:
+        self._random = random
+        self._length = 0
+        self._remaining = 0  # in this pass
+        self._index = 0
+        self._stride = 0
+
+    def next(
+        self, peers: Sequence[Peer], count: int, skip: Callable[[Peer], bool] | None = None
+    ) -> list[Peer]:
+        """Return up to `count` distinct peers, except those for which `skip` returns True."""
+        if self._length != len(peers):
+            self._length = len(peers)
+            self._remaining = 0
+        chosen: list[Peer] = []
+        for _ in range(self._remaining + len(peers)):  # the rest of this pass, and one more pass
+            if len(chosen) == count:
+                break
+            if not self._remaining:
+                self._start_pass()
+            peer = peers[self._index]
+            self._index = (self._index + self._stride) % self._length
+            self._remaining -= 1
+            if (skip is None or not skip(peer)) and peer not in chosen:
+                chosen.append(peer)
+        return chosen
+
+    def _start_pass(self) -> None:
+        length = self._length
+        self._remaining = length
+        self._index = int(self._random.random() * length)
+        self._stride = 1 + int(self._random.random() * length)
+        while gcd(self._stride, length) != 1:
+            self._stride = 1 + int(self._random.random() * length)
+
+
+class Partners:
+    """Chooses among `peers`, and spares those that have departed or are costly to reach."""
+
+    def __init__(
+        self,
+        membership: Membership,
+        relays: Relays,
+        directory: Directory,
+        congestion: Congestion,
+        random: Random,
+    ) -> None:
+        self.peers: Sequence[Peer] = ()
+        self._membership = membership
+        self._replica = membership.replica
+        self._relays = relays
+        self._directory = directory
+        self._congestion = congestion
+        self._random = random
+        self._rotation = PeerRotation(random)
+
+    def choose(self, count: int) -> list[Peer]:
+        """Return the next gossip partners in the rotation."""
+        peers = self.peers
+        if self._congestion.is_active and self._congestion.is_backing_off():
+            partners = self._rotation.next(peers, count, self._should_skip_for_now)
+            if partners:
+                return partners
+        if (
+            self._membership.departed
+            or self._relays.any_behind_nat
+            or self._replica.metered
+            or self._congestion.is_active
+        ):
+            return self._rotation.next(peers, count, self._should_skip)
+        return self._rotation.next(peers, count, None)
+
+    def _should_skip(self, peer: Peer) -> bool:
+        key = self._directory.key_at(peer)
+        if key is None:
+            return False
+        if self._is_unusually_slow(key) and self._random.random() > SLOW_CONTACT_SHARE:
+            return True
+        if key in self._membership.departed or self._replica.is_spared(key):
+            return True
+        return self._relays.any_behind_nat and self._relays.needs_relay(key)
+
+    def _should_skip_for_now(self, peer: Peer) -> bool:
+        """Return whether to skip a peer while the control traffic has to back off."""
+        key = self._directory.key_at(peer)
+        return self._should_skip(peer) or not (
+            key is None or self._congestion.has_room_to_gossip(key)
+        )
+
+    def _is_unusually_slow(self, key: int) -> bool:
+        return self._congestion.is_active and self._congestion.is_unusually_slow(key)
+
+    def choose_helpers(self, target: int, count: int) -> list[int]:
+        """Return up to `count` random live nodes to probe `target`, except metered or slow ones."""
+        if self._membership.suspect_count >= MANY_SUSPECTS:
+            count = min(count, 1)  # every node has failing probes then
+        suitable = [
+            key
+            for key in self._sample_live_keys(count)
+            if key != target and not (self._replica.is_spared(key) or self._is_unusually_slow(key))
+        ]
+        return suitable[:count]
+
+    def choose_live(self, count: int) -> list[Peer]:
+        """Return up to `count` random live peers."""
+        peers = map(self._directory.peer_of, self._sample_live_keys(count)[:count])
+        return [peer for peer in peers if peer is not None]
+
+    def _sample_live_keys(self, count: int) -> list[int]:
+        """Return the keys of more than `count` random live nodes, if that many can be found."""
+        live: list[int] = []
+        for sample_size in (count + 2, 4 * count + 4):  # some peers may be dead or unknown
+            peers = self._random.sample(self.peers, min(len(self.peers), sample_size))
+            keys = dict.fromkeys(map(self._directory.key_at, peers))
+            live = [
+                key for key in keys if key is not None and self._membership.state(key) == _ALIVE
+            ]
+            if len(live) > count:
+                break
+        return live

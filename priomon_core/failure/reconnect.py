@@ -1,0 +1,120 @@
+"""Keeps looking for departed nodes (dead or left), so that partitions heal.
+
+Together, the nodes ping each departed node about once per `reconnect` interval.
+
+Departed nodes are not announced to nodes that do not know them, and are left out of anti-entropy
+(`Replica.present`). So a death costs nothing once all nodes know of it, nodes that join later agree
+with the rest, and two nodes that disagree about a third one notice it.
+"""
+
+from __future__ import annotations
+
+from random import Random
+
+from priomon_core.failure.liveness import Membership
+from priomon_core.relays import Directory
+from priomon_core.state.messages import Claim, Delta, Digest, Message, Selection, State
+from priomon_core.state.table import REQUEST_FLAG, Row
+from priomon_core.strategy import Peer, Strategy
+
+MAX_RECONNECTS = 8  # pings to departed nodes per round
+RECONNECTS_AFTER_ISOLATION = 32  # pings per round, shared by the nodes that are cut off together
+CATCH_UP_PERIODS = 10  # interval between requests for the final updates of departed nodes
+
+
+class Reconnector:
+    """Decides which departed nodes to ping or to ask about. All times are in ns.
+
+    Attributes:
+        catch_up_at: When `catch_up` is due.
+    """
+
+    def __init__(
+        self, membership: Membership, strategy: Strategy, directory: Directory, random: Random
+    ) -> None:
+        self.catch_up_at = 0
+        self._membership = membership
+        self._replica = membership.replica
+        self._strategy = strategy
+        self._directory = directory
+        self._random = random
+        self._reconnects_per_period = membership.period / membership.settings.reconnect
+        self._contested: dict[int, None] = {}  # departed nodes that a peer considers alive
+
+    def choose_targets(self, now: int) -> tuple[list[int], tuple[Claim, ...]]:
+        """Return the nodes to ping in this round, and at most one claim that questions a death.
+
+        The claim is for this round's gossip partner; see `Membership.question_death`.
+
+        Nodes that left are pinged too, because their next generation may have the same address.
+        Nodes that a peer considers alive come first, and the claim is about one of them.
+        """
+        membership = self._membership
+        candidates = list(membership.departed)
+        fair_share = len(candidates) / membership.live_count * self._reconnects_per_period
+        count = min(int(fair_share + self._random.random()), MAX_RECONNECTS)  # rounds at random
+        if membership.doubts_itself:
+            states = membership.peer_states.items()
+            candidates = [key for key, peer in states if peer.state != State.ALIVE]
+            share = RECONNECTS_AFTER_ISOLATION / membership.count_own_side(now)
+            count = max(count, int(share + self._random.random()))
+        contested = [key for key in self._contested if key in membership.departed]
+        self._contested.clear()
+        sampled = self._random.sample(candidates, min(count, len(candidates)))
+        targets = list(dict.fromkeys(contested + sampled))
+        for key in contested:
+            if membership.state(key) == State.DEAD:
+                return targets, (membership.question_death(key),)
+        return targets, ()
+
+    def find_contested(self, message: Message) -> None:
+        """Find departed nodes that a message's sender considers alive, and resend their claims.
+
+        The sender may be right, so these nodes are also pinged in the next round.
+        """
+        start, row = _live_versions(message)
+        if row is None or len(self._contested) >= MAX_RECONNECTS:
+            return
+        departed = list(self._membership.departed)
+        for key in self._random.sample(departed, min(MAX_RECONNECTS, len(departed))):
+            slot = self._replica.known(key)
+            if slot is None or not start <= slot < start + len(row):
+                continue
+            if 0 < row[slot - start] < REQUEST_FLAG:
+                self._contested[key] = None
+                self._membership.rebroadcast(key)
+
+    def catch_up(self, partner: Peer, now: int) -> None:
+        """Request the final updates of some departed nodes, in case this node missed them."""
+        self.catch_up_at = now + CATCH_UP_PERIODS * self._membership.period
+        departed = list(self._membership.departed)
+        recent = departed[-MAX_RECONNECTS:]
+        earlier = departed[:-MAX_RECONNECTS]
+        slots = []
+        for key in recent + self._random.sample(earlier, min(MAX_RECONNECTS, len(earlier))):
+            slot = self._replica.known(key)
+            if slot is not None:
+                slots.append(slot)
+        partner_key = self._directory.key_at(partner)
+        if partner_key is not None:
+            self._strategy.request(slots, partner, partner_key, now)
+
+    def question_any_death(self) -> tuple[Claim, ...]:
+        """Return a question about a random dead node, whose goodbye this node may have missed."""
+        membership = self._membership
+        dead = [key for key in membership.departed if membership.state(key) == State.DEAD]
+        return (membership.question_death(self._random.choice(dead)),) if dead else ()
+
+
+def _live_versions(message: Message) -> tuple[int, Row | None]:
+    """Return a message's version vector if that lists only nodes the sender considers alive.
+
+    The result is (replica index of the first version, versions), or (0, None) for other messages.
+    """
+    if isinstance(message, Digest) and message.roster is None:
+        return message.start, message.versions
+    if isinstance(message, Delta) and message.introductions:
+        return message.start, message.row
+    if isinstance(message, Selection):
+        return 0, message.row
+    return 0, None
