@@ -39,6 +39,7 @@ from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
+from priomon_sim.planning.node_plan import NodePlan
 
 Change = tuple[str, bool]  # an incident's key, and whether it fires
 
@@ -544,18 +545,20 @@ class ChaosRun:
 
 def _build_cluster(seed: int) -> Driver:
     """Build a fully connected cluster with constant metrics, whose nodes know each other."""
+    plan = NodePlan(
+        metrics=BUILT_IN,
+        gossip=GossipSettings(),
+        peers=[[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
+        seed=seed,
+        detection=DetectionSettings(),
+    )
     driver = Driver(
         Clock(),
-        BUILT_IN,
-        GossipSettings(),
+        plan,
         create_strategy,
-        [[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
         Links(NODES, seed, LinkModel(LATENCY, Loss(LOSS))),
         [np.array([(20.0, 20.0, 200_000.0, 10.0)])] * NODES,
-        SECOND,
-        seed,
-        detection=DetectionSettings(),
-        generations=[GENERATIONS_PER_NODE] * NODES,
+        [GENERATIONS_PER_NODE] * NODES,
     )
     driver.introduce_all()
     return driver
