@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import warnings
+
 from priomon_core.congestion import Congestion
 from priomon_core.strategy import Strategy
 from priomon_core.subclassing import call_override, is_built_in
@@ -12,9 +14,17 @@ class GuardedHooks(Strategy):
 
     def __init__(self, strategy: Strategy) -> None:
         self._strategy = strategy
+        self._node_outbox = strategy.outbox
 
     def needs_peers(self, now: int) -> bool:
-        """See `Strategy.needs_peers`."""
+        """See `Strategy.needs_peers`. Each round starts here, so this also checks the outbox."""
+        if self._strategy.outbox is not self._node_outbox:
+            warnings.warn(
+                f"{type(self._strategy).__name__}.outbox was replaced, but the node sends only the "
+                "messages in the original list; assign to self.outbox[:] instead",
+                RuntimeWarning,
+                stacklevel=1,
+            )
         return bool(call_override(self._strategy, "needs_peers", now))
 
     def batches_updates(self) -> bool:

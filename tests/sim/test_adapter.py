@@ -148,6 +148,15 @@ def test_mistake_is_named(run, base, members, error):
         run(base, **members)
 
 
+def test_strategy_that_replaces_its_outbox_gets_a_warning(run):
+    def round(self, peers, now):
+        Scuttlebutt.round(self, peers, now)
+        self.outbox = self.outbox[:1]
+
+    with pytest.warns(RuntimeWarning, match="Mine.outbox was replaced"):
+        run(Scuttlebutt, round=round)
+
+
 def test_protocol_may_hold_messages_back_with_outbox_and_deadline(run):
     delays = []
 
