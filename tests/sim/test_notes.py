@@ -65,6 +65,13 @@ def test_sweep_keeps_the_notes_of_its_points(capsys, tmp_path):
     assert NOTE in repr(sim.reopen(tmp_path / "notebook-sweep.db"))
 
 
+def test_sweep_counts_the_notes_beyond_its_limit(monkeypatch):
+    monkeypatch.setattr("priomon_results.sweep.notes.MAX_NOTES", 0)
+    text = repr(sim.sweep(**SETTINGS, grid={"nodes": [2]}, seeds=1))
+    assert NOTE not in text
+    assert re.search(r"the table `point` has \d more", text)
+
+
 def test_sweep_keeps_a_note_that_arises_during_a_run():
     sweep = sim.sweep(
         nodes=2,

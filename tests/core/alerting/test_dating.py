@@ -24,6 +24,13 @@ def test_only_a_large_error_is_corrected(error, remaining):
     assert receipt.since == episode.since
 
 
+@pytest.mark.parametrize("lost_age", [0, 7])
+def test_open_episode_stays_open_and_gets_the_same_start_on_all_nodes(lost_age):
+    episode = Episode(1, "warning", NOON - 7200, written=NOON - 7200)
+    episode = redate_episode(episode, Stamp(at=lost_age * SECOND), *AN_HOUR_LATER)
+    assert (episode.since, episode.ended) == (NOON, 0)
+
+
 def test_episode_of_an_earlier_release_keeps_its_times():
     episode = Episode(1, "warning", NOON - YEAR)
     assert redate_episode(episode, Stamp(), *AN_HOUR_LATER) == episode

@@ -17,7 +17,7 @@ from priomon_core.alerting.episodes import (
 )
 from priomon_core.alerting.incidents import CLUSTER, MACHINES
 from priomon_core.alerting.ledger import RESOLVED_TTL_NS, Ledger, firing_age
-from priomon_core.alerting.receipts import Kind, Receipt, owed
+from priomon_core.alerting.receipts import UNCONFIRMED, Kind, Receipt, owed
 from priomon_core.config import SECOND
 from priomon_core.shared.kinds import IncidentStore
 from priomon_core.shared.store import Writer
@@ -148,3 +148,11 @@ def test_episode_that_is_too_long_loses_only_the_end_of_its_longest_sentence(max
 def test_damaged_episode_or_receipt_is_ignored(text):
     assert Episode.from_text(text) is None
     assert Receipt.from_text(text) is None
+
+
+def test_last_delivery_is_the_channels_latest_confirmed_receipt(ledger):
+    ledger.put_receipts("chat", {"down a": Receipt(1, "critical")}, 10 * SECOND)
+    ledger.put_receipts("chat", {"down b": Receipt(1, "critical")}, 20 * SECOND)
+    ledger.put_receipts("chat", {"down c": Receipt(1, UNCONFIRMED)}, 30 * SECOND)
+    ledger.put_receipts("mail", {"down a": Receipt(1, "critical")}, 40 * SECOND)
+    assert ledger.last_delivery("chat", 50 * SECOND) == 20 * SECOND

@@ -50,6 +50,13 @@ def test_local_peer_is_exempt_until_it_owes_an_answer(budget):
     assert [send(budget, NEAR, now) for now in (0, 500 * MS, 501 * MS)] == [20, 20, 2]
 
 
+def test_peer_that_answers_late_is_not_exempt_until_it_answers_in_time(budget):
+    budget.note_round_trip(NEAR, 2 * SECOND)
+    assert send(budget, NEAR, 0) == 2
+    budget.note_round_trip(NEAR, MS)
+    assert send(budget, NEAR, 0) == 20
+
+
 def test_only_a_timed_answer_exempts_a_peer_and_refunds_its_request(budget):
     send(budget, FAR, 0)
     budget.note_round_trip(FAR, 100 * MS)

@@ -9,7 +9,7 @@ from priomon_core.events import Died
 from priomon_core.failure.answers import is_answer
 from priomon_core.failure.explain import explain_state, format_explanation
 from priomon_core.repair import Scuttlebutt
-from priomon_core.state.messages import Ask, Delta, Push, State
+from priomon_core.state.messages import Ask, Claim, Delta, Push, State
 from priomon_core.tree import Tree
 from tests.support.core_cluster import CoreCluster, seeds
 from tests.support.lone_node import Prober
@@ -94,3 +94,15 @@ def test_new_node_gives_a_suspect_that_only_sends_more_time_but_assumes_no_delay
         node.receive(1, Ask.PING)
     assert suspicion_factor(node.congestion, node.keys[1], SECOND, node.now) > 1
     assert not was_ever_slow(node.congestion)
+
+
+@pytest.mark.parametrize(("seconds", "is_excused"), [(100, True), (140, False)])
+def test_node_that_has_recently_refuted_is_not_taken_for_deaf(node, seconds, is_excused):
+    key = node.keys[1]
+    node.detection.accuse(key, node.now, "no answer")
+    node.membership.apply_claim(Claim(key, State.ALIVE, 1), node.now)
+    node.now += seconds * SECOND
+    node.detection.wake(node.now)
+    node.detection.probe(key, node.now)
+    node.receive(1, Ask.PING)
+    assert (node.detection.next_deadline() > node.now + SECOND) is is_excused

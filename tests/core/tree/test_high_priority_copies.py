@@ -53,6 +53,16 @@ def test_copies_pause_unless_they_often_overcome_a_loss(answers, is_paused):
     assert not credit.is_paused(120 * SECOND)
 
 
+def test_copies_get_a_trial_at_first_and_after_each_pause():
+    credit = CopyCredit()
+    for now in (0, 120 * SECOND):
+        useless_copies = 0
+        while not credit.is_paused(now) and useless_copies < 100:
+            credit.note_answers(2, now)
+            useless_copies += 1
+        assert useless_copies == 20
+
+
 def test_copies_pause_soon_after_a_long_time_of_loss_has_ended():
     credit = CopyCredit()
     for count in [1] * 1000 + [2] * 60:

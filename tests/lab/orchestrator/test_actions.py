@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+import priomon_sim as sim
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_lab.experiment.api import ExperimentApi
@@ -129,6 +130,20 @@ def test_node_that_comes_back_at_once_is_not_reported_as_detected(lab):
     lab.run.act("restart", "node1")
     lab.advance(4)
     assert lab.stops() == ["node1 stopped; 0 of 3 peers noticed"]
+
+
+def test_only_the_latest_stops_are_listed(lab):
+    for name in ["node1", "node2"] * 3:
+        for action in ("crash", "restart"):
+            lab.run.act(action, name)
+            lab.advance(1)
+    assert [text.split()[0] for text in lab.stops()] == ["node2", *["node1", "node2"] * 2]
+
+
+@pytest.mark.parametrize(("nodes", "restarts"), [(4, 5), (50, 2)])
+def test_large_cluster_reserves_memory_for_fewer_restarts(nodes, restarts):
+    plan = plan_cluster(sim.load(nodes=nodes, duration=1))
+    assert controls.reserve_generations(plan) == [1 + restarts] * nodes
 
 
 def test_killed_agent_counts_as_crashed_from_its_last_sign_of_life(lab):

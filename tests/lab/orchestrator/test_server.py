@@ -212,6 +212,11 @@ def test_fields_of_the_form_become_settings(site, started):
     assert (scenario.metrics["cpu"].priority, scenario.metrics["cpu"].bound) == ("low", 7.5)
 
 
+def test_form_shows_the_loss_in_percent(site):
+    (site.scenarios / "three.yaml").write_text(SCENARIO + "network: {loss: 20%}\n")
+    assert 'name="set.network.loss" value="20"' in site.request("/start", **BROWSER)[2]
+
+
 def test_form_keeps_its_values_when_one_machine_cannot_run_them(site):
     status, _, page = submit(site, {"nodes": "201", "gossip.period": "250 ms"})
     assert (status, site.runs.progress.number) == (400, 0)

@@ -30,3 +30,17 @@ def test_loss_of_round_trips_is_split_between_the_directions():
     network = measure({"a": 0, "b": 0, "c": 40})
     assert network.mean_loss() == pytest.approx(0.1)
     assert network.has_uniform_loss()
+
+
+def test_machines_a_few_milliseconds_apart_share_a_site():
+    assert measure({"a": 0, "b": 0, "c": 4}).sites == [["a", "b", "c"]]
+
+
+def test_site_with_slow_links_tolerates_larger_differences():
+    assert measure({"a": 0, "b": 0, "c": 35}, local_ms=20).sites == [["a", "b", "c"]]
+
+
+@pytest.mark.parametrize(("lost", "is_uniform"), [(26, True), (70, False)])
+def test_loss_differs_between_sites_only_beyond_chance(lost, is_uniform):
+    paths = {"b": PathProbes([1], 100, 20), "c": PathProbes([40], 100, lost)}
+    assert MeasuredNetwork({"a": paths}).has_uniform_loss() == is_uniform

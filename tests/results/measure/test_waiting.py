@@ -13,6 +13,7 @@ from priomon_core.metrics import Metric, Priority
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.staleness import Publications
+from priomon_results.measure.waiting import WaitTracker
 from priomon_results.measure.warmup import Traffic, Windows
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog
@@ -71,6 +72,17 @@ def test_change_that_still_waits_is_pending():
     reaction = measure_disk(12, 12, 12)["reaction_seconds"]
     assert reaction == {"count": 1, "p50": None, "p99": None, "longest": 2.5}
     assert measure_disk(12, 12, 10)["reaction_seconds"]["count"] == 0
+
+
+@pytest.mark.parametrize(("is_live", "waits"), [(True, [8]), (False, [])])
+def test_change_stops_waiting_when_its_node_is_down(is_live, waits):
+    log = PublicationLog(Generations.of([1]).origins, METRICS)
+    log.publish(0, 1, [(0, 0), (1, 0)], SECOND)
+    published = Publications(log.newest, log.times, log.last_change, log.levels)
+    tracker = WaitTracker([0], 1, METRICS)
+    tracker.update([(2 * SECOND, 0, 1, (0, 2))], published)
+    waiting = dict(tracker.unpublished(published, np.array([is_live]), 10 * SECOND))
+    assert waiting[Priority.LOW].tolist() == waits
 
 
 def test_first_values_and_refreshes_have_no_reaction_time():

@@ -38,6 +38,17 @@ def test_throughput_under_loss_follows_the_square_root_law(loss):
     assert 4_000_000 / delay == pytest.approx(1500 / 0.1 * math.sqrt(1.5 / loss), rel=0.3)
 
 
+def test_window_stays_between_two_packets_and_the_send_buffer():
+    window = CongestionWindow()
+    for now in range(20):
+        window.note_sent(window.packets, now)
+        window.grow(window.packets, now, now)
+    assert window.packets * 1500 == pytest.approx(4 * 2**20, abs=1500)
+    for now in range(20, 60):
+        window.reduce(now, now)
+    assert window.packets == 2
+
+
 def test_large_window_returns_to_its_size_along_the_cubic_curve():
     window = CongestionWindow(packets=1000)
     for _ in range(2):

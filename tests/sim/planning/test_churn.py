@@ -8,8 +8,10 @@ import numpy as np
 import pytest
 
 import priomon_sim as sim
+from priomon_core.config import SECOND
 from priomon_sim.faults.actions import StopNode
 from priomon_sim.planning.array_churn import ChurnBatch
+from priomon_sim.planning.departures import ChurnStart, Departures
 from priomon_sim.planning.fault_plan import plan_faults
 from priomon_sim.protocols import PushSum, PushSumNode
 
@@ -156,6 +158,17 @@ def test_rate_that_has_not_settled_gets_a_note(steady):
     fault = CHURN | {"lifetime": {"kind": "pareto", "mean": 10, "shape": 2}, "steady": steady}
     run = sim.run(nodes=500, duration=2, gossip={"strategy": PushSum}, faults=[fault], quiet=True)
     assert ("caused fewer departures" in str(run)) != steady
+
+
+@pytest.mark.parametrize(
+    ("expected", "found", "is_noted"), [(4, 8, False), (1000, 1200, False), (1000, 1300, True)]
+)
+def test_note_needs_a_difference_that_is_large_and_no_chance(expected, found, is_noted):
+    (fault,) = sim.load(nodes=2, duration=10, faults=[CHURN | {"lifetime": 9}]).faults
+    departures = Departures({0: ChurnStart(fault, nodes=expected, down=0)})
+    for _ in range(found):
+        departures.add_streamed(0, StopNode(0))
+    assert any(departures.describe_unsettled(10 * SECOND)) == is_noted
 
 
 def test_fault_seed_gives_all_seeds_the_same_faults():

@@ -41,6 +41,12 @@ def test_node_counts_if_it_is_up_at_the_deadline(crash_at, reliability):
     assert result.custom_measures["reliability"]["mean"] == reliability
 
 
+def test_node_does_not_count_for_a_message_from_before_its_restart():
+    crash = {"kind": "crash", "at": 4, "back_after": 2, "nodes": "node5"}
+    result = run(Flood, duration=10.5, faults=[crash], **RING)
+    assert result.custom_measures["reliability"]["mean"] == 100
+
+
 def test_duplicates_include_those_after_the_deadline():
     measures = run(Flood, {"within": "15 ms"}, nodes=6, duration=7.5).custom_measures
     assert measures["reliability"]["mean"] == 100

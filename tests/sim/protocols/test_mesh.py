@@ -49,3 +49,20 @@ def test_hyparview_replaces_broken_links_without_waiting_for_a_round():
     settings = {"nodes": 30, "duration": 8.9, "together": True, "faults": faults}
     state = run(HyParView, {"reliable": True, "start": 99}, **settings).state
     assert all(len(node.links.keys() & state.keys()) >= 2 for node in state.values())
+
+
+class Outsider(HyParView):
+    """Nodes 0 to 2 start as a triangle. Node 3 has no link, and knows only node 0."""
+
+    def join_through(self, contacts):
+        if self.me == 3:
+            self.passive.add(0)
+        else:
+            self.links.update(dict.fromkeys({0, 1, 2} - {self.me}, 0))
+
+
+def test_hyparview_accepts_a_node_without_links_although_all_views_are_full():
+    parameters = {"active_size": 2, "rejoin": False, "join_time": 0}
+    nodes = run(Outsider, parameters, nodes=4, duration=1.5, together=True).state
+    assert nodes[3].links
+    assert all(len(node.links) <= 2 for node in nodes.values())
