@@ -83,12 +83,12 @@ class SimulatedCluster(VirtualCluster):
 
     async def crash_all(self, addresses: Sequence[Address]) -> None:
         """Stop answering for some members, and let another member report them as dead."""
-        assert self.agent.watch is not None
+        assert self.agent.detection is not None
         accuser = self.answering[self.addresses[-1]].key
         for address in addresses:
             victim = self.answering.pop(address)
             for state in (State.SUSPECT, State.DEAD):
-                self.agent.watch.membership.apply_claim(
+                self.agent.detection.membership.apply_claim(
                     Claim(victim.key, state, 0, accuser), self.agent.now_ns()
                 )
 

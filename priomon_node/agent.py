@@ -27,6 +27,7 @@ from priomon_core.conflicts import ConflictResolver
 from priomon_core.congestion.echoes.message import Echo
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.events import Event, Forgotten, Joined, Refuted, Restarted, Stalled
+from priomon_core.failure.detection import FailureDetection
 from priomon_core.filter import Publisher
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode
@@ -104,8 +105,8 @@ class Agent(asyncio.DatagramProtocol):
 
     `sample` returns the values of `metrics` in their declared order. All times are in nanoseconds,
     as measured by `clock`, which must never run backwards. `started` is the node's start time and
-    defaults to now. `random` is the random number generator for gossip, and `watching` is the
-    generator for failure detection.
+    defaults to now. `random` is the random number generator for gossip, and `detection_random` is
+    the generator for failure detection.
     """
 
     def __init__(
@@ -121,7 +122,7 @@ class Agent(asyncio.DatagramProtocol):
         seal: Seal | None,
         report: Report,
         random: Random,
-        watching: Random,
+        detection_random: Random,
         clock: Callable[[], int] = now_ns,
         started: int | None = None,
         tracer: Tracer | None = None,
@@ -190,7 +191,7 @@ class Agent(asyncio.DatagramProtocol):
         self._other_strategies = OtherStrategies(settings.strategy, self.counters, report)
         self._queries: dict[int, asyncio.Future[Outcome]] = {}
         # Quorum reads need not be reproducible, so their generator is not seeded.
-        streams = {"gossip": random, "watch": watching, "reads": Random()}
+        streams = {"gossip": random, "watch": detection_random, "reads": Random()}
         self.node = GossipNode(
             self.replica,
             self.replica,
@@ -203,10 +204,10 @@ class Agent(asyncio.DatagramProtocol):
             sample_every=sample_every,
         )
         self.node.stores.start(STARTUP_COMPARISONS)
-        self.watch = self.node.detection
+        self.detection = self.node.detection
         """The node's failure detection, or None if it is turned off."""
-        if self.watch is not None:
-            self.watch.membership.former_names = self.former_names
+        if self.detection is not None:
+            self.detection.membership.former_names = self.former_names
         self.registry = MemberRegistry(self.node)
         """The registry of all machines in the cluster, including those that are not running."""
         self._resolver = ConflictResolver(self.node, self.replica)
@@ -217,6 +218,11 @@ class Agent(asyncio.DatagramProtocol):
         return self.replica.identity
 
     @property
+    def watch(self) -> FailureDetection | None:
+        """An alias of `detection`, which had this name before release 0.6.0."""
+        return self.detection
+
+    @property
     def conflicting_node(self) -> Identity | None:
         """Another node that has the same name as this one, or None."""
         return self._resolver.namesake
@@ -224,9 +230,9 @@ class Agent(asyncio.DatagramProtocol):
     @property
     def is_alone(self) -> bool:
         """Whether no other live node is known."""
-        if self.watch is None:
+        if self.detection is None:
             return self.peers.is_alone
-        return self.watch.membership.live_count < 2
+        return self.detection.membership.live_count < 2
 
     @property
     def is_cut_off(self) -> bool:
@@ -515,8 +521,8 @@ class Agent(asyncio.DatagramProtocol):
         if announced is None or self.replica.key_at(announced) != message.sender:
             return self.routes.record_source(None, source)
         peer = self.routes.record_source(announced, source)
-        if self.watch is not None and self.routes.paths.current(announced) == source:
-            self.watch.relays.note_direct(message.sender, now)
+        if self.detection is not None and self.routes.paths.current(announced) == source:
+            self.detection.relays.note_direct(message.sender, now)
         if _is_ping(message):
             self.routes.paths.record_ping(announced, bool(message.claims))
         return peer
@@ -648,9 +654,9 @@ class Agent(asyncio.DatagramProtocol):
         now = self.now_ns()
         for tracer in self.tracers:
             tracer.on_step()
-        if self.watch is not None and self.watch.events:
-            events = list(self.watch.events)
-            self.watch.events.clear()
+        if self.detection is not None and self.detection.events:
+            events = list(self.detection.events)
+            self.detection.events.clear()
             for event in events:
                 self._report_event(event)
         if self._queries:
@@ -670,7 +676,7 @@ class Agent(asyncio.DatagramProtocol):
         if _is_ping(message):
             self.routes.paths.record_ping(peer, bool(message.claims))
         payload = self._codec.encode(message, self.replica, now)
-        relay = None if self.watch is None else self.watch.relays.choose_relay(peer)
+        relay = None if self.detection is None else self.detection.relays.choose_relay(peer)
         if relay is None:
             size = self.send(payload, peer)
         else:

@@ -1,4 +1,4 @@
-"""What a node knows about the cluster, and the messages in which it passes that on.
+"""A node's knowledge of the cluster, and the messages in which it passes that on.
 
 Each line below imports only from the lines under it:
 

@@ -208,10 +208,10 @@ class TracedAgent(Tracer):
 
     def _membership_snapshot(self) -> dict[str, Any]:
         """Return the failure detector's live-member count, member states and table sizes."""
-        watch = self.agent.watch
-        if watch is None:
+        detection = self.agent.detection
+        if detection is None:
             return {"believed": None, "beliefs": [], "kept": None}
-        membership = watch.membership
+        membership = detection.membership
         return {
             "believed": membership.live_count,
             "beliefs": [

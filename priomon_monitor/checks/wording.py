@@ -34,14 +34,14 @@ def describe_down(verdict: Verdict) -> str:
     failing = verdict.votes(Outcome.FAILING)
     voters = verdict.voters
     if len(voters) == 1:
-        witnesses = f"seen only from {voters[0].machine}"
+        seen_from = f"seen only from {voters[0].machine}"
     else:
         count = len(verdict.votes(Outcome.FAILING, Outcome.RETRYING))
-        witnesses = f"seen from {count} of {len(voters)} machines"
+        seen_from = f"seen from {count} of {len(voters)} machines"
         in_one_location = len({ballot.location for ballot in voters}) == 1
         if in_one_location and all(vote.may_be_offline for vote in failing.values()):
-            witnesses += ", all in one location"
-    return f"{_most_common_reason(failing)} ({witnesses})"
+            seen_from += ", all in one location"
+    return f"{_most_common_reason(failing)} ({seen_from})"
 
 
 def describe_partial(verdict: Verdict) -> str:

@@ -60,7 +60,7 @@ class MachineTracker:
     def _describe_members(self, now: int) -> object:
         """Return a value that changes whenever a machine comes, goes or changes its state."""
         agent, latest = self._agent, self._agent.replica.latest
-        peers = () if agent.watch is None else agent.watch.membership.peer_states
+        peers = () if agent.detection is None else agent.detection.membership.peer_states
         slots = (slot for slot in map(latest.find, peers) if slot is not None)
         states = {
             slot: read_liveness(agent, slot, now) for slot in slots if agent.replica.versions[slot]

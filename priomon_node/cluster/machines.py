@@ -127,7 +127,7 @@ def last_sample_time(agent: Agent, machine: Machine, now: int) -> int:
 
 def read_liveness(agent: Agent, slot: int, now: int) -> Liveness | None:
     """Return the state of the machine in a slot of the replica, or None if it was removed."""
-    values, detection = agent.replica.values, agent.watch
+    values, detection = agent.replica.values, agent.detection
     peer = None if detection is None else detection.membership.peer_states.get(values.keys[slot])
     if detection is None or peer is None:
         return NEVER_SUSPECTED

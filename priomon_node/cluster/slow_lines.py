@@ -18,7 +18,7 @@ RULE = "slow_line"  # identifies the notices of this module
 
 def slow_lines(agent: Agent) -> list[Json]:
     """Return the link status of each live machine that a slow link throttles, sorted by name."""
-    departed = () if agent.watch is None else agent.watch.membership.departed
+    departed = () if agent.detection is None else agent.detection.membership.departed
     lines = []
     for key, line in agent.node.congestion.slow_lines(agent.now_ns()).items():
         slot = agent.replica.known(key)

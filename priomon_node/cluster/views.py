@@ -77,7 +77,7 @@ def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
     no sample, `state` if failure detection is off, and `state_seconds` if its state never changed.
     """
     since = machine.state_since_ns
-    has_state = agent.watch is not None or since is not None
+    has_state = agent.detection is not None or since is not None
     own = agent.identity
     return {
         "name": machine.name,
@@ -170,7 +170,7 @@ def explain_state(agent: Agent, name: str) -> explain.Explanation | None:
     host is up but its agent is not, and it covers members that have been absent since this agent
     started.
     """
-    if agent.watch is None:
+    if agent.detection is None:
         return None
     now = agent.now_ns()
     member = {member.name: member for member in agent.registry.absent()}.get(name)
@@ -185,7 +185,7 @@ def explain_state(agent: Agent, name: str) -> explain.Explanation | None:
             "for_seconds": (now - agent.registry.last_seen(member)) / SECOND,
         }
 
-    explanation = explain.explain_state(agent.watch, name, now, agent.former_names)
+    explanation = explain.explain_state(agent.detection, name, now, agent.former_names)
     identity = agent.replica.latest.current(name)
     is_dead = explanation["state"] == "dead"
     if is_dead and identity is not None and agent.is_port_closed(str(identity.address)):

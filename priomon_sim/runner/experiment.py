@@ -366,14 +366,14 @@ def write_outputs(
     # Leaving out the PNG files halves the time. The `plot` command writes them.
     pictures = draw_all(store, runs, folder / "plots", png=False)
     report = folder / "report.html"
-    film = write_run_player(store, runs[-1], folder / "play.html")
+    player = write_run_player(store, runs[-1], folder / "play.html")
     write_report(
         store,
         runs,
         report,
         pictures=pictures,
         command=shlex.join(command),
-        film=film,
+        film=player,
         comparison=comparison,
     )
     return report

@@ -193,7 +193,7 @@ def test_every_strategy_spreads_changes_and_departures(strategy: str) -> None:
         stay = cluster.agents[1:]
         await cluster.until(
             lambda: all(
-                agent.watch is not None and agent.watch.membership.state(key) == State.LEFT
+                agent.detection is not None and agent.detection.membership.state(key) == State.LEFT
                 for agent in stay
             )
         )

@@ -130,10 +130,10 @@ def test_state_explanation_from_the_http_api_matches_the_core(cluster: VirtualCl
     cluster.crash("n3")
     cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     agent = cluster.agents["n1"]
-    assert agent.watch is not None
+    assert agent.detection is not None
     app = fake_app(SimpleNamespace(agent=agent))
     status, answer = cluster.ask(app, "/v1/why/n3")
-    known = reasons(agent.watch, "n3", agent.now_ns())
+    known = reasons(agent.detection, "n3", agent.now_ns())
     assert (status, answer) == (
         200,
         {"why": json.loads(json.dumps(known)), "told": format_explanation(known)},
@@ -144,7 +144,7 @@ def test_state_explanation_from_the_http_api_matches_the_core(cluster: VirtualCl
         404,
         {"error": "unknown node 'n33'; did you mean 'n3'?"},
     )
-    agent.watch = None
+    agent.detection = None
     assert cluster.ask(app, "/v1/why/n3") == (
         409,
         {"error": "failure detection is off (detector: none)"},
@@ -444,10 +444,10 @@ def test_explanation_still_names_the_suspecting_nodes_after_they_restart(
         cluster.start(name, generation=100)
         cluster.wait(20 * PERIOD_SECONDS)
     assert named() == before
-    watch, now = cluster.agents["n0"].watch, cluster.agents["n0"].now_ns()
-    assert watch is not None
+    detection, now = cluster.agents["n0"].detection, cluster.agents["n0"].now_ns()
+    assert detection is not None
     # Without former names.
-    assert {each["name"] for each in reasons(watch, "n3", now)["accusers"]} - {"n0"} == {
+    assert {each["name"] for each in reasons(detection, "n3", now)["accusers"]} - {"n0"} == {
         "another machine"
     }
 
@@ -458,9 +458,9 @@ def test_events_identify_suspecting_nodes_by_name_instead_of_by_key(
 ) -> None:
     agent = cluster.agents["n0"]
     agent.former_names.update(former)
-    assert agent.watch is not None
+    assert agent.detection is not None
     for state in (State.SUSPECT, State.DEAD):
-        agent.watch.membership.apply_claim(
+        agent.detection.membership.apply_claim(
             Claim(cluster.agents["n3"].identity.key, state, 0, 0xC0FFEE), agent.now_ns()
         )
     agent.flush()

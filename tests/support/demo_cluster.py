@@ -258,7 +258,7 @@ class DemoCluster:
         )
 
     def _declare_dead(self, machine: Machine) -> None:
-        membership, now = self.agent.watch.membership, self.agent.now_ns()
+        membership, now = self.agent.detection.membership, self.agent.now_ns()
         accusers = [each.identity.key for each in self.machines.values() if each is not self.own][
             :4
         ]

@@ -55,7 +55,7 @@ class FakeAgent:
         self.replica = AgentReplica(self.identity, metrics)
         self.routes = Routes(self.replica, Counter())
         self.publisher = Publisher(metrics)
-        self.watch: FailureDetection | None = None
+        self.detection: FailureDetection | None = None
         self.stores = Stores(self.replica, [], lambda key: None, GossipSettings(), Random(1))
         self.notes = NotesView(
             self.stores, NotesBridge(self.stores, self.replica, [], GossipSettings())
@@ -111,7 +111,7 @@ class FakeNode:
 
     def __getattr__(self, name: str) -> Any:
         if name == "detection":
-            return self._agent.watch
+            return self._agent.detection
         if name not in ("replica", "notes", "stores"):
             raise AttributeError(name)
         return getattr(self._agent, name)

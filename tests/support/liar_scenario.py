@@ -111,12 +111,12 @@ class LiarScenario:
                         f"{observer.replica.latest.identity(slot)}"
                     )
                 elif (
-                    observer.watch is not None
-                    and observer.watch.membership.state(own.key) != State.ALIVE
+                    observer.detection is not None
+                    and observer.detection.membership.state(own.key) != State.ALIVE
                 ):
                     found.append(
                         f"{observer.identity.name} holds {own.name} for "
-                        f"{observer.watch.membership.state(own.key).name}"
+                        f"{observer.detection.membership.state(own.key).name}"
                     )
                 else:
                     levels = dict(

@@ -69,8 +69,8 @@ class Absences:
         address = self._agent.identity.address
         if address != self._address:
             self._address, self._moved_at = address, now
-        if not self.is_permanent and self._agent.watch is not None:
-            heard = self._agent.watch.direct
+        if not self.is_permanent and self._agent.detection is not None:
+            heard = self._agent.detection.direct
             times = (at for key, at in heard.items() if key not in self._transient_keys)
             self._heard_permanent_at = max(self._heard_permanent_at, max(times, default=-1))
 

@@ -184,9 +184,9 @@ def agent_families(agent: Agent) -> Iterator[Family]:
 
 
 def _count_live_nodes(agent: Agent) -> int:
-    if agent.watch is None:
+    if agent.detection is None:
         return len(machines.collect_machines(agent))
-    return agent.watch.membership.live_count
+    return agent.detection.membership.live_count
 
 
 def counter_families(counters: Mapping[str, int]) -> Iterator[Family]:

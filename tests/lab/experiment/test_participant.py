@@ -574,15 +574,17 @@ def test_faults_match_the_simulator(virtual_loop: Any) -> None:
     # These nodes are running at the end.
     for node in (generations.names.index(name) for name in ("node1", "node3", "node4")):
         ((_, ending),) = entries(participants[node], "ending")
-        watch = driver.nodes[node].detection
-        assert watch is not None
+        detection = driver.nodes[node].detection
+        assert detection is not None
         states = dict(zip(ending["beliefs"][::2], ending["beliefs"][1::2], strict=True))
-        assert states == {key: member.state for key, member in watch.membership.peer_states.items()}
+        assert states == {
+            key: member.state for key, member in detection.membership.peer_states.items()
+        }
         assert {State.DEAD} <= {*states.values()}
         assert ending["kept"] == [
-            watch.membership.claims.count,
-            len(watch.membership.departed),
-            len(watch.membership.refused),
+            detection.membership.claims.count,
+            len(detection.membership.departed),
+            len(detection.membership.refused),
         ]
     ends = {
         generations.names[node]: len(entries(participant, "over"))

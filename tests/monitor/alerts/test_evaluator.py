@@ -63,7 +63,7 @@ class Observer:
         self.agent = agent
         gossip = GossipSettings()
         strategy = Scuttlebutt(agent.replica, gossip)
-        agent.watch = FailureDetection(
+        agent.detection = FailureDetection(
             agent.replica, strategy, agent.replica, gossip, DetectionSettings(), Random(1)
         )
         self.alerts = AlertEvaluator(agent, rules, self._report, read_history)
@@ -87,11 +87,11 @@ class Observer:
 
     def crash(self, *names):
         for name in names:
-            self.agent.watch.condemn(origin_key(name, 1), self.agent.now, "test")
+            self.agent.detection.condemn(origin_key(name, 1), self.agent.now, "test")
 
     def announce(self, state, *names):
         """Let machines announce that they are alive or are leaving."""
-        membership = self.agent.watch.membership
+        membership = self.agent.detection.membership
         for name in names:
             key = origin_key(name, 1)
             known = membership.peer_state(key)
@@ -209,7 +209,7 @@ def test_down_alert_says_that_a_machine_only_sends_until_it_stops(observer: Obse
     observer.wait(1)
     observer.crash("db-1")
     observer.wait(0.1)
-    observer.agent.watch.note_sender(origin_key("db-1", 1), observer.agent.now)
+    observer.agent.detection.note_sender(origin_key("db-1", 1), observer.agent.now)
     observer.wait(0.1)
     hint = "It sends, but does not answer, so check its firewall."
     assert f"db-1 is down. {hint}" in observer.notice_texts()

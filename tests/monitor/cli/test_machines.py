@@ -100,7 +100,7 @@ def test_show_command_lists_health_problems_and_checks_of_the_cluster(agent: Any
 
 def test_nodes_and_why_commands_report_a_dead_machine(agent: Any) -> None:
     gossip, detection = GossipSettings(), DetectionSettings()
-    agent.watch = FailureDetection(
+    agent.detection = FailureDetection(
         agent.replica,
         Scuttlebutt(agent.replica, gossip),
         agent.replica,
@@ -111,7 +111,7 @@ def test_nodes_and_why_commands_report_a_dead_machine(agent: Any) -> None:
     (key,) = (
         identity.key for identity in agent.replica.latest.identities() if identity.name == "a/b c"
     )
-    agent.watch.condemn(key, SECOND, "it was seen to burn")
+    agent.detection.condemn(key, SECOND, "it was seen to burn")
     with Service(agent, None).running() as service:
         assert run("nodes", "--url", service.url).stdout.splitlines()[:2] == [
             "1 of 2 machines is fine",

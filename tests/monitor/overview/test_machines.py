@@ -116,7 +116,7 @@ def test_dead_machine_is_shown_as_unhealthy_even_before_its_alert_fires(agent: A
 
 def mark_dead(agent: Any, name: str) -> None:
     gossip, detection = GossipSettings(), DetectionSettings()
-    agent.watch = FailureDetection(
+    agent.detection = FailureDetection(
         agent.replica,
         Scuttlebutt(agent.replica, gossip),
         agent.replica,
@@ -124,7 +124,7 @@ def mark_dead(agent: Any, name: str) -> None:
         detection,
         Random(1),
     )
-    agent.watch.condemn(agent.replica.latest.current(name).key, SECOND, "it was silent")
+    agent.detection.condemn(agent.replica.latest.current(name).key, SECOND, "it was silent")
 
 
 def test_absent_member_is_shown_as_unhealthy(agent: Any) -> None:
@@ -201,16 +201,16 @@ def test_overview_heading_reports_reachability_if_most_machines_are_unresponsive
 ) -> None:
     agent.add_node(Identity("nas", 1, host(7)), 1, ())
     mark_dead(agent, "web")
-    assert agent.watch is not None
+    assert agent.detection is not None
     for name in ("db", "nas"):
-        agent.watch.accuse(agent.replica.latest.current(name).key, SECOND, "it was silent")
+        agent.detection.accuse(agent.replica.latest.current(name).key, SECOND, "it was silent")
     agent.now = SECOND
     assert build_overview(agent, [])["headline"] == "me reaches none of 3 other machines"
 
 
 def test_suspected_machine_counts_as_healthy_only_briefly(agent: Any) -> None:
     mark_dead(agent, "web")
-    agent.watch.accuse(agent.replica.latest.current("db").key, SECOND, "it was silent")
+    agent.detection.accuse(agent.replica.latest.current("db").key, SECOND, "it was silent")
     agent.add_node(Identity("nas", 1, host(7)), 1, ())
     for seconds, headline in ((2, "3 of 4 machines are fine"), (10, "2 of 4 machines are fine")):
         agent.now = seconds * SECOND
