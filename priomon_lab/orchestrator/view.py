@@ -1,4 +1,4 @@
-"""Follows the agents' traces for the live page: values, tree links, beliefs and alarms.
+"""Follows the agents' traces for the live page: values, tree links, membership and alarms.
 
 The view uses each entry as it comes. Unlike the measurements, it does not wait for slow agents.
 """
@@ -95,17 +95,21 @@ class ClusterView:
                 alarm.note_arrival(node, key, arrival)
 
     def describe_node(self, node: int, is_running: bool) -> Json:
-        """Return a node's latest sample, its links in the tree, and its belief about each node."""
+        """Return a node's latest sample, its links in the tree, and its view of each node."""
         snapshot = self._snapshots.get(node)
         if snapshot is None or not is_running:
-            return {"values": [None] * len(self._metrics), "links": [], "beliefs": []}
+            return {"values": [None] * len(self._metrics), "links": [], "membership": []}
         states = dict.fromkeys(snapshot["held"][::2], State.ALIVE)
         states.update(zip(snapshot["beliefs"][::2], snapshot["beliefs"][1::2], strict=True))
-        beliefs = []
+        membership = []
         for keys in self._keys:
             known = [states[key] for key in keys if key in states]
-            beliefs.append(State(known[-1]).name.lower() if known else "unknown")
-        return {"values": snapshot["truth"], "links": snapshot.get("links", []), "beliefs": beliefs}
+            membership.append(State(known[-1]).name.lower() if known else "unknown")
+        return {
+            "values": snapshot["truth"],
+            "links": snapshot.get("links", []),
+            "membership": membership,
+        }
 
     def describe_alarms(self) -> list[Json]:
         """Return the latest alarms, oldest first, with when and from where each node got them."""

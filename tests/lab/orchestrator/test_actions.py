@@ -115,10 +115,10 @@ def test_alarm_spreads_along_the_tree_and_is_simulated_in_the_same_samples(lab):
 def test_crashed_node_is_detected_and_comes_back(lab):
     lab.run.act("crash", "node1")
     lab.advance(14)
-    assert [beliefs[NODE1] for beliefs in lab.nodes("beliefs") if beliefs] == ["dead"] * 3
+    assert [row[NODE1] for row in lab.nodes("membership") if row] == ["dead"] * 3
     lab.run.act("restart", "node1")
     lab.advance(4)
-    assert lab.nodes("beliefs") == [["alive"] * 4] * 4
+    assert lab.nodes("membership") == [["alive"] * 4] * 4
     assert lab.stops()[0].startswith("node1 stopped; all peers knew after ")
     assert lab.faults() == [("crash", "node1", 4.3), ("restart", "node1", 18.3)]
     assert lab.run.summary()["examination"]["finding"] is None

@@ -1,7 +1,7 @@
 // Drives the live page. It fetches the full state once, then applies about one update per second.
 
-import { BeliefMatrix } from "./beliefs.js";
 import { byId, setText } from "./dom.js";
+import { MembershipMatrix } from "./membership.js";
 import { showLatencies, showSamples } from "./priorities.js";
 import { showStatus } from "./status.js";
 import { NodeTable } from "./table.js";
@@ -14,7 +14,7 @@ const ANSWER_MS = 5000; // how long the answer to an action is shown
 for (const [priority, colour] of Object.entries(JSON.parse(byId("run").dataset.colours)))
   document.documentElement.style.setProperty(`--${priority}`, colour);
 
-const beliefs = new BeliefMatrix(byId("beliefs"));
+const membership = new MembershipMatrix(byId("membership"));
 const table = new NodeTable(byId("nodes"), act);
 const traffic = new TrafficChart(byId("traffic-chart"));
 const tree = new TreeView(byId("tree"));
@@ -41,7 +41,7 @@ function showUpdate(state) {
   showStatus(state);
   showLatencies(state);
   showSamples(state);
-  beliefs.show(state.nodes);
+  membership.show(state.nodes);
   setText("stops", describeStops(state));
   tree.show(state);
   table.show(state);

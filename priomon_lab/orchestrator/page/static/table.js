@@ -12,7 +12,7 @@ function describeState({ nodes, metrics }, index) {
   const node = nodes[index];
   const peers = nodes.filter((peer) => peer !== node && !peer.stopped);
   const count = (...states) =>
-    peers.filter(({ beliefs }) => states.includes(beliefs[index])).length;
+    peers.filter(({ membership }) => states.includes(membership[index])).length;
   const dead = count("dead", "left");
   // A peer that started after the node had stopped has never heard of it.
   const audience = dead + count("alive", "suspect");

@@ -8,7 +8,7 @@ const NAME_WIDTH_PX = 52;
 const HEADING_HEIGHT_PX = 16;
 const MIN_LABEL_PX = 11; // in lower rows, only the stopped nodes have a name
 
-export class BeliefMatrix {
+export class MembershipMatrix {
   #nodes = [];
 
   constructor(canvas) {
@@ -20,7 +20,7 @@ export class BeliefMatrix {
     const order = orderByName(nodes);
     this.#nodes = order.map((node) => ({
       ...nodes[node],
-      beliefs: order.map((subject) => nodes[node].beliefs[subject]),
+      membership: order.map((subject) => nodes[node].membership[subject]),
     }));
     this.#draw();
   }
@@ -43,9 +43,9 @@ export class BeliefMatrix {
     const gap = Math.min(3, height / 6);
     const colours = new Map(Object.entries(TOKENS).map(([key, name]) => [key, readToken(name)]));
     const unknown = readToken("track");
-    this.#nodes.forEach(({ beliefs }, column) => {
+    this.#nodes.forEach(({ membership }, column) => {
       for (const row of this.#nodes.keys()) {
-        context.fillStyle = colours.get(beliefs[row]) ?? unknown;
+        context.fillStyle = colours.get(membership[row]) ?? unknown;
         context.beginPath();
         context.roundRect(
           column * width + gap / 2,
