@@ -62,6 +62,14 @@ def test_timeouts_allow_for_what_is_known_about_the_way_to_a_peer(situation):
     assert timeouts.suspicion_factor(*about, SECOND, node.now) == pytest.approx(factor, rel=0.03)
 
 
+def test_reported_queue_gets_no_special_timeout_if_many_nodes_are_slow():
+    node = LoneNode()
+    for peer in range(1, 5):
+        reported(peer, round_trip=encode_age(2 * SECOND))(node)
+    factor = timeouts.suspicion_factor(node.congestion.controller, node.keys[1], SECOND, node.now)
+    assert 1 < factor <= 6
+
+
 def test_slow_answer_lengthens_probes_for_a_while_except_on_the_local_network():
     node = LoneNode()
     node.measure(node.keys[3], MS)

@@ -269,3 +269,13 @@ def test_sudden_death_is_checked_with_a_probe_long_after_a_slow_answer(answers, 
         node.detection.wake(node.now)
     node.receive(4, claims=report)
     assert node.membership.state(node.keys[5]) == state
+
+
+def test_copies_of_a_message_count_as_one_transmission_of_its_claims():
+    node = Prober()
+    node.detection.accuse(node.keys[1], node.now, "no answer")
+    node.sent()
+    ack = Call(node.replica.key, Ask.ACK)
+    node.detection.outbox.extend([(node.address(2), ack)] * 20 + [(node.address(3), ack)])
+    node.detection.attach_claims()
+    assert [len(message.claims) for _, message in node.sent()] == [1] * 21

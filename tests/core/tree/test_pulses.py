@@ -129,3 +129,16 @@ def test_children_whose_updates_just_missed_the_push_go_earlier_for_a_while(puls
         pulses.note_child_update(pulses.next_turn(START) + milliseconds * MS)
     assert lead_after(1) == pytest.approx(usual + earlier, rel=0.1)
     assert lead_after(200) == usual
+
+
+@pytest.mark.parametrize(
+    ("was_busy", "root", "periods"),
+    [(False, ROOT, 1), (True, ROOT - 1, 1), (True, ROOT, 7)],
+    ids=["idle root", "new root", "long gap"],
+)
+def test_turn_follows_a_pulse_at_once_if_it_could_not_be_predicted(pulses, was_busy, root, periods):
+    pulses.follow(Pulse(ROOT, 1, 0, was_busy), 0, START)
+    turn = pulses.next_turn(START)
+    now = START + periods * SECOND + 300 * MS
+    pulses.follow(Pulse(root, 1 + periods, 0, True), 0, now)
+    assert pulses.next_turn(now) - now == turn - START

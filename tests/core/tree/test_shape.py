@@ -5,7 +5,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.state.messages import Pulse
 from priomon_core.tree.links import NO_FREE_LINK_HOPS, NO_ROOT, RUNNING_PULSES
-from tests.support.lone_node import MS
+from tests.support.lone_node import METRICS, MS, identity_of, introduce
 from tests.support.lone_tree import CRITICAL, ROOT, LoneTree
 
 PARENT, CHILD, OTHER, PARTNER = 0, 1, 2, 7
@@ -272,6 +272,17 @@ def test_lone_node_joins_a_running_tree_although_its_own_key_is_smaller(number, 
     node.push(OTHER, got=1, begin=True, pulse=pulse)
     node.add_child(CHILD)
     assert (node.last(CHILD, "accept").pulse.root == pulse.root) is joins
+
+
+@pytest.mark.parametrize("is_root_known", [False, True])
+def test_lone_node_does_not_yield_to_a_root_that_may_have_a_data_budget(is_root_known):
+    node = LoneTree()
+    node.run(2)
+    root = max(node.keys) + 1
+    if is_root_known:
+        root = introduce(node.replica, identity_of(20, METRICS, budget=10**7))
+    pulse = Pulse(root, RUNNING_PULSES, 3)
+    assert node.offer(OTHER, pulse) == []
 
 
 @pytest.mark.parametrize(("number", "reaction"), [(0, "answer"), (1, "graft")])

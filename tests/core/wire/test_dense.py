@@ -34,10 +34,10 @@ LEVELS = (0, 1, 200, 256, 257, 5000, 10**6, -1, MAX_LEVEL, -MAX_LEVEL, ABSENT + 
 every_code = pytest.mark.parametrize("code", CODES, ids=lambda code: code.name)
 
 
-def pair(size=6, version=WEEK_OLD, metrics=4, release=THIS_RELEASE):
+def pair(size=6, version=WEEK_OLD, metrics=4, release=THIS_RELEASE, budget=0):
     """Return the replicas in the first and the last slot of a cluster, with equal versions."""
     declared = [Metric(f"m{index}", "", 1) for index in range(metrics)]
-    about = format_description(declared, release=release)
+    about = format_description(declared, release=release, budget=budget)
     members = [Identity(f"n{i}", 1, Address("10.0.0.1", i + 1), about) for i in range(size)]
     members.sort(key=lambda member: member.key)
     replicas = AgentReplica(members[0], declared), AgentReplica(members[-1], declared)
@@ -179,6 +179,10 @@ def test_selection_with_a_distant_version_is_answered_with_a_digest(ahead, answe
 
 def test_selection_for_an_earlier_release_is_not_dense():
     assert not build_selection(*pair(release=Release("0.5.0", 1, 3))).dense
+
+
+def test_selection_is_not_dense_if_a_data_budget_can_keep_versions_far_apart():
+    assert not build_selection(*pair(budget=10**7)).dense
 
 
 def encode_examples():
