@@ -8,7 +8,6 @@ from priomon_core.node cimport GossipNode
 from priomon_core.state.table cimport LongRow
 from priomon_sim.engine.clock cimport Scheduled
 from priomon_sim.engine.lifecycle cimport EventDriver, Node
-from priomon_sim.engine.prefetch cimport prefetch_messages, prefetch_nodes
 from priomon_sim.engine.publications cimport PublicationLog
 from priomon_sim.engine.traffic cimport DeliveryLog, Traffic
 from priomon_sim.engine.transport cimport Packet
@@ -57,11 +56,9 @@ cdef class Driver(EventDriver):
     cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts, _all_series, _flat_series
     cdef list indexes, _membership_events
     cdef LongRow _series_starts
-    cdef long long _past_deliveries, _prefetch_interval, _prefetched_until
+    cdef long long _past_deliveries
     @cython.locals(node=GossipNode, taken=cython.longlong, start=cython.longlong, length=cython.longlong, offset=cython.Py_ssize_t, metrics=int, metric=int)
     cdef sample(self, int index, long long now)
-    @cython.locals(messages=list, recipients=list, waking=list, packet=Packet, member=ReplicaNode, timer=Timer)
-    cdef prefetch(self, long long now)
     @cython.locals(gate=MetricGate, offset=cython.Py_ssize_t)
     cdef _count_samples(self, GossipNode node, int index, LongRow counts)
     @cython.locals(node=GossipNode)

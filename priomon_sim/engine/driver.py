@@ -15,8 +15,6 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core import IS_COMPILED
-from priomon_core.config import NEVER
 from priomon_core.errors import SettingError
 from priomon_core.events import Event
 from priomon_core.metrics import Metric
@@ -29,7 +27,6 @@ from priomon_sim.adapter import Adapter
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.generations import Addresses, Generations
 from priomon_sim.engine.lifecycle import EventDriver, Node
-from priomon_sim.engine.prefetch import prefetch_messages, prefetch_nodes
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog, Traffic
 from priomon_sim.engine.transport import Packet
@@ -39,7 +36,6 @@ from priomon_sim.protocol import ReliableMessage, attach
 
 # The simulation time (ns), the observer's slot, and the event.
 MembershipEvent = tuple[int, int, Event]
-MIN_PREFETCHED_NODES = 500  # a smaller cluster mostly stays in the CPU's cache
 MAX_WAKES_AT_ONCE = 10_000  # of one node, while no time passes
 
 
@@ -202,7 +198,6 @@ class ReplicaNode(Node):
 
     def deliver(self, packet: Packet, now: int) -> None:
         """Count and accept a message that has arrived."""
-        self.driver.prefetch(now)
         self.driver.traffic.count_received(self.index, packet.size)
         if type(packet.content) is Envelope:
             self._open_envelope(packet.content, packet, now)
@@ -275,8 +270,6 @@ class Driver(EventDriver):
         self.legacy_nodes = plan.legacy_nodes
         # Keep one int object per node index, so that dict lookups match by identity, which is fast.
         self.indexes = list(range(count))
-        self._prefetch_interval = plan.gossip.period // count  # a dozen or more events
-        self._prefetched_until = 0 if IS_COMPILED and count >= MIN_PREFETCHED_NODES else NEVER
 
         # All workload series are stored in one array, and `self.series` holds views of that array.
         self._all_series = np.ascontiguousarray(np.concatenate(series), np.float64)
@@ -419,24 +412,6 @@ class Driver(EventDriver):
             version = node.replica.versions[node.replica.own]
             self.sample_logs[index].append((self.queue.now, index, version, values))
         node.sample(values, now)
-
-    def prefetch(self, now: int) -> None:
-        """Load the nodes that have the next events into the CPU's cache, if that is due."""
-        if now <= self._prefetched_until:
-            return
-        self._prefetched_until = now + self._prefetch_interval
-        messages, recipients, waking = [], [], []
-        for event in self.queue.due_by(self._prefetched_until):
-            if isinstance(event, Packet):
-                packet = event
-                member = self.members[packet.target]
-                messages.append(packet.content)
-                recipients.append(member.core)
-            elif isinstance(event, Timer):
-                timer = event
-                waking.append(timer.node.core)
-        prefetch_nodes(recipients + waking)
-        prefetch_messages(messages, recipients)
 
     # Services for the runner
 
