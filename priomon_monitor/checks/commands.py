@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 from codecs import BOM_UTF16_BE, BOM_UTF16_LE
@@ -230,7 +231,7 @@ def export(agent: Client, as_json: bool) -> None:
     import yaml
 
     response = agent.request("GET", "/v1/check-definitions", "checks")
-    document = {"checks": {name: dict(fields) for name, fields in response["checks"].items()}}
+    document = {"checks": json.loads(json.dumps(response["checks"]))}  # YAML needs plain dicts
     text = yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=sys.maxsize)
     print_result(as_json, document, text.rstrip("\n"))
 
