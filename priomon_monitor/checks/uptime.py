@@ -134,6 +134,8 @@ class UptimeLog:
     def rename_check(self, old: str, new: str, unix_now: float) -> None:
         """Move the uptime of a shared check or heartbeat to its new name."""
         self.merge({("", new): self._records.pop(("", old))}, unix_now)
+        if ("", old) in self._availability:  # the time since the last call of `record`
+            self._availability["", new] = self._availability.pop(("", old))
 
     def list_shared(self, observed_before: float) -> list[str]:
         """Return the shared checks and heartbeats whose record begins before a Unix time."""
