@@ -8,7 +8,6 @@ step of the event loop, in CPU time.
 from __future__ import annotations
 
 import asyncio
-import io
 import sys
 import time
 from collections.abc import Sequence
@@ -17,40 +16,27 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
 
-from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.filter import Publisher
 from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Ask, Call, Claim, State, Update
-from priomon_monitor.alerts.service import Alerting
-from priomon_node.runtime.logs import Log
-from priomon_node.settings.rules import BUILT_IN_RULES as RULES
-from tests.support.alerting import FakeChannel, FakeTransport
-from tests.support.virtual_cluster import VirtualCluster, VirtualLoop, call_each_second
+from tests.support.programs import ALERTS, Cluster
 
 DYING_PERCENT = 49
 
 
-class SimulatedCluster(VirtualCluster):
+class SimulatedCluster(Cluster):
     """One real agent, n0, and members that exist only in its replica."""
 
-    def __init__(self, loop: VirtualLoop, count: int) -> None:
-        super().__init__(loop, DetectionSettings(), GossipSettings())
+    def __init__(self, count: int) -> None:
+        super().__init__(ALERTS)
         self.answering: dict[Address, Identity] = {}
-        self.channel: Any = FakeChannel()
-        self.start("n0")
-        self.agent = agent = self.agents["n0"]
-        log = Log("text", "info", io.StringIO())
-        alerting = Alerting(
-            agent, RULES, [self.channel], log, lambda: None, str, transport=FakeTransport()
-        )
-        each_second = call_each_second(
-            lambda: agent.registry.update(agent.now_ns(), int(time.time())),
-            alerting.evaluator.evaluate,
-        )
-        self.tasks = [loop.create_task(each_second), loop.create_task(alerting.dispatcher.run())]
         self.addresses = [Address(f"10.1.{i // 250}.{1 + i % 250}", 7946) for i in range(count - 1)]
+
+    @property
+    def agent(self) -> Any:
+        return self["n0"].agent
 
     def take_message_sizes(self) -> list[int]:
         """Return the number of alerts in each message since the last call."""
@@ -114,9 +100,8 @@ def longest_step(cluster: SimulatedCluster, seconds: float) -> float:
 
 def measure(count: int) -> tuple[list[int], list[int], float]:
     """Return the message sizes for the deaths and for the returns, and the longest step."""
-    loop = VirtualLoop()
-    try:
-        cluster = SimulatedCluster(loop, count)
+    with SimulatedCluster(count) as cluster:
+        cluster.start("n0")
         cluster.run(cluster.boot(cluster.addresses, 1))
         cluster.wait(12)
         victims = cluster.addresses[: count * DYING_PERCENT // 100]
@@ -128,8 +113,6 @@ def measure(count: int) -> tuple[list[int], list[int], float]:
         cluster.run(cluster.boot(victims, 2))
         longest = max(longest, longest_step(cluster, 110))
         return deaths, cluster.take_message_sizes(), longest
-    finally:
-        loop.close()
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ conditions  what agents may and must claim in that state
 judge       compares the messages that receivers got with those conditions
 deliveries  the part of the judge that finds missing and surplus messages
 receivers   the servers behind the channels
-harness     runs real agents with state files in virtual time
+cluster     makes the hosts of tests/support/programs follow the truth
 player      takes the agents, the truth and the judge through a history
 shrink      reduces a failing history to a short one
 """

@@ -1,9 +1,10 @@
 """Takes real agents through a history, keeps the truth up to date, and asks the judge."""
 
+from tests.histories.cluster import HistoryCluster
 from tests.histories.conditions import CLOCK_ERROR_SECONDS, CRON_INTERVAL_SECONDS
-from tests.histories.harness import START_TIME, simulated_cluster
 from tests.histories.judge import Judge
 from tests.histories.truth import SYNC_SECONDS, Truth
+from tests.support.programs import START_TIME
 
 TICK_SECONDS = 5
 INSPECTION_SECONDS = 120  # between two reports of a root service that finds no change
@@ -23,7 +24,7 @@ def play(history, timeline=None):
     """
     player = Player(history.machines.split(), timeline)
     truth = player.truth
-    with simulated_cluster(truth, player.receive, player.fail, player.log) as player.cluster:
+    with HistoryCluster(truth, player.receive, player.log) as player.cluster:
         player.set_up()
         for step in history.steps:
             player.perform(step)
@@ -32,6 +33,8 @@ def play(history, timeline=None):
         repairs += [("mend", name) for name in truth.broken]
         for step in (*repairs, *[("start", name) for name in suspended], ("settle",)):
             player.perform(step)
+        while player.cluster.errors:
+            player.judge.report("exception", player.cluster.errors.pop(0))
     return player.judge
 
 
@@ -60,14 +63,11 @@ class Player:
         self._origin = self.cluster.loop.now
         self._run_services()
 
-    # What the harness reports
+    # What the cluster reports
 
     def log(self, text):
         if self._timeline is not None:
             print(f"{self.now:8.1f} {text}", file=self._timeline)
-
-    def fail(self, text):
-        self.judge.report("exception", text)
 
     def receive(self, channel, message):
         for item in message["alerts"]:
@@ -182,7 +182,7 @@ class Player:
                 machine = self.truth.machines.get(name)
                 is_suspended = machine is not None and machine.state == "suspended"
                 record(step)
-                cluster.host(name).resume() if is_suspended else cluster.host(name).start()
+                cluster[name].resume() if is_suspended else cluster[name].start()
             case "rename", name, new_name:
                 record(step)
                 host = cluster.hosts[new_name] = cluster.hosts[name]

@@ -18,6 +18,7 @@ from priomon_monitor.alerts.delivery import channel as transport
 from priomon_monitor.alerts.delivery.providers import web
 from priomon_monitor.alerts.delivery.send import call_channel
 from tests.histories.history import PHONE_CHANNEL
+from tests.support.programs.host import current_host
 
 CHANNEL_LATENCY_SECONDS = 0.15  # each way
 CHANNEL_TIMEOUT_SECONDS = 45
@@ -31,7 +32,10 @@ def channel_url(name):
 
 
 class Receivers:
-    """Servers that behave as `truth` says, and call `on_message(channel, message)`."""
+    """A `Transport` to servers that behave as `truth` says.
+
+    It calls `on_message(channel, message)` for each message that arrives.
+    """
 
     def __init__(self, truth, on_message):
         self.truth = truth
@@ -39,8 +43,8 @@ class Receivers:
         """The time and the server's name of each request."""
         self._on_message = on_message
 
-    async def send(self, machine, channel, message, is_current):
-        """Deliver a notification from a machine, as `Transport.send` does."""
+    async def send(self, channel, message, is_current=lambda: True):
+        machine = current_host.get().machine
         await asyncio.sleep(CHANNEL_LATENCY_SECONDS)
         failure = self.truth.failure(_name_of(channel.target), machine)
         if failure == "hangs":
@@ -54,7 +58,8 @@ class Receivers:
         await asyncio.sleep(CHANNEL_LATENCY_SECONDS)
         return answer
 
-    def is_reachable(self, machine, channel):
+    async def is_reachable(self, channel):
+        machine = current_host.get().machine
         return self.truth.failure(_name_of(channel.target), machine) != "refuses"
 
     def _respond(self, failure, is_current, request, timeout):

@@ -12,9 +12,9 @@ from priomon_monitor.alerts.delivery.routing import Router
 from priomon_monitor.alerts.evaluation.muting import Muting
 from priomon_node.settings.quiet_hours import QuietHours
 from priomon_node.state.directory import StateDirectory
-from tests.histories.harness import Cluster
 from tests.histories.history import History, generate
 from tests.histories.player import play
+from tests.histories.receivers import Receivers
 
 SEEDS = range(100, 130)
 QUICK_SEEDS = (114, 116)  # short histories of small clusters
@@ -55,13 +55,13 @@ def test_agent_that_ignores_a_filter_is_caught(monkeypatch):
 
 
 def test_agent_that_sends_twice_is_caught(monkeypatch):
-    send = Cluster.send
+    send = Receivers.send
 
     async def send_twice(*arguments):
         await send(*arguments)
         return await send(*arguments)
 
-    monkeypatch.setattr(Cluster, "send", send_twice)
+    monkeypatch.setattr(Receivers, "send", send_twice)
     judge = play(History("a1", [("memory", "a1", 99)]))
     assert {each.kind for each in judge.violations} == {"duplicate"}
 

@@ -63,11 +63,13 @@ from priomon_node.web.access import COOKIE_PREFIX, cookie_value
 from tests.support import http_access as access
 from tests.support import http_clients as server
 from tests.support.agent_server import Service, run
-from tests.support.checking_cluster import CheckingCluster
-from tests.support.checks_api import ChecksClient
-from tests.support.fake_agent import FakeAgent, fake_app, fake_program
+from tests.support.fake_agent import FakeAgent
 from tests.support.fake_host import FakeHost
 from tests.support.liar_scenario import run_liar_scenario
+from tests.support.programs import (
+    Cluster,
+    Host,
+)
 from tests.support.sites import Site
 from tests.support.waiting import WAIT_SECONDS
 
@@ -382,14 +384,13 @@ def test_idle_connections_do_not_lock_out_clients(monkeypatch: pytest.MonkeyPatc
 
 
 @pytest.fixture
-def checks_api(virtual_loop: Any) -> ChecksClient:
-    cluster = CheckingCluster(virtual_loop)
-    cluster.start("n0")
-    cluster.internet.add_site("shop.example")
-    return ChecksClient(cluster)
+def host() -> Iterator[Host]:
+    with Cluster() as cluster:
+        cluster.start("n0")
+        yield cluster["n0"]
 
 
-def test_readers_cannot_change_or_export_checks(checks_api: ChecksClient) -> None:
+def test_readers_cannot_change_or_export_checks(host: Host) -> None:
     """Only admins can add, change or export checks."""
     check = {"name": "shop", "target": f"https://shop.example/?token={SECRET}"}
     for request in (
@@ -398,17 +399,17 @@ def test_readers_cannot_change_or_export_checks(checks_api: ChecksClient) -> Non
         ("GET", "/v1/check-definitions", None),
         ("POST", "/v1/check-definitions", {"checks": {"other": "db:5432"}}),
     ):
-        assert checks_api.call(*request, token="reader")[0] == 403
-        assert checks_api.call(*request, token="admin")[0] == 200
-    assert checks_api.call("DELETE", "/v1/checks/shop", token="reader")[0] == 403
-    listed = str(checks_api.call("GET", "/v1/checks", token="reader"))
+        assert host.request(*request, token="reader")[0] == 403
+        assert host.request(*request, token="admin")[0] == 200
+    assert host.request("DELETE", "/v1/checks/shop", token="reader")[0] == 403
+    listed = str(host.request("GET", "/v1/checks", token="reader"))
     assert "shop.example" in listed and SECRET not in listed
 
 
-def test_command_is_refused_as_a_shared_check(checks_api: ChecksClient) -> None:
+def test_command_is_refused_as_a_shared_check(host: Host) -> None:
     """Shared checks never run commands."""
     for target in ("true", "/bin/true", "true && true", ["true"], "command:true"):
-        assert checks_api.call("POST", "/v1/checks", {"target": target})[0] == 400
+        assert host.request("POST", "/v1/checks", {"target": target})[0] == 400
 
 
 def test_probe_result_does_not_quote_the_response() -> None:
@@ -425,7 +426,7 @@ def test_probe_result_does_not_quote_the_response() -> None:
         assert result.cause is not None and SECRET not in repr(result)
 
 
-def test_password_of_a_check_is_never_returned(checks_api: ChecksClient) -> None:
+def test_password_of_a_check_is_never_returned(host: Host) -> None:
     """A check's password and header values cannot be read back."""
     check = {
         "name": "shop",
@@ -433,11 +434,11 @@ def test_password_of_a_check_is_never_returned(checks_api: ChecksClient) -> None
         "headers": {"X-Api-Key": SECRET},
     }
     responses = [
-        checks_api.call("POST", "/v1/checks", check),
-        checks_api.call("POST", "/v1/checks", check | {"every": "5m"}),
-        checks_api.call("POST", "/v1/checks", {"target": f"https://me:{SECRET}@shop.example:x/"}),
-        checks_api.call("GET", "/v1/checks"),
-        checks_api.call("GET", "/v1/check-definitions"),
+        host.request("POST", "/v1/checks", check),
+        host.request("POST", "/v1/checks", check | {"every": "5m"}),
+        host.request("POST", "/v1/checks", {"target": f"https://me:{SECRET}@shop.example:x/"}),
+        host.request("GET", "/v1/checks"),
+        host.request("GET", "/v1/check-definitions"),
     ]
     assert [status for status, _ in responses] == [200, 409, 400, 200, 200]
     assert SECRET not in str(responses)
@@ -642,10 +643,9 @@ def test_lying_member_does_not_crash_agents() -> None:
 # Experiments
 
 
-def test_normal_agent_has_no_experiment_routes(still_agent: Callable[..., Any]) -> None:
+def test_normal_agent_has_no_experiment_routes(host: Host) -> None:
     """Agents started with `priomon run` never take part in experiments."""
-    app: Any = fake_app(fake_program(still_agent()))
-    assert not [route for route in app.routes if "experiment" in route.path]
+    assert not [route for route in host.app.routes if "experiment" in route.path]
 
 
 def test_agent_in_lab_mode_needs_an_admin_token() -> None:

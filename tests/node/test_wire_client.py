@@ -26,7 +26,7 @@ def test_empty_digest_is_answered_with_the_full_state(virtual_loop: Any) -> None
     there: Any = SimpleNamespace(
         datagram_received=lambda data, source: answers.append(layout.read(data))
     )
-    cluster._agents_by_address[OUTSIDER] = there
+    cluster.endpoints[OUTSIDER] = there
     no_versions = b"\0"
     cluster.deliver(
         b"\x41" + TAG + KEY + bytes([PROBE]) + no_versions, OUTSIDER, cluster.address_of("n1")

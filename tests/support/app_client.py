@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from typing import Any
+from urllib.parse import unquote
 
 from priomon_node.client.http_client import ClientError
 from priomon_node.web.server import App
@@ -15,6 +16,14 @@ async def call_app(
     app: App, method: str, path: str, body=None, token=None, headers=None, parse=json.loads
 ) -> tuple[int, Any]:
     """Send one request to an ASGI app. Return the status and the parsed body."""
+    status, _, content = await send_request(app, method, path, body, token, headers)
+    return status, parse(content)
+
+
+async def send_request(
+    app: App, method: str, path: str, body=None, token=None, headers=None
+) -> tuple[int, dict[str, str], bytes]:
+    """Send one request to an ASGI app. Return the status, the headers and the body."""
     path, _, query = path.partition("?")
     headers = {"host": "localhost"} | (headers or {})
     if token is not None:
@@ -24,7 +33,7 @@ async def call_app(
     scope = {
         "type": "http",
         "method": method,
-        "path": path,
+        "path": unquote(path),
         "query_string": query.encode(),
         "headers": [(name.encode(), value.encode()) for name, value in headers.items()],
     }
@@ -38,7 +47,9 @@ async def call_app(
         sent.append(message)
 
     await app(scope, receive, send)
-    return sent[0]["status"], parse(sent[1]["body"])
+    start, *chunks = sent
+    response_headers = {name.decode(): value.decode() for name, value in start["headers"]}
+    return start["status"], response_headers, b"".join(chunk["body"] for chunk in chunks)
 
 
 def get(app: App, path: str, query: str) -> tuple[int, Any]:

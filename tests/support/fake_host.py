@@ -3,9 +3,20 @@
 from pathlib import Path
 
 from priomon_monitor.health.inspection.host import Host, NotFoundError
+from priomon_monitor.health.inspection.items import Activity, Item, State
 from priomon_monitor.health.inspection.runner import READINGS, inspect_host
 
 BOOTED = 1_800_000_000.0
+
+
+def item(kind, name, state="ok", predicate="is running", damage=0):
+    """Return an item as a collector would."""
+    return Item(kind, name, State(state), f"{name} {predicate}.", damage)
+
+
+def container(name, activity="running"):
+    """Return a healthy container as the collector would."""
+    return item("container", name, "ok", f"is {activity}")._replace(activity=Activity(activity))
 
 
 class FakeHost(Host):

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from contextlib import contextmanager
 
-from tests.histories.harness import simulated_cluster
+from tests.histories.cluster import HistoryCluster
 from tests.histories.player import Player
 
 
@@ -29,7 +29,6 @@ class RecordingPlayer(Player):
 def playing(machines):
     """Yield a `RecordingPlayer` whose cluster is set up. No agent may raise an exception."""
     player = RecordingPlayer(machines.split())
-    with simulated_cluster(player.truth, player.receive, player.fail, player.log) as player.cluster:
+    with HistoryCluster(player.truth, player.receive, player.log) as player.cluster:
         player.set_up()
         yield player
-    assert not [each for each in player.judge.violations if each.kind == "exception"]

@@ -8,6 +8,7 @@ import selectors
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from errno import ECONNREFUSED, ENETUNREACH
+from functools import partial
 from random import Random
 from typing import Any
 
@@ -118,12 +119,85 @@ class NatRouter:
         return inside if called == source else None
 
 
-class VirtualCluster:
+class VirtualNetwork:
+    """A network between `endpoints`, on which a subclass runs `agents`.
+
+    Datagrams for which `cut(source, target)` is true are dropped. An address in `closed` replies
+    with "port unreachable".
+    """
+
+    agents: dict[str, Agent]
+
+    def __init__(self, loop: VirtualLoop) -> None:
+        self.loop = loop
+        self.cut: Callable[[Address, Address], bool] = lambda source, target: False
+        self.closed: set[Address] = set()
+        self.routers: list[NatRouter] = []
+        self.endpoints: dict[Address, Any] = {}
+
+    def deliver(self, data: bytes, source: Address, target: Address) -> None:
+        for router in self.routers:
+            if source.host.startswith(router.inside) != target.host.startswith(router.inside):
+                if source.host.startswith(router.inside):
+                    source = router.translate_outbound(source, target)
+                else:
+                    return  # an inside address cannot be reached from outside
+        for router in self.routers:
+            if target.host == router.host:
+                inside = router.translate_inbound(source, target.port)
+                if inside is None:
+                    return
+                target = inside
+        if target.host == BROADCAST_HOST:
+            for address in [each for each in self.endpoints if each != source]:
+                self.deliver(data, source, address)
+            return
+        if self.cut(source, target):
+            return
+        if endpoint := self.endpoints.get(target):
+            self.transmit(partial(endpoint.datagram_received, data, source), source, target)
+        elif target in self.closed and source in self.endpoints:
+            error = ConnectionRefusedError(ECONNREFUSED, "", target)
+            self.transmit(partial(self.endpoints[source].error_received, error), target, source)
+
+    def transmit(self, receive: Callable[[], None], source: Address, target: Address) -> None:
+        """Call `receive` when a packet has arrived."""
+        self.loop.call_later(LATENCY_SECONDS, receive)
+
+    def run(self, coroutine: Any) -> None:
+        self.loop.run_until_complete(coroutine)
+
+    def wait(self, seconds: float) -> None:
+        self.run(asyncio.sleep(seconds))
+
+    def until(self, condition: Callable[[], bool], seconds: float) -> float:
+        """Let time pass until `condition` holds, for at most `seconds`. Return the time taken."""
+        began = self.loop.now
+        while not condition():
+            assert self.loop.now - began <= seconds, f"the condition is false after {seconds:g} s"
+            self.wait(PERIOD_SECONDS / 10)
+        return float(self.loop.now - began)
+
+    def state(self, observer: str, name: str) -> Any:
+        found = [
+            node["state"] for node in describe_nodes(self.agents[observer]) if node["name"] == name
+        ]
+        return found[0] if found else None
+
+    def all_see(self, name: str, state: str) -> bool:
+        return all(
+            self.state(observer, name) == state for observer in self.agents if observer != name
+        )
+
+    def all_alive(self) -> bool:
+        return all(self.all_see(name, "alive") for name in self.agents)
+
+
+class VirtualCluster(VirtualNetwork):
     """Agents called n0, n1, ... in one event loop. n0 is the seed of all others.
 
-    `values` has the measurements of each machine. Datagrams for which `cut(source, target)` is true
-    are dropped. Sending to an address in `unroutable` raises an error, and an address in `closed`
-    replies with "port unreachable".
+    `values` has the measurements of each machine. Sending to an address in `unroutable` raises an
+    error. This class is for tests of `Agent`; those of the program use tests/support/programs.
     """
 
     def __init__(
@@ -132,7 +206,7 @@ class VirtualCluster:
         detection: DetectionSettings = DETECTION,
         gossip: GossipSettings = GOSSIP,
     ) -> None:
-        self.loop = loop
+        super().__init__(loop)
         self.detection = detection
         self.gossip = gossip
         self.values: defaultdict[str, Sequence[float]] = defaultdict(
@@ -140,11 +214,7 @@ class VirtualCluster:
         )
         self.agents: dict[str, Agent] = {}
         self.reports: list[tuple[str, str, dict[str, Any]]] = []
-        self.cut: Callable[[Address, Address], bool] = lambda source, target: False
-        self.closed: set[Address] = set()
         self.unroutable: set[Address] = set()
-        self.routers: list[NatRouter] = []
-        self._agents_by_address: dict[Address, Agent] = {}
         self._transports: dict[str, MemoryTransport] = {}
 
     def start(
@@ -188,7 +258,7 @@ class VirtualCluster:
                 Random(f"{name} {generation} watch"),
                 self.loop.nanoseconds,
             )
-            self.agents[name] = self._agents_by_address[address] = agent
+            self.agents[name] = self.endpoints[address] = agent
             self.run(self._connect(agent, peers))
 
     async def _connect(self, agent: Agent, peers: Peers) -> None:
@@ -211,35 +281,6 @@ class VirtualCluster:
     async def prepare(self, agent: Agent) -> None:
         """Do nothing. A subclass can override this to set up an agent before it starts."""
 
-    def deliver(self, data: bytes, source: Address, target: Address) -> None:
-        for router in self.routers:
-            if source.host.startswith(router.inside) != target.host.startswith(router.inside):
-                if source.host.startswith(router.inside):
-                    source = router.translate_outbound(source, target)
-                else:
-                    return  # an inside address cannot be reached from outside
-        for router in self.routers:
-            if target.host == router.host:
-                inside = router.translate_inbound(source, target.port)
-                if inside is None:
-                    return
-                target = inside
-        if target.host == BROADCAST_HOST:
-            for address in [each for each in self._agents_by_address if each != source]:
-                self.deliver(data, source, address)
-            return
-        agent = self._agents_by_address.get(target)
-        if self.cut(source, target):
-            return
-        if agent is not None:
-            self.loop.call_later(LATENCY_SECONDS, agent.datagram_received, data, source)
-        elif target in self.closed and source in self._agents_by_address:
-            self.loop.call_later(
-                LATENCY_SECONDS,
-                self._agents_by_address[source].error_received,
-                ConnectionRefusedError(ECONNREFUSED, "", target),
-            )
-
     def kill(self, name: str) -> None:
         """Kill an agent but not its machine, which then replies with "port unreachable"."""
         self.closed.add(self.agents[name].identity.address)
@@ -251,53 +292,25 @@ class VirtualCluster:
             name: Address(host, self._transports[name].own.port) for name, host in hosts.items()
         }
         for name in addresses:
-            del self._agents_by_address[self._transports[name].own]
+            del self.endpoints[self._transports[name].own]
         for name, address in addresses.items():
             self._transports[name].own = address
-            self._agents_by_address[address] = self.agents[name]
+            self.endpoints[address] = self.agents[name]
 
     def address_of(self, name: str) -> Address:
         """Return a machine's actual address, which may differ from the advertised one."""
         return self._transports[name].own
 
     def crash(self, name: str) -> None:
-        del self._agents_by_address[self._transports[name].own]
+        del self.endpoints[self._transports[name].own]
         self.agents.pop(name).connection_lost(None)
 
     async def leave(self, name: str) -> None:
         self.agents[name].leave()
 
-    def run(self, coroutine: Any) -> None:
-        self.loop.run_until_complete(coroutine)
-
-    def wait(self, seconds: float) -> None:
-        self.run(asyncio.sleep(seconds))
-
-    def until(self, condition: Callable[[], bool], seconds: float) -> float:
-        """Let time pass until `condition` holds, for at most `seconds`. Return the time taken."""
-        began = self.loop.now
-        while not condition():
-            assert self.loop.now - began <= seconds, f"the condition is false after {seconds:g} s"
-            self.wait(PERIOD_SECONDS / 10)
-        return float(self.loop.now - began)
-
     def ask(self, app: Any, path: str) -> tuple[int, Any]:
         """Send a GET request to an agent's API. Return the status and the parsed JSON body."""
         return self.loop.run_until_complete(call_app(app, "GET", path))
-
-    def state(self, observer: str, name: str) -> Any:
-        found = [
-            node["state"] for node in describe_nodes(self.agents[observer]) if node["name"] == name
-        ]
-        return found[0] if found else None
-
-    def all_see(self, name: str, state: str) -> bool:
-        return all(
-            self.state(observer, name) == state for observer in self.agents if observer != name
-        )
-
-    def all_alive(self) -> bool:
-        return all(self.all_see(name, "alive") for name in self.agents)
 
     def find_reports(self, kind: str, about: str | None = None) -> list[tuple[str, dict[str, Any]]]:
         return [

@@ -11,7 +11,7 @@ from priomon_monitor.alerts.delivery.attempt import Attempt
 from priomon_monitor.alerts.delivery.channel_sender import ChannelSender
 from priomon_monitor.alerts.delivery.message import compose_message, make_test_part
 from priomon_node.settings.channels import Channel
-from tests.support.alerting import quiet_log
+from tests.support.logs import quiet_log
 
 
 class Receiver:

@@ -12,8 +12,7 @@ from priomon_monitor.alerts.compat.older_evaluators import describe_older_evalua
 from priomon_monitor.alerts.evaluation.averages import BUCKETS, MovingAverage
 from priomon_monitor.alerts.shared_store import parse_rule
 from priomon_node.cluster.machines import Machine
-from tests.histories.harness import simulated_cluster
-from tests.histories.truth import Truth
+from tests.support.programs import ALERTS, Cluster
 
 RULE = {"rule": "busy", "metric": "memory", "above": 60, "for": "1m", "average": True}
 
@@ -58,32 +57,28 @@ def test_warning_names_the_agents_that_do_not_average():
 
 @pytest.mark.verify
 def test_only_an_average_fires_despite_dips_and_it_survives_a_restart():
-    truth, received = Truth(["a1"]), []
+    with Cluster(ALERTS) as cluster:
 
-    def receive(channel, message):
-        if channel == "chat":
-            received.extend((each["rule"], each["state"]) for each in message["alerts"])
-
-    with simulated_cluster(truth, receive, pytest.fail, print) as cluster:
+        def received():
+            return [(each["rule"], each["state"]) for each in cluster.channel.alerts]
 
         def use_memory(*phases):
             for percent, seconds in phases:
-                truth.machines["a1"].values["memory"] = percent
-                host.refresh()
+                host.hardware.set_memory(percent)
                 cluster.wait(seconds)
 
-        cluster.set_up()
-        host = cluster.hosts["a1"]
-        host.expect("DELETE", "/v1/checks/cron")
+        cluster.start("n0")
+        cluster.wait(15)
+        host = cluster["n0"]
         host.expect("POST", "/v1/alerts/rules", RULE)
         host.expect("POST", "/v1/alerts/rules", RULE | {"rule": "plain", "average": False})
         use_memory((75, 20), (40, 50))
-        assert received == []
+        assert received() == []
         use_memory((75, 26), (40, 4), (75, 26), (40, 4))
-        assert received == [("busy", "firing")]
+        assert received() == [("busy", "firing")]
         host.stop()
         host.start()
         use_memory(*[(40, 4), (75, 26)] * 3)
-        assert received == [("busy", "firing")]
+        assert received() == [("busy", "firing")]
         use_memory((40, 110))
-        assert received == [("busy", "firing"), ("busy", "resolved")]
+        assert received() == [("busy", "firing"), ("busy", "resolved")]

@@ -1,22 +1,17 @@
 """Tests who sees the answers of notification channels, and how a partial delivery is shown."""
 
-import asyncio
 import json
-from unittest.mock import MagicMock
 
 import pytest
 
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.answer import Answer
-from priomon_monitor.alerts.delivery.channel import SubprocessTransport
-from priomon_node.network.tokens import Permission, Tokens
-from tests.support.app_client import call_app
-from tests.support.fake_agent import fake_app, fake_program
+from tests.support.programs import ALERTS, Cluster
 
 
 @pytest.fixture
-def send_test(still_agent, monkeypatch):
-    """Return a function that lets a channel have an outcome, and returns a client and the log."""
+def send_test():
+    """Yield a function that lets a channel have an outcome, and returns a client and the log."""
 
     def send_test(outcome):
         async def send(*_):
@@ -25,21 +20,18 @@ def send_test(still_agent, monkeypatch):
             return outcome
 
         def request(token, path, method="GET"):
-            status, body = asyncio.run(call_app(app, method, path, {}, token))
+            status, body = cluster["n0"].request(method, path, token=token)
             assert status == 200
             return body
 
-        monkeypatch.setattr(SubprocessTransport, "send", send)
-        program = fake_program(still_agent(), "http://localhost/hook")
-        (sender,) = program.dispatcher.senders.values()
-        log = sender._log = MagicMock()
-        tokens = Tokens()
-        tokens.permissions = {"reader": Permission.READ, "admin": Permission.COMMAND}
-        app = fake_app(program, tokens)
+        cluster.transport.send = send
+        cluster.logged.clear()
         request("admin", "/v1/alerts/test", "POST")
-        return request, log
+        return request, cluster.logged
 
-    return send_test
+    with Cluster(ALERTS, notify="http://localhost/hook") as cluster:
+        cluster.start("n0")
+        yield send_test
 
 
 @pytest.mark.parametrize(
@@ -57,8 +49,8 @@ def test_only_admins_see_what_the_server_answered(send_test, outcome, summary):
         assert request("reader", path)["channels"][0]["answer"] == summary
     for path in ("/v1/alerts", "/v1/status", "/v1/overview"):
         assert "PRIVATE" not in json.dumps(request("reader", path))
-    assert log.method_calls
-    assert "PRIVATE" not in str(log.method_calls)
+    assert log
+    assert "PRIVATE" not in str(log)
 
 
 def test_partial_delivery_counts_as_sent_and_is_shown_as_a_warning(send_test):
@@ -67,4 +59,4 @@ def test_partial_delivery_counts_as_sent_and_is_shown_as_a_warning(send_test):
     assert (channel["arrived"], channel["warning"]) == (True, "refused bob")
     notices = [notice["text"] for notice in request("reader", "/v1/overview")["notices"]]
     assert "Notifications through http localhost arrive only in part: refused bob." in notices
-    assert log.warning.call_args.kwargs["reason"] == "refused bob"
+    assert "'reason': 'refused bob'" in str(log)

@@ -30,8 +30,8 @@ def test_power_cut_is_one_message_and_lasts_from_the_last_stop_to_the_first_star
     with playing("a1 a2 a3") as player:
         player.run(("crash", "a3"), ("wait", 90), *each("crash"), ("sleep", 580))
         player.run(*each("start", "a2 a3"), ("wait", 70), ("start", "a1"), ("wait", 70))
-        host = player.cluster.host("a1")
-        agent = host._program.agent
+        host = player.cluster["a1"]
+        agent = host.agent
         ((start, end),) = list_outages(agent.node.stores.incidents, host.context.run(agent.now_ns))
     (alert,) = outage_alerts(player)
     assert alert["title"] == "PrioMon was down on all machines for about 10 min"
@@ -69,11 +69,11 @@ def test_machine_that_stays_off_is_named():
 
 
 def set_watchdog(player, url=URL):
-    return player.cluster.host("a1").expect("POST", "/v1/settings", {"watchdog": url})
+    return player.cluster["a1"].expect("POST", "/v1/settings", {"watchdog": url})
 
 
 def pings_during(player, seconds):
-    requests = player.cluster.receivers.requests
+    requests = player.cluster.transport.requests
     requests.clear()
     player.run(("wait", seconds))
     return [time for time, name in requests if name == "watchdog"]
@@ -94,7 +94,7 @@ def test_agent_that_cannot_ping_leaves_it_to_another(name):
         player.run(("break", "watchdog", "refuses"))
         set_watchdog(player)
         player.run(("wait", 50))
-        host = player.cluster.host(name)
+        host = player.cluster[name]
         assert "watchdog cannot be pinged" in host.list_warnings()[0]
         player.run(("break", "watchdog", "refuses", name), ("wait", 100))
         assert not host.list_warnings()
@@ -122,7 +122,7 @@ def test_pings_stop_when_a_part_of_alerting_keeps_failing(monkeypatch, part):
         player.run(("wait", 40))
         set_watchdog(player)
         assert not pings_during(player, 20)
-        player.judge.violations.clear()
+        player.cluster.errors.clear()
 
 
 def test_url_is_neither_shown_nor_stored_in_the_clear_and_survives_a_new_key():
@@ -132,12 +132,7 @@ def test_url_is_neither_shown_nor_stored_in_the_clear_and_survives_a_new_key():
         set_watchdog(player, shown)  # as a form or an export without secrets does
         player.run(("change_key", "replacement", "restart"))
         assert pings_during(player, 20)
-        host = player.cluster.host("a1")
-        assert (
-            host.context.run(
-                host._program.monitor.alerting.shared_config.settings.secret, "watchdog"
-            )
-            == URL
-        )
+        host = player.cluster["a1"]
+        assert host.context.run(host.shared.settings.secret, "watchdog") == URL
         texts = [file.read_text() for file in player.cluster.folder.rglob("*.json")]
         assert "secret-uuid" not in json.dumps([texts, host.expect("GET", "/v1/configuration")])

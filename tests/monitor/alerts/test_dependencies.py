@@ -1,7 +1,6 @@
 """One alert per cause, and maintenance that covers what depends on a machine."""
 
 import time
-from contextlib import closing
 
 import pytest
 
@@ -11,26 +10,21 @@ from priomon_monitor.alerts.dependencies import Dependencies
 from priomon_monitor.checks.alerts import down_incident
 from priomon_monitor.checks.uptime import availability_of
 from priomon_node.probes.result import Cause
-from priomon_node.settings.filters import AlertFilter
-from priomon_node.settings.rules import Rule
-from tests.support.alerting import FakeChannel
+from tests.monitor.alerts.hosting import HOST, HostingCluster
 from tests.support.editing import put_check
-from tests.support.hosting_cluster import HOST, HostingCluster
-from tests.support.virtual_cluster import VirtualLoop
-
-START_TIME = 1_800_000_000
+from tests.support.programs import (
+    FakeChannel,
+)
 
 
 @pytest.fixture
-def cluster(monkeypatch):
-    with closing(VirtualLoop()) as loop:
-        monkeypatch.setattr(time, "time", lambda: START_TIME + loop.now)
-        yield HostingCluster(loop)
+def cluster():
+    with HostingCluster() as cluster:
+        yield cluster
 
 
-def add_channel(cluster, name, target="", **fields):
-    channel = FakeChannel(name)
-    channel.target, channel.filter = target or name, AlertFilter.from_json(fields)
+def add_channel(cluster, **arguments):
+    channel = FakeChannel(**arguments)
     cluster.channels.append(channel)
     return channel
 
@@ -69,14 +63,14 @@ def test_causes_start_with_the_roots(depends, causes):
 
 
 def test_machine_with_sites_and_jobs_causes_one_message_each_way(cluster):
-    webhook = add_channel(cluster, "https", "https://example.invalid/hook")
-    chat = add_channel(cluster, "https", "https://example.invalid/services/T1/B2/x")
-    owner = add_channel(cluster, "mail", subjects="site0")
+    webhook = add_channel(cluster, address="https://example.invalid/hook")
+    chat = add_channel(cluster, address="https://example.invalid/services/T1/B2/x")
+    owner = add_channel(cluster, name="owner", subjects="site0")
     cluster.set_up(site_count=2, job_count=1)
     assert cluster.row("site0")["depends_on"] == [HOST]
     cluster.crash_host()
     cluster.wait(70)
-    notices = cluster.evaluators["n0"].notices()
+    notices = cluster["n0"].evaluator.notices()
     assert {each["id"]: each["cause"] for each in notices if each["subject"]["name"] < "o"} == {
         "down n2": None,
         "heartbeat_late:heartbeat:job0": "down n2",
@@ -87,7 +81,7 @@ def test_machine_with_sites_and_jobs_causes_one_message_each_way(cluster):
     assert received(cluster.channel) == received(chat) == [("firing", HOST), ("resolved", HOST)]
     assert "At risk: job0, site0 and site1." in cluster.channel.messages[0]["text"]
     assert received(owner) == [("firing", "site0"), ("resolved", "site0")]
-    parts = [part for message in webhook.messages for part in message["alerts"]]
+    parts = webhook.alerts
     assert sorted((part["subject"]["name"], part["state"]) for part in parts) == [
         (name, state)
         for name in ("job0", HOST, "site0", "site1")
@@ -110,7 +104,7 @@ def test_machine_that_comes_back_without_its_agent_stops_explaining_its_sites(cl
     cluster.set_up(site_count=2)
     cluster.crash_host()
     cluster.wait(50)
-    cluster.closed.add(cluster.address_of(HOST))
+    cluster.closed.add(cluster[HOST].address)
     cluster.sites[0].failure = None
     cluster.wait(150)
     assert received(cluster.channel) == [("firing", HOST), ("firing", "site1")]
@@ -118,7 +112,7 @@ def test_machine_that_comes_back_without_its_agent_stops_explaining_its_sites(cl
 
 def test_flapping_cause_that_has_recovered_does_not_hide_a_new_failure(cluster):
     cluster.set_up(site_count=0)
-    ledger, now = cluster.evaluators["n0"].ledger, cluster.agents["n0"].now_ns()
+    ledger, now = cluster["n0"].evaluator.ledger, cluster.agents["n0"].now_ns()
     flapping = Episode(phase=10, times=5, ended=int(time.time()))
     cluster.call(ledger.put_episodes, {down_incident("sql"): flapping}, now)
     sql, shop = cluster.add_check("sql"), cluster.add_check("shop", depends=["sql"])
@@ -145,21 +139,21 @@ def test_site_keeps_its_machine_while_it_has_no_votes(cluster, why):
         cluster.wait(50)
         cluster.power_cycle("n0", "n1")
     cluster.wait(40)
-    assert down_incident("site0") in cluster.evaluators["n0"].ledger.firing
+    assert down_incident("site0") in cluster["n0"].evaluator.ledger.firing
     assert not cluster.channel.messages
 
 
 def test_failing_source_of_dependencies_stops_no_alert(cluster):
     cluster.set_up(site_count=1)
     errors = set()
-    for name, evaluator in cluster.evaluators.items():
-        cluster.agents[name].on_error = lambda task, error: errors.add(task)
-        evaluator.dependencies.sources.insert(0, lambda: 1 / 0)
+    for host in cluster.running:
+        host.agent.on_error = lambda task, error: errors.add(task)
+        host.evaluator.dependencies.sources.insert(0, lambda: 1 / 0)
     cluster.crash_host()
     cluster.wait(45)
     assert received(cluster.channel) == [("firing", HOST)]
     assert errors == {"dependencies"}
-    texts = [notice["text"] for notice in cluster.evaluators["n0"].notices()]
+    texts = [notice["text"] for notice in cluster["n0"].evaluator.notices()]
     assert any("Some dependencies cannot be read" in text for text in texts)
 
 
@@ -180,12 +174,12 @@ def test_stopped_machine_is_reported_after_three_minutes_as_urgently_as_its_site
 def test_dependants_alert_as_usual_unless_their_cause_is_sent(cluster, why):
     cluster.set_up(site_count=1)
     if why == "rule off":
-        for evaluator in cluster.evaluators.values():
-            evaluator.set_shared_rules([Rule("down", "off", nodes=(HOST,))])
+        rule = {"rule": "down", "severity": "off", "nodes": [HOST]}
+        cluster["n0"].expect("POST", "/v1/alerts/rules", rule)
     elif why == "rule silenced":
         cluster.silence(HOST, 600, rule="down")
     else:
-        cluster.closed.add(cluster.address_of(HOST))
+        cluster.closed.add(cluster[HOST].address)
     cluster.crash_host()
     cluster.wait(75)
     assert ("firing", "site0") in received(cluster.channel)

@@ -2,12 +2,16 @@
 
 import pytest
 
-from priomon_core.alerting.incidents import CLUSTER
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.providers.web import alertmanager
 from priomon_monitor.alerts.silences import active_silences, end_silence, start_silence
+from priomon_node.cluster.shared_state import SharedState
 from priomon_node.runtime.logs import NO_AGENT
-from tests.support.alerting import AlertingCluster, FakeChannel
+from tests.support.programs import (
+    ALERTS,
+    Cluster,
+    FakeChannel,
+)
 
 
 @pytest.fixture
@@ -16,16 +20,17 @@ def phone():
 
 
 @pytest.fixture
-def start_cluster(virtual_loop):
-    """Return a function that starts a cluster and waits until its agents may send."""
+def start_cluster():
+    """Yield a function that starts a cluster and waits until its agents may send."""
 
     def start(size, *channels):
-        cluster = AlertingCluster(virtual_loop, *channels)
+        cluster.channels[:] = channels
         cluster.start(*(f"n{number}" for number in range(size)))
         cluster.wait(15)
         return cluster
 
-    return start
+    with Cluster(ALERTS) as cluster:
+        yield start
 
 
 @pytest.fixture
@@ -41,7 +46,7 @@ def test_machine_crash_and_recovery_each_send_one_notification(cluster, phone):
     cluster.crash("n2")
     assert cluster.until(lambda: phone.messages, 15) < 15
     cluster.wait(60)
-    cluster.start("n2", generation=2)
+    cluster.start("n2")
     cluster.until(lambda: len(phone.messages) > 1, 100)
     cluster.wait(100)
     down, back = phone.titles
@@ -58,7 +63,7 @@ def test_agent_down_alert_escalates_to_critical_when_the_machine_also_goes_down(
     cluster.wait(300)
     assert phone.titles[1:] == ["n2 is down"]
     assert phone.last_alerts[0]["severity"] == "critical"
-    cluster.start("n2", generation=2)
+    cluster.start("n2")
     cluster.wait(200)
     assert len(phone.titles) == 3
 
@@ -105,14 +110,14 @@ def test_recovered_channel_does_not_send_an_alert_that_has_since_resolved(start_
     cluster = start_cluster(4, phone, other)
     cluster.crash("n3")
     cluster.wait(85)
-    cluster.start("n3", generation=2)
+    cluster.start("n3")
     other.failing_senders = set()
     cluster.wait(800)
     assert titles_without_duration(phone) == [
         "n3 is down",
-        "Notifications through other are failing",
+        "Notifications through ntfy other.invalid are failing",
         "Resolved: n3 is back",
-        "Resolved: Notifications through other are no longer held up",
+        "Resolved: Notifications through ntfy other.invalid are no longer held up",
     ]
     assert other.titles == ["Missed: n3 is down"]
 
@@ -123,11 +128,10 @@ def test_isolation_alert_goes_only_to_channels_that_the_isolated_machine_can_rea
 ):
     siren = FakeChannel("siren")  # works without a network
     cluster = start_cluster(4, phone, siren)
-    isolated = cluster.address_of("n3")
     phone.failing_senders = {"n3"}
-    cluster.cut = lambda source, target: isolated in (source, target)
+    cluster.isolate("n3")
     cluster.wait(60)
-    cluster.cut = lambda source, target: False
+    cluster.isolate()
     phone.failing_senders = set()
     cluster.wait(300)
     assert titles_without_duration(phone) == ["n3 is down", "Resolved: n3 is back"]
@@ -150,7 +154,7 @@ def test_channel_is_not_retried_before_retry_after_has_passed(start_cluster, pho
 
 @pytest.mark.verify
 def test_alertmanager_gets_repeats_and_a_resolution_with_the_same_labels(start_cluster):
-    manager = FakeChannel("alertmanager")
+    manager = FakeChannel(kind="alertmanager")
     cluster = start_cluster(4, manager)
     cluster.crash("n3")
     cluster.wait(200)
@@ -164,12 +168,12 @@ def test_alertmanager_gets_repeats_and_a_resolution_with_the_same_labels(start_c
     assert {part["node"] for part in manager.last_alerts} == {"n3", sender}
 
     # After a rolling restart, no running agent has seen n3 die.
-    for generation, name in enumerate(["n0", "n1", "n2"], 2):
+    for name in ("n0", "n1", "n2"):
         if name in cluster.agents:
             cluster.crash(name)
-        cluster.start(name, generation=generation)
+        cluster.start(name)
         cluster.wait(20)
-    cluster.start("n3", generation=9)
+    cluster.start("n3")
 
     def resolutions():
         parts = manager.last_alerts
@@ -184,36 +188,35 @@ def test_channel_failure_is_cleared_once_the_server_is_reachable_again(start_clu
     cluster = start_cluster(1, phone)
     phone.failing_senders = {"n0"}
     phone.error = ChannelError("10.0.0.9: No route to host", is_silent=True)
-    dispatcher = cluster.dispatchers["n0"]
-    cluster.run(dispatcher.send_test([phone]))
-    (status,) = dispatcher.status([phone])
+    dispatcher = cluster["n0"].dispatcher
+    cluster["n0"].expect("POST", "/v1/alerts/test")
+    (status,) = dispatcher.status(dispatcher.channels)
     assert (status["arrived"], status["answer"]) == (False, "10.0.0.9: No route to host")
     cluster.wait(60)
-    assert dispatcher.status([phone])[0]["arrived"] is False
+    assert dispatcher.status(dispatcher.channels)[0]["arrived"] is False
     phone.failing_senders = set()
     cluster.wait(700)
-    assert dispatcher.status([phone])[0]["arrived"] is None
+    assert dispatcher.status(dispatcher.channels)[0]["arrived"] is None
 
 
 def test_all_machines_know_when_a_shared_channel_was_last_used(start_cluster, phone):
     cluster = start_cluster(3)
-    for dispatcher in cluster.dispatchers.values():
-        dispatcher.set_channels([phone], CLUSTER)
+    cluster.share(phone)
     cluster.wait(15)
-    assert cluster.dispatchers["n0"].seconds_since_delivery(phone) is None
+    (shared,) = cluster["n0"].dispatcher.channels
+    assert cluster["n0"].dispatcher.seconds_since_delivery(shared) is None
     cluster.crash("n2")
     cluster.until(lambda: phone.messages, 60)
     cluster.wait(20)
-    ages = [cluster.dispatchers[name].seconds_since_delivery(phone) for name in ("n0", "n1")]
+    ages = [cluster[name].dispatcher.seconds_since_delivery(shared) for name in ("n0", "n1")]
     assert ages == pytest.approx([20, 20], abs=2)
 
 
 def test_local_and_cluster_channels_each_get_one_notification(start_cluster, phone):
     siren = FakeChannel("siren")
     cluster = start_cluster(4)
-    for dispatcher in cluster.dispatchers.values():
-        dispatcher.set_channels([phone], CLUSTER)
-    cluster.dispatchers["n1"].set_channels([siren, phone])
+    cluster.share(phone)
+    cluster["n1"].reload(notify=[siren, phone])
     cluster.wait(15)
     cluster.crash("n3")
     cluster.wait(60)
@@ -221,14 +224,23 @@ def test_local_and_cluster_channels_each_get_one_notification(start_cluster, pho
     assert (siren.senders, siren.titles) == (["n1"], ["n3 is down"])
 
 
-def test_storage_alert_names_the_full_disk_even_without_per_disk_metrics(virtual_loop, phone):
-    cluster = AlertingCluster(virtual_loop, phone)
-    cluster.values["n1"] = (12.0, 40.0, 2e5, 96.0)
-    cluster.start("n0", "n1", "n2")
-    cluster.until(lambda: phone.messages, 30)
-    assert phone.titles == ["storage on n1 is 96% full"]
-    text = phone.messages[0]["text"]
-    assert text.startswith("storage on n1 is 96% full. /var of n1 is 96% full. Since ")
+def test_reload_applies_the_channels_in_the_settings_file(cluster, phone):
+    cluster.reload(notify=[pager := FakeChannel("pager")])
+    cluster.crash("n2")
+    cluster.wait(30)
+    assert (phone.titles, pager.titles) == ([], ["n2 is down"])
+
+
+def test_storage_alert_names_the_full_disk_of_an_agent_that_publishes_no_disks(monkeypatch):
+    monkeypatch.setattr(SharedState, "publish", lambda *_: None)  # as before 0.3.0
+    with Cluster(ALERTS, alerts={"disk_full": {"for": "0s"}}) as cluster:
+        cluster.start("n0", "n2")
+        cluster.start("n1", notify=None)
+        cluster["n1"].hardware.set_disks({"/": 10, "/var": 96})
+        cluster.until(lambda: cluster.channel.messages, 30)
+    assert cluster.channel.titles == ["storage on n1 is 96% full"]
+    text = cluster.channel.messages[0]["text"]
+    assert text.startswith("storage on n1 is 96% full. /var is 96% full: 4 GB free. ")
 
 
 def test_agent_whose_sending_crashes_leaves_the_message_to_the_others(cluster, phone):
@@ -236,10 +248,8 @@ def test_agent_whose_sending_crashes_leaves_the_message_to_the_others(cluster, p
     phone.error = RuntimeError("a bug")
     cluster.crash("n2")
     cluster.wait(25)
-    for name in phone.failing_senders:  # as the agent's supervisor does
-        _, task = cluster._tasks[name]
-        if task.done() and task.exception():
-            cluster._tasks[name][1] = cluster.loop.create_task(cluster.dispatchers[name].run())
+    assert cluster.errors and all("a bug" in error for error in cluster.errors)
+    cluster.errors.clear()
     phone.error = ChannelError("connection refused")
     cluster.wait(40)
     assert phone.titles == ["n2 is down"]
@@ -249,11 +259,12 @@ def test_receipt_is_gossiped_as_soon_as_the_message_is_delivered(cluster, phone)
     class Messages(list):
         def append(self, message):
             super().append(message)
-            cluster.loop.call_soon(cluster.crash, message["sender"])
+            cluster.loop.call_soon(cluster.isolate, message["sender"])
 
     phone.messages = Messages()
     cluster.crash("n2")
     cluster.until(lambda: phone.messages, 15)
+    cluster.crash(*phone.senders)
     phone.messages = list(phone.messages)
     cluster.start("n4", "n5")  # so that a majority is left
     cluster.wait(60)
@@ -262,7 +273,7 @@ def test_receipt_is_gossiped_as_soon_as_the_message_is_delivered(cluster, phone)
 
 @pytest.mark.verify
 def test_alertmanager_keeps_a_warning_until_the_critical_alert_ends(start_cluster, hook):
-    manager = FakeChannel("alertmanager")
+    manager = FakeChannel(kind="alertmanager")
     cluster = start_cluster(3, manager)
     cluster.kill("n2")
     cluster.until(lambda: manager.messages, 60)
@@ -270,7 +281,7 @@ def test_alertmanager_keeps_a_warning_until_the_critical_alert_ends(start_cluste
     cluster.until(lambda: manager.last_alerts[0]["severity"] == "critical", 300)
     del manager.messages[:-1]
     cluster.wait(70)
-    cluster.start("n2", generation=2)
+    cluster.start("n2")
     cluster.until(lambda: manager.messages[-1]["state"] == "resolved", 200)
     for message in manager.messages:
         alertmanager(f"http://{hook.address}", message)

@@ -48,7 +48,7 @@ from priomon_node.runtime.logs import NO_AGENT
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.settings.rules import Rule, group_rules
 from priomon_node.state.directory import StateDirectory
-from tests.support.alerting import quiet_log
+from tests.support.logs import quiet_log
 from tests.support.virtual_cluster import VirtualLoop
 
 NOON = 1_800_000_000  # Unix seconds

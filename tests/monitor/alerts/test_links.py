@@ -17,7 +17,7 @@ def test_all_agents_link_to_one_permanent_machine_while_it_is_up(monkeypatch):
             player.run(*steps, ("wait", 15))
             player.messages.clear()
             for machine in player.truth.running:
-                player.cluster.host(machine.name).expect("POST", "/v1/alerts/test")
+                player.cluster[machine.name].expect("POST", "/v1/alerts/test")
             return {urlsplit(message["url"]).hostname for message in player.messages["chat"]}
 
         assert hosts_after() == {"a1"}

@@ -10,9 +10,9 @@ from priomon_monitor.checks.uptime import availability_of
 from priomon_monitor.heartbeats.pings import PingDetails
 from priomon_monitor.heartbeats.runs import SUCCESS
 from priomon_node.probes.result import Cause
+from tests.monitor.alerts.hosting import HOST
 from tests.monitor.alerts.test_dependencies import cluster as cluster
 from tests.monitor.alerts.test_dependencies import received
-from tests.support.hosting_cluster import HOST
 from tests.support.lone_node import lone_stores
 
 
@@ -93,7 +93,7 @@ def test_machine_that_keeps_rebooting_does_not_mute_its_sites_for_ever():
 )
 def test_silence_covers_a_job_that_always_runs_there(cluster, depends, first_runner, is_covered):
     cluster.set_up(site_count=0, job_count=1, depends=depends)
-    jobs = cluster.jobs["n0"]
+    jobs = cluster["n0"].heartbeats
     cluster.call(jobs.ping, jobs.get("job0"), SUCCESS, PingDetails(machine=first_runner))
     cluster.wait(30)
     cluster.silence(HOST, 600)

@@ -14,7 +14,7 @@ def test_damaged_file_is_an_incident_on_all_agents_until_it_is_deleted():
     with playing("a1 a2") as player:
         player.run(("stop", "a2"), ("damage", "a2", "store-config.json"), ("start", "a2"))
         player.run(("wait", 330))
-        (alert,) = player.cluster.host("a1").expect("GET", "/v1/alerts")["alerts"]
+        (alert,) = player.cluster["a1"].expect("GET", "/v1/alerts")["alerts"]
         assert "store-config.json was damaged" in alert["text"]
         for file in player.cluster.folder.rglob("*.damaged"):
             file.unlink()

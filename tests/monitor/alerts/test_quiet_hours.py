@@ -62,7 +62,7 @@ def test_warnings_of_the_night_survive_a_restart_and_arrive_as_one_message():
 @pytest.mark.verify
 def test_reminder_at_night_does_not_replace_the_one_about_warnings():
     with playing("a1") as player:
-        host = player.cluster.host("a1")
+        host = player.cluster["a1"]
         host.expect("POST", "/v1/alerts/rules", {"rule": "reminder", "for": "4m"})
         player.run(("memory", "a1", 99), ("backup", "a1", "failure"), ("wait", 30))
         player.messages.clear()
@@ -76,7 +76,7 @@ def test_named_channel_keeps_its_hours_and_receipts():
     with playing("a1 a2") as player:
 
         def change(channel, **fields):
-            host = player.cluster.host("a1")
+            host = player.cluster["a1"]
             return host.request("POST", "/v1/alerts/channels", {"set": channel, **fields})
 
         player.run(("quiet", "a1", 5), ("backup", "a1", "failure"), ("wait", 10))

@@ -3,37 +3,38 @@
 from __future__ import annotations
 
 import json
-import math
-import time
 from hashlib import blake2b
 
 import pytest
 
 from priomon_core.alerting.incidents import CLUSTER, FILESYSTEM, MACHINES, Incident, Subject
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
-from priomon_core.metrics import BUILT_IN, Metric
-from priomon_core.shared.filesystems import FileSystem, publish_filesystems
-from priomon_core.state.description import THIS_RELEASE
 from priomon_monitor.alerts import ChannelError
+from priomon_monitor.alerts.service import ALERTS_FILE
 from priomon_monitor.alerts.silences import start_silence
 from priomon_monitor.overview.machines import build_overview
-from priomon_node.cluster.shared_state import SharedState
-from priomon_node.settings.rules import read_rules
-from priomon_node.state.directory import StateDirectory
-from tests.support.alerting import FakeChannel, quiet_log
-from tests.support.alerting_site import NAMES, QUICK, Site, raw_value
+from priomon_node.measure.system import Memory
+from tests.monitor.alerts.site import NAMES, QUICK, Site
+from tests.support.programs import (
+    FakeChannel,
+)
 
 
 @pytest.fixture
-def site(virtual_loop, monkeypatch):
-    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
-    site = Site(virtual_loop)
-    site.start(*NAMES)
-    site.wait(15)
-    return site
+def site():
+    with Site() as site:
+        site.start(*NAMES)
+        site.wait(15)
+        yield site
+
+
+def edit_saved_alerts(host, **fields):
+    file = host.state_dir / ALERTS_FILE.name
+    file.write_text(json.dumps(json.loads(file.read_text()) | fields))
 
 
 FULL, FREED = "memory on n1 is 99% full", "Resolved: memory on n1 is no longer full"
+STRICT = {"memory_full": {"for": "5s", "above": "80"}}
 
 
 @pytest.mark.parametrize(("forget_alerts", "seconds"), [(False, 90), (True, 330)])
@@ -43,7 +44,11 @@ def test_incident_that_clears_during_a_full_restart_resolves_and_can_fire_again(
     site.set_memory(99)
     site.wait(20)
     site.set_memory(40)
-    site.restart_all(forget_alerts)
+    site.crash(*NAMES)
+    if forget_alerts:
+        for name in NAMES:
+            edit_saved_alerts(site[name], alerts={})
+    site.start(*NAMES)
     site.wait(seconds)
     site.set_memory(99)
     site.wait(20)
@@ -58,7 +63,7 @@ def test_restart_does_not_extend_the_resolve_delay_of_a_flapping_alert(site):
         site.set_memory(40)
         site.wait(clear_seconds)
     assert len(site.titles) == 5
-    site.restart_all()
+    site.power_cycle()
     site.wait(90)
     assert site.titles[5:] == [FREED]
 
@@ -80,7 +85,7 @@ def test_brief_recovery_is_not_reported_while_its_machine_is_down(
     site, percent_on_return, expected
 ):
     def memory_titles():
-        parts = [part for message in site.channels[0].messages for part in message["alerts"]]
+        parts = site.channel.alerts
         return [part["title"] for part in parts if part["rule"] == "memory_full"]
 
     site.set_memory(99)
@@ -97,20 +102,20 @@ def test_brief_recovery_is_not_reported_while_its_machine_is_down(
 
 
 def test_pending_and_firing_alerts_survive_a_restart(site):
-    site.use_rules({"memory_full": {"for": "60s"}})
+    site.reload(alerts={"memory_full": {"for": "60s"}})
     site.set_memory(99)
     site.wait(45)
-    site.restart_all()
+    site.power_cycle()
     site.wait(30)
     assert site.titles == [FULL]
-    site.restart_all()
-    assert site.alerting["n0"].evaluator.alerts["memory_full n1"].state == "firing"
+    site.power_cycle()
+    assert site["n0"].evaluator.alerts["memory_full n1"].state == "firing"
     site.wait(120)
     assert site.titles == [FULL]
 
 
 def test_alert_from_a_local_rule_stays_open_while_its_agent_restarts(site):
-    site.rules["n2"] = {"memory_full": {"for": "5s", "above": "80"}}
+    site["n2"].settings["alerts"] = STRICT
     site.set_memory(85)
     for seconds in (40, 400):
         site.crash("n2")
@@ -122,7 +127,7 @@ def test_alert_from_a_local_rule_stays_open_while_its_agent_restarts(site):
 def test_switching_a_rule_off_resolves_its_incidents(site):
     site.set_memory(99)
     site.wait(20)
-    site.use_rules({"memory_full": "off"})
+    site.reload(alerts={"memory_full": "off"})
     site.wait(80)
     assert site.titles == [FULL, "Resolved: n1 is no longer monitored by the rule memory_full"]
 
@@ -136,7 +141,7 @@ def test_removing_a_machine_resolves_all_its_incidents(site):
     site.agents["n0"].registry.remove("n1", site.agents["n0"].now_ns())
     site.wait(90)
     assert site.titles[2:] == ["Resolved: n1 was removed from the cluster (and 1 more)"]
-    assert {(part["rule"], part["reason"]) for part in site.channels[0].last_alerts} == {
+    assert {(part["rule"], part["reason"]) for part in site.channel.last_alerts} == {
         ("down", "removed"),
         ("memory_full", "removed"),
     }
@@ -146,10 +151,11 @@ def test_alert_stays_firing_while_its_metric_has_no_value_yet_after_a_restart(si
     site.set_memory(99)
     site.wait(20)
     site.crash("n1")
-    site.values["n1"] = (12.0, float("nan"), 2e5, 70.0, 1.0)
-    site.start("n1", metrics=(*BUILT_IN, Metric("queue", "jobs", 5.0)))
+    site.replace(Memory, "read", lambda *_: {})
+    (file := site.folder / "queue").write_text("1")
+    site.start("n1", metrics={"queue": {"unit": "jobs", "bound": 5, "file": str(file)}})
     site.wait(150)
-    assert site.alerting["n0"].evaluator.alerts["memory_full n1"].state == "firing"
+    assert site["n0"].evaluator.alerts["memory_full n1"].state == "firing"
     assert site.titles == [FULL]
 
 
@@ -169,11 +175,11 @@ def test_each_file_system_gets_a_separate_incident(site):
         "Resolved: /photos on n1 is no longer full",
         "Resolved: /films on n1 is no longer mounted or monitored",
     ]
-    assert site.channels[0].last_alerts[0]["subject"] == {"kind": "filesystem", "name": "/films"}
+    assert site.channel.last_alerts[0]["subject"] == {"kind": "filesystem", "name": "/films"}
 
 
 def test_one_file_system_can_be_excluded_or_silenced(site):
-    site.use_rules({"disk_full": [{"subjects": "/boot/", "severity": "off"}, {"for": "5s"}]})
+    site.reload(alerts={"disk_full": [{"subjects": "/boot/", "severity": "off"}, {"for": "5s"}]})
     agent = site.agents["n0"]
     start_silence(agent.node, "n1", 3600, "", agent.now_ns(), subject="/films")
     site.set_disks(boot=100, films=99, photos=96)
@@ -183,26 +189,25 @@ def test_one_file_system_can_be_excluded_or_silenced(site):
 
 @pytest.mark.parametrize(("stops_cleanly", "titles"), [(True, []), (False, ["n1 is down"])])
 def test_silence_for_the_rule_away_does_not_cover_a_crash(site, stops_cleanly, titles):
-    site.use_rules({"away": {"for": "5s"}})
+    site.reload(alerts={"away": {"for": "5s"}})
     agent = site.agents["n0"]
     start_silence(agent.node, "n1", 3600, "", agent.now_ns(), rule="away")
     if stops_cleanly:
-        site.agents["n1"].leave()
-    site.crash("n1")
+        site.stop("n1")
+    else:
+        site.crash("n1")
     site.wait(30)
-    assert site.alerting["n0"].evaluator.alerts["down n1"].state == "firing"
+    assert site["n0"].evaluator.alerts["down n1"].state == "firing"
     assert site.titles == titles
 
 
 @pytest.mark.verify
 def test_guest_that_stops_while_an_agent_is_off_is_not_reported_as_missing(site):
-    site.start("n3", tags={"guest": "yes"})
+    site.start("n3", tags=["guest=yes"])
     site.wait(10)
-    site.agents["n2"].leave()
-    site.crash("n2")
+    site.stop("n2")
     site.wait(10)
-    site.agents["n3"].leave()
-    site.crash("n3")
+    site.stop("n3")
     site.wait(50)
     site.start("n2")
     site.wait(240)
@@ -215,20 +220,17 @@ def test_disk_alert_ends_when_its_machine_no_longer_measures_storage(site):
     site.set_disks(films=99)
     site.wait(20)
     site.crash("n1")
-    site.values["n1"] = (12.0, 40.0, 2e5, float("nan"))
-    site.start("n1")
-    site.wait(2)
-    SharedState(site.agents["n1"], StateDirectory(None, quiet_log())).publish([], ())
+    site.start("n1", disable=["storage", "storage_films"])
     site.wait(400)
-    (alert,) = site.channels[0].last_alerts
+    (alert,) = site.channel.last_alerts
     assert (alert["state"], alert["reason"]) == ("resolved", "not_measured")
 
 
 def test_sleeping_laptop_is_neither_reported_nor_counted(site):
-    site.use_rules({"down": [{"nodes": "n2", "severity": "off"}], "away": {"for": "5s"}})
-    site.run(site.leave("n2"))
+    site.reload(alerts={"down": [{"nodes": "n2", "severity": "off"}], "away": {"for": "5s"}})
+    site.stop("n2")
     site.wait(40)
-    alerts = site.alerting["n0"].evaluator
+    alerts = site["n0"].evaluator
     assert site.titles == []
     assert (
         build_overview(site.agents["n0"], alerts.notices(), alerts.exempt)["headline"]
@@ -237,42 +239,39 @@ def test_sleeping_laptop_is_neither_reported_nor_counted(site):
 
 
 def test_configured_severity_of_the_down_rule_also_applies_when_only_the_agent_died(site):
-    site.use_rules({"down": [{"nodes": "n2", "severity": "critical"}]})
+    site.reload(alerts={"down": [{"nodes": "n2", "severity": "critical"}]})
     site.kill("n2")
     site.wait(30)
-    assert [(part["reason"], part["severity"]) for part in site.channels[0].last_alerts] == [
+    assert [(part["reason"], part["severity"]) for part in site.channel.last_alerts] == [
         ("agent_dead", "critical")
     ]
 
 
 def test_custom_rule_named_away_fires_like_any_other_rule(site):
-    site.use_rules({"away": {"metric": "memory", "above": "90"}})
+    site.reload(alerts={"away": {"metric": "memory", "above": "90"}})
     site.set_memory(99)
     site.wait(20)
-    assert [(part["rule"], part["node"]) for part in site.channels[0].last_alerts] == [
-        ("away", "n1")
-    ]
+    assert [(part["rule"], part["node"]) for part in site.channel.last_alerts] == [("away", "n1")]
 
 
 def test_failed_channel_still_retries_after_a_restart(site):
     second = FakeChannel("second")
     second.failing_senders = set(NAMES)
     site.channels.append(second)
-    site.restart_all()
+    site.power_cycle()
     site.set_memory(99)
     site.wait(30)
-    site.restart_all()
+    site.power_cycle()
     second.failing_senders = set()
     site.wait(30)
     assert site.titles == second.titles == [FULL]
 
 
 def test_agent_that_cannot_send_keeps_an_incident_until_its_resolution_is_due(site):
-    rules = read_rules(raw_value({"memory_full": {"for": "5s", "above": "80"}}))
-    site.alerting["n2"].evaluator.set_local_rules(rules)
+    site["n2"].reload(alerts=STRICT)
     site.set_memory(85)
     site.wait(90)
-    site.channels[0].failing_senders = {"n2"}
+    site.channel.failing_senders = {"n2"}
     site.wait(30)
     site.set_memory(40)
     site.wait(30)
@@ -282,8 +281,8 @@ def test_agent_that_cannot_send_keeps_an_incident_until_its_resolution_is_due(si
 
 
 def test_another_agent_repeats_alerts_to_alertmanager_if_the_first_cannot(site):
-    site.channels[:] = [manager := FakeChannel("alertmanager")]
-    site.restart_all()
+    site.channels[:] = [manager := FakeChannel(kind="alertmanager")]
+    site.power_cycle()
     site.set_memory(99)
     site.wait(30)
     owner = manager.senders[0]
@@ -292,9 +291,9 @@ def test_another_agent_repeats_alerts_to_alertmanager_if_the_first_cannot(site):
     assert manager.senders[-1] != owner
 
 
-def set_channels(site, channels, scope=MACHINES, names=NAMES):
+def remove_own_channels(site, *names):
     for name in names:
-        site.alerting[name].dispatcher.set_channels(channels, scope)
+        site[name].reload(notify=None)
 
 
 def skip_hours(site, hours):
@@ -305,7 +304,7 @@ def skip_hours(site, hours):
 
 
 def report_and_clear_through_n0_only(site):
-    set_channels(site, (), names=("n1", "n2"))
+    remove_own_channels(site, "n1", "n2")
     site.set_memory(99)
     site.wait(20)
     site.set_memory(40)
@@ -313,17 +312,24 @@ def report_and_clear_through_n0_only(site):
 
 @pytest.mark.parametrize(("scope", "hours"), [(MACHINES, 7 * 24), (CLUSTER, 1)])
 def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site, scope, hours):
-    set_channels(site, ())
-    set_channels(site, site.channels, scope)
+    def use_channel(is_used):
+        if scope == MACHINES:
+            site.reload(notify=site.channels if is_used else None)
+        else:
+            change = {"add" if is_used else "remove": site.channel.address}
+            site["n0"].expect("POST", "/v1/alerts/channels", change)
+
+    site.reload(notify=None)
+    use_channel(True)
     site.set_memory(99)
     site.wait(20)
-    set_channels(site, (), scope)
+    use_channel(False)
     site.set_memory(40)
     site.wait(70)
     skip_hours(site, hours)
     site.set_memory(99)
     site.wait(10)
-    set_channels(site, site.channels, scope)
+    use_channel(True)
     site.wait(20)
     assert [title.removeprefix("Reminder: ") for title in site.titles] == [FULL, FULL]
 
@@ -354,14 +360,13 @@ def test_resolution_waits_for_a_channel_that_fails_for_days(site):
 
 
 def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_lack(site):
-    rules = read_rules(raw_value({"memory_full": {"for": "5s", "above": "80"}}))
-    site.alerting["n0"].evaluator.set_local_rules(rules)
-    set_channels(site, (), names=("n1", "n2"))
+    site["n0"].reload(alerts=STRICT)
+    remove_own_channels(site, "n1", "n2")
     site.set_memory(85)
     site.wait(90)
     skip_hours(site, 8 * 24)
     site.wait(80)
-    assert {message["state"] for message in site.channels[0].messages} == {"firing"}
+    assert {message["state"] for message in site.channel.messages} == {"firing"}
 
 
 @pytest.mark.parametrize("restart_after", [5, 30])
@@ -369,11 +374,11 @@ def test_slow_channel_gets_an_alert_once_although_the_sender_restarts(site, rest
     slow = FakeChannel("slow")
     slow.send_seconds = 20
     site.channels.append(slow)
-    site.restart_all()
+    site.power_cycle()
     site.set_memory(99)
     site.until(lambda: site.titles, 30)
     site.wait(restart_after)
-    site.restart_all()
+    site.power_cycle()
     site.wait(40)
     assert site.titles == slow.titles == [FULL]
 
@@ -386,21 +391,18 @@ def test_incident_can_be_parsed_from_its_key(mount):
 
 
 def test_disk_full_fires_and_resolves_while_the_storage_metric_is_disabled(site):
-    site.values["n3"] = (12.0, 40.0, 2e5, math.nan)
-    site.start("n3")
-    agent = site.agents["n3"]
+    site["n3"].hardware.set_disks({"/": 10, "/srv": 10})  # storage_srv keeps the collector running
+    site.start("n3", disable=["storage"])
     for percent in (99, 50):
-        disk = FileSystem("/", 100 * 10**9, percent * 10**9, percent, None, "")
-        publish_filesystems(agent.node.stores.status, [disk], agent.now_ns())
-        agent.flush()
+        site["n3"].hardware.set_disks({"/": percent, "/srv": 10})
         site.wait(90)
     assert site.titles == ["/ on n3 is 99% full", "Resolved: / on n3 is no longer full"]
 
 
 def test_another_agent_sends_to_the_channel_that_the_first_one_cannot_reach(site):
-    phone, chat = site.channels[0], FakeChannel("chat")
+    phone, chat = site.channel, FakeChannel("chat")
     site.channels.append(chat)
-    site.restart_all()
+    site.power_cycle()
     chat.failing_senders = {"n0", "n1"}
     site.set_memory(99)
     site.wait(45)
@@ -429,7 +431,7 @@ def test_new_channel_gets_the_open_incidents_but_no_history(site):
     site.wait(20)
     site.set_memory(40, "n0")
     site.wait(80)
-    set_channels(site, [chat := FakeChannel("chat")], CLUSTER)
+    site.share(chat := FakeChannel("chat"))
     site.wait(20)
     assert chat.titles == [FULL]
 
@@ -446,11 +448,10 @@ def test_incident_that_was_silenced_throughout_is_never_sent(site):
 
 @pytest.mark.parametrize(("rule", "count"), [({}, 2), ({"for": "40h"}, 1), ("off", 0)])
 def test_one_reminder_lists_all_incidents_that_are_still_due(site, rule, count):
-    site.use_rules(QUICK | {"reminder": rule})
+    site.reload(alerts=QUICK | {"reminder": rule})
     site.set_memory(99)
     site.wait(20)
     site.set_disks(films=99)
-    site.set_memory(99)
     site.wait(20)
     for hours in (23, 2, 22, 3):
         skip_hours(site, hours)
@@ -458,8 +459,7 @@ def test_one_reminder_lists_all_incidents_that_are_still_due(site, rule, count):
 
 
 def test_incident_of_a_machines_own_rule_stays_open_while_that_machine_is_down(site):
-    rules = read_rules(raw_value({"memory_full": {"for": "5s", "above": "80"}}))
-    site.alerting["n2"].evaluator.set_local_rules(rules)
+    site["n2"].reload(alerts=STRICT)
     site.set_memory(85)
     site.wait(20)
     site.crash("n2")
@@ -467,15 +467,13 @@ def test_incident_of_a_machines_own_rule_stays_open_while_that_machine_is_down(s
     assert site.titles == ["memory on n1 is 85% full", "n2 is down"]
     site.agents["n0"].registry.remove("n2", site.agents["n0"].now_ns())
     site.wait(100)
-    assert {part["rule"] for part in site.channels[0].last_alerts} == {"down", "memory_full"}
+    assert {part["rule"] for part in site.channel.last_alerts} == {"down", "memory_full"}
 
 
 def test_backlog_that_release_0_3_saved_is_delivered(site):
     site.crash("n0")
-    text, *rest = site._saved["n0"]
-    fingerprint = blake2b(b"phone:phone", digest_size=8).hexdigest()
-    owed = {"owed": {fingerprint: {"memory_full n1": {"state": "resolved"}}}}
-    site._saved["n0"] = json.dumps(json.loads(text) | owed), *rest
+    fingerprint = blake2b(site.channel.address.encode(), digest_size=8).hexdigest()
+    edit_saved_alerts(site["n0"], owed={fingerprint: {"memory_full n1": {"state": "resolved"}}})
     site.start("n0")
     site.wait(80)
     assert site.titles == [FREED]
@@ -487,12 +485,15 @@ def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
     phone.failing_senders = {"n1"}
     site.set_memory(99)
     site.wait(20)
-    ledger, now = site.alerting["n0"].evaluator.ledger, site.agents["n0"].now_ns
-    channel = site.alerting["n0"].dispatcher.senders[phone].outbox.channel
-    address = site.address_of("n1")
-    site.cut = lambda source, target: address in (source, target)
+    ledger, now = site["n0"].evaluator.ledger, site.agents["n0"].now_ns
+    (sender,) = site["n0"].dispatcher.senders.values()
+    channel = sender.outbox.channel
+    site.set_memory(40)  # the last value that the majority sees
+    site.wait(4)
+    site.isolate("n1")
+    site.set_memory(99)
     site.wait(30)
-    own = site.alerting["n1"].evaluator.ledger
+    own = site["n1"].evaluator.ledger
     own.put_receipts(
         channel, {"memory_full n1": Receipt(1, UNCONFIRMED)}, site.agents["n1"].now_ns()
     )
@@ -505,17 +506,17 @@ def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
     ledger.put_episodes({"memory_full n1": ended}, now())
     ledger.put_receipts(channel, {"memory_full n1": Receipt(2, "warning", ended.since)}, now())
     site.set_memory(40)
-    site.cut = lambda source, target: False
+    site.isolate()
     site.wait(60)
-    parts = [part for message in phone.messages for part in message["alerts"]]
+    parts = phone.alerts
     assert [part["state"] for part in parts if part["rule"] == "memory_full"][-1] == "resolved"
 
 
 def test_incident_of_an_older_agents_own_rule_is_left_to_that_agent(site):
-    site.start("n3", release=THIS_RELEASE._replace(version="0.3.0"))
+    site.features = ()  # n3 only gossips
+    site.start("n3")
+    site["n3"].claim_release("0.3.0")
     site.wait(5)
-    for task in site._tasks["n3"]:  # it only gossips
-        task.cancel()
     agent = site.agents["n3"]
     record = {"told memory_full n1": "firing 1 warning 1800000000"}
     agent.node.stores.incidents.put(record, agent.now_ns(), None)
@@ -525,21 +526,18 @@ def test_incident_of_an_older_agents_own_rule_is_left_to_that_agent(site):
 
 
 def test_machines_that_disagree_on_the_rule_down_do_not_flap_beside_a_shared_rule_away(site):
-    for name, alerting in site.alerting.items():
-        alerting.evaluator.set_shared_rules(read_rules(raw_value({"away": {"for": "30m"}}))[:1])
-        if name == "n1":
-            off = {"down": {"nodes": "n2", "severity": "off"}}
-            alerting.evaluator.set_local_rules(read_rules(raw_value(off)))
+    site["n0"].expect("POST", "/v1/alerts/rules", {"rule": "away", "for": "30m"})
+    site["n1"].reload(alerts={"down": {"nodes": "n2", "severity": "off"}})
     site.crash("n2")
     site.wait(120)
     assert site.titles == ["n2 is down"]
 
 
 def test_shortened_reminder_interval_applies_at_once(site):
-    site.use_rules(QUICK | {"reminder": {"for": "4d"}})
+    site.reload(alerts=QUICK | {"reminder": {"for": "4d"}})
     site.set_memory(99)
     site.wait(20)
     skip_hours(site, 97)
-    site.use_rules(QUICK | {"reminder": {"for": "12h"}})
+    site.reload(alerts=QUICK | {"reminder": {"for": "12h"}})
     skip_hours(site, 13)
     assert site.titles == [FULL, f"Reminder: {FULL}", f"Reminder: {FULL}"]

@@ -2,14 +2,13 @@
 
 import pytest
 
-from priomon_core.alerting.incidents import CLUSTER
 from priomon_core.errors import SettingError
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.routing import AlertLabels
 from priomon_node.settings.channels import read_channels
 from priomon_node.settings.filters import AlertFilter
-from tests.support.alerting import FakeChannel, SharedConfigCluster
-from tests.support.alerting_site import NAMES, QUICK, Site, raw_value
+from tests.monitor.alerts.site import NAMES, QUICK, Site, raw_value
+from tests.support.programs import ALERTS, Cluster, FakeChannel
 
 DISK = AlertLabels("critical", "disk_full", ("db-1", "role=db", "/srv"))
 
@@ -67,18 +66,15 @@ def test_mistake_in_a_filter_is_an_error(notify, problem):
 class RoutedSite(Site):
     """A site whose channel `chat` gets all alerts, and `pager` only the critical ones."""
 
-    def __init__(self, loop, pager="pager"):
-        super().__init__(loop)
-        self.chat, self.pager = self.channels = [FakeChannel("chat"), FakeChannel(pager)]
-        self.rules = dict.fromkeys(NAMES, QUICK | {"reminder": {"for": "2m"}})
-        self.set_filter(severity="critical")
-        self.start(*NAMES)
+    def set_up(self, kind="ntfy"):
+        self.chat, self.pager = FakeChannel("chat"), FakeChannel("pager", kind, severity="critical")
+        self.channels[:] = self.chat, self.pager
+        self.start(*NAMES, alerts=QUICK | {"reminder": {"for": "2m"}})
         self.wait(180)  # reminders wait for machines that may be booting
 
     def set_filter(self, **fields):
-        self.pager.filter = AlertFilter.from_json(fields)
-        for alerting in self.alerting.values():
-            alerting.dispatcher.set_channels(self.channels)
+        self.pager.options = fields
+        self.reload()
 
 
 def received(channel):
@@ -94,8 +90,10 @@ def received(channel):
 
 
 @pytest.fixture
-def site(virtual_loop):
-    return RoutedSite(virtual_loop)
+def site():
+    with RoutedSite() as site:
+        site.set_up()
+        yield site
 
 
 def test_notifications_and_reminders_obey_the_filter(site):
@@ -124,7 +122,7 @@ def test_wider_filter_brings_firing_alerts_but_no_history_even_after_a_restart(s
     site.set_memory(40, "n0")
     site.wait(80)
     assert (received(site.chat)[-1], received(site.pager)) == (("memory_full", "resolved"), [])
-    site.restart_all()
+    site.power_cycle()
     site.set_filter()
     site.wait(40)
     assert received(site.pager) == [("memory_full", "firing")]
@@ -145,60 +143,58 @@ def test_summary_obeys_the_filter_and_survives_its_change(site):
     assert received(site.pager) == [("disk_full", "was_missed")]
 
 
-def test_alertmanager_is_kept_alive_after_its_filter_was_narrowed(virtual_loop):
-    site = RoutedSite(virtual_loop, "alertmanager")
-    site.set_disks(srv=99)
-    site.wait(20)
-    site.set_filter(rules="down")
-    site.wait(70)
-    assert received(site.pager) == [("disk_full", "firing")] * 2
+def test_alertmanager_is_kept_alive_after_its_filter_was_narrowed():
+    with RoutedSite() as site:
+        site.set_up("alertmanager")
+        site.set_disks(srv=99)
+        site.wait(20)
+        site.set_filter(rules="down")
+        site.wait(70)
+        assert received(site.pager) == [("disk_full", "firing")] * 2
 
 
 def test_new_address_gets_what_the_old_one_has_missed(site):
-    def share(channel):
-        for alerting in site.alerting.values():
-            alerting.dispatcher.set_channels([channel], CLUSTER)
-
     old, new = FakeChannel("old"), FakeChannel("new")
-    old.failing_senders, new.receipt_name = set(NAMES), old.receipt_name
+    old.failing_senders = set(NAMES)
     old.error = ChannelError("too many requests", 3600)
-    share(old)
+    site.share(old)
     site.set_disks(srv=99)
     site.wait(20)
     site.set_disks(srv=50)
     site.wait(80)
-    share(new)
+    site.transport.channels[new.address] = new
+    site["n0"].expect("POST", "/v1/alerts/channels", {"set": old.address, "address": new.address})
     site.wait(10)  # the old server's pause no longer applies
     assert received(new) == [("disk_full", "was_missed")]
-    assert "message lost" not in site.log.getvalue()
+    assert "message lost" not in str(site.logged)
 
 
-def test_edited_channel_keeps_its_id_filter_and_receipts_on_all_agents(virtual_loop):
-    cluster = SharedConfigCluster(virtual_loop)
-    cluster.start("n0", "n1")
-    cluster.wait(5)
-    critical = AlertFilter(("critical",))
-    first = cluster.shared["n0"].set_channel("https://:old@pager.example/", critical)
-    (key,) = cluster.shared["n0"].channels
-    cluster.shared["n0"].set_channel(key, address="https://:new@pager.example/")
-    cluster.shared["n0"].add_channel("https://:new@pager.example/")
-    cluster.shared["n0"].add_channel(first.line)
-    cluster.wait(3)
-    channels = dict(cluster.shared["n1"].channels)
-    edited, (added_again,) = channels.pop(key), channels.values()
-    assert (edited.line, edited.filter) == ("https://:new@pager.example/", critical)
-    assert edited.receipt_name == first.receipt_name != added_again.receipt_name
-    with pytest.raises(SettingError, match="another channel has this address"):
-        cluster.shared["n1"].set_channel(key, address=first.line)
+def test_edited_channel_keeps_its_id_filter_and_receipts_on_all_agents():
+    with Cluster(ALERTS) as cluster:
+        cluster.start("n0", "n1")
+        cluster.wait(5)
+        critical = AlertFilter(("critical",))
+        first = cluster["n0"].shared.set_channel("https://:old@pager.example/", critical)
+        (key,) = cluster["n0"].shared.channels
+        cluster["n0"].shared.set_channel(key, address="https://:new@pager.example/")
+        cluster["n0"].shared.add_channel("https://:new@pager.example/")
+        cluster["n0"].shared.add_channel(first.line)
+        cluster.wait(3)
+        channels = dict(cluster["n1"].shared.channels)
+        edited, (added_again,) = channels.pop(key), channels.values()
+        assert (edited.line, edited.filter) == ("https://:new@pager.example/", critical)
+        assert edited.receipt_name == first.receipt_name != added_again.receipt_name
+        with pytest.raises(SettingError, match="another channel has this address"):
+            cluster["n1"].shared.set_channel(key, address=first.line)
 
 
-def test_address_that_an_older_agent_adds_again_gets_receipts_of_its_own(virtual_loop):
-    cluster = SharedConfigCluster(virtual_loop)
-    cluster.start("n0")
-    shared = cluster.shared["n0"]
-    shared.add_channel("ntfy:old")
-    moved = shared.set_channel("ntfy:old", address="ntfy:new")
-    shared.entries.write("alerting 00000000", '{"channel": "ntfy:old"}')
-    shared.apply()
-    names = {each.line: each.receipt_name for each in cluster.dispatchers["n0"].channels}
-    assert names["ntfy:new"] == moved.receipt_name != names["ntfy:old"]
+def test_address_that_an_older_agent_adds_again_gets_receipts_of_its_own():
+    with Cluster(ALERTS) as cluster:
+        cluster.start("n0")
+        shared = cluster["n0"].shared
+        shared.add_channel("ntfy:old")
+        moved = shared.set_channel("ntfy:old", address="ntfy:new")
+        shared.entries.write("alerting 00000000", '{"channel": "ntfy:old"}')
+        shared.apply()
+        names = {each.line: each.receipt_name for each in cluster["n0"].dispatcher.channels}
+        assert names["ntfy:new"] == moved.receipt_name != names["ntfy:old"]

@@ -1,4 +1,4 @@
-"""Tests the commands for filters against a real HTTP server, and the examples in the docs."""
+"""Tests the commands for filters, and the examples in the docs."""
 
 import json
 import re
@@ -7,29 +7,26 @@ from pathlib import Path
 
 import pytest
 
-from priomon_core.state.description import THIS_RELEASE, format_description
-from priomon_core.state.identity import Address, Identity
-from tests.support.agent_server import Service, run
+from tests.support.agent_server import run
+from tests.support.programs import ALERTS, Cluster
 
 PAGE = Path(__file__).parents[3] / "docs/guides/notifications.md"
 
 
 @pytest.fixture
-def agent(still_agent):
-    agent = still_agent()
-    about = format_description(agent.metrics, {"role": "db"})
-    agent.add_node(Identity("db-1", 2, Address("10.0.0.9", 7946), about), 1, ())
-    return agent
+def cluster():
+    with Cluster(ALERTS, notify=None) as cluster:
+        cluster.start("me")
+        cluster.start("db-1", tags="role=db")
+        cluster.wait(3)
+        yield cluster
 
 
 @pytest.fixture
-def priomon(agent, tmp_path):
+def priomon(cluster):
     """Return a function that runs a command line against the agent."""
-    token = tmp_path / "token"
-    token.touch(0o600)
-    token.write_text("s3cret")
-    with Service(agent, "s3cret").running() as service:
-        yield lambda line: run(*shlex.split(line), "--url", service.url, "--token-file", str(token))
+    cluster.direct_commands_to("me")
+    return lambda line: run(*shlex.split(line))
 
 
 @pytest.mark.parametrize("heading", ["Routing", "Changing an address", "On a phone"])
@@ -96,10 +93,11 @@ def test_filter_is_not_sent_to_an_older_agent(priomon, monkeypatch):
 
 class TestWithOlderMember:
     @pytest.fixture
-    def agent(self, agent):
-        about = format_description(agent.metrics, {}, THIS_RELEASE._replace(version="0.3.0"))
-        agent.add_node(Identity("old", 2, Address("10.0.0.8", 7946), about), 1, ())
-        return agent
+    def cluster(self, cluster):
+        cluster.start("old")
+        cluster["old"].claim_release("0.3.0")
+        cluster.wait(3)
+        return cluster
 
     def test_filter_gives_a_lasting_warning(self, priomon, monkeypatch):
         monkeypatch.setattr("priomon_node.cli.doctor._check_reachability", lambda *_: ())

@@ -11,58 +11,66 @@ from priomon_core.errors import SettingError
 from priomon_monitor.alerts.shared_config import KEY_PREFIX
 from priomon_node.settings.rules import Rule
 from priomon_node.settings.values import SettingsError
-from tests.support.alerting import SharedConfigCluster
+from tests.monitor.alerts.site import NAMES, channels_in_use
+from tests.support.programs import ALERTS, Cluster
 
 LONG = f"https://hooks.example.org/services/{'T0' * 100}?token=pässwort"
 
 
 @pytest.fixture
-def cluster(virtual_loop):
-    cluster = SharedConfigCluster(virtual_loop)
-    cluster.start("n0", "n1", "n2")
-    cluster.wait(5)
-    return cluster
+def has_key():
+    return True
+
+
+without_key = pytest.mark.parametrize("has_key", [False])
+
+
+@pytest.fixture
+def cluster(has_key):
+    with Cluster(ALERTS, has_key, notify=None) as cluster:
+        cluster.start(*NAMES)
+        cluster.wait(5)
+        yield cluster
 
 
 def everywhere(*channels):
     return {f"n{number}": list(channels) for number in range(3)}
 
 
+@without_key
 def test_malformed_entries_do_not_affect_valid_rules(cluster):
-    for name in cluster.keyrings:
-        cluster.keyrings[name] = None
     agent = cluster.agents["n1"]
     for number, text in enumerate(("[" * 2000, '{"rule": "hot", "of a later release": 1}', "{}")):
         agent.node.notes.put_long(f"{KEY_PREFIX}{number}", text, agent.now_ns(), 900 * SECOND)
     agent.flush()
-    cluster.shared["n0"].set_rule({"rule": "hot", "metric": "cpu", "above": 90})
+    cluster["n0"].shared.set_rule({"rule": "hot", "metric": "cpu", "above": 90})
     cluster.wait(3)
-    assert [
-        [rule.name for rule in shared.rules.values()] for shared in cluster.shared.values()
-    ] == [["hot"]] * 3
+    assert [[rule.name for rule in host.shared.rules.values()] for host in cluster.running] == [
+        ["hot"]
+    ] * 3
 
 
 def test_channel_is_replicated_in_encrypted_form_and_can_be_removed_on_any_agent(
     cluster,
 ):
-    cluster.shared["n1"].add_channel(LONG)
+    cluster["n1"].shared.add_channel(LONG)
     cluster.wait(3)
-    assert cluster.channels_in_use() == everywhere("https hooks.example.org")
-    assert cluster.shared["n2"].channels == cluster.shared["n1"].channels
+    assert channels_in_use(cluster) == everywhere("https hooks.example.org")
+    assert cluster["n2"].shared.channels == cluster["n1"].shared.channels
     notes = cluster.agents["n2"].node.notes.find("", cluster.agents["n2"].now_ns())
     # Older agents must be able to replicate the entries too.
     assert all(len((note.key + note.text).encode()) <= MAX_NOTE_BYTES for note in notes)
     assert not any("hooks" in note.text or "T0T0" in note.text for note in notes)
     cluster.start("n3")
     cluster.wait(5)
-    assert cluster.channels_in_use()["n3"] == ["https hooks.example.org"]
-    cluster.shared["n2"].remove_channel("https hooks.example.org")
+    assert channels_in_use(cluster)["n3"] == ["https hooks.example.org"]
+    cluster["n2"].shared.remove_channel("https hooks.example.org")
     cluster.wait(3)
-    assert not any(cluster.channels_in_use().values())
+    assert not any(channels_in_use(cluster).values())
 
 
 def test_channels_do_not_expire(cluster):
-    cluster.shared["n0"].add_channel("ntfy:secret-topic")
+    cluster["n0"].shared.add_channel("ntfy:secret-topic")
     cluster.wait(3)
     agent, ten_years = cluster.agents["n2"], 3650 * 24 * 3600 * SECOND
     assert len(agent.node.stores.config.find_long(KEY_PREFIX, agent.now_ns() + ten_years)) == 1
@@ -71,20 +79,20 @@ def test_channels_do_not_expire(cluster):
 def test_identical_concurrent_config_changes_on_all_machines_create_no_duplicates(
     cluster,
 ):
-    for shared in cluster.shared.values():
-        shared.add_channel("ntfy:secret-topic")
-        shared.set_rule({"rule": "memory_full", "severity": "off"})
+    for host in cluster.running:
+        host.shared.add_channel("ntfy:secret-topic")
+        host.shared.set_rule({"rule": "memory_full", "severity": "off"})
     cluster.wait(3)
     agent = cluster.agents["n1"]
     assert len(agent.node.stores.config.find_long(KEY_PREFIX, agent.now_ns())) == 2
 
 
 def test_duplicate_config_entries_from_older_agents_are_merged_and_removed_together(cluster):
-    for number, shared in enumerate(cluster.shared.values()):
-        shared._write(f"{KEY_PREFIX}a{number}", {"channel": "ntfy:secret-topic"})
-        shared._write(f"{KEY_PREFIX}b{number}", {"rule": "memory_full", "severity": "off"})
+    for number, host in enumerate(cluster.running):
+        host.shared._write(f"{KEY_PREFIX}a{number}", {"channel": "ntfy:secret-topic"})
+        host.shared._write(f"{KEY_PREFIX}b{number}", {"rule": "memory_full", "severity": "off"})
     cluster.wait(3)
-    first, agent = cluster.shared["n0"], cluster.agents["n2"]
+    first, agent = cluster["n0"].shared, cluster.agents["n2"]
     assert (len(first.channels), len(first.rules)) == (1, 1)
     first.remove_channel("ntfy:secret-topic")
     first.remove_rule("memory_full", [])
@@ -93,7 +101,7 @@ def test_duplicate_config_entries_from_older_agents_are_merged_and_removed_toget
 
 
 def test_two_webhooks_on_one_host_get_distinct_labels_and_can_be_removed_by_label(cluster):
-    shared = cluster.shared["n0"]
+    shared = cluster["n0"].shared
     shared.add_channel("https://hooks.example.org/a")
     shared.add_channel("https://hooks.example.org/b")
     first, second = shared.channels.values()
@@ -103,7 +111,7 @@ def test_two_webhooks_on_one_host_get_distinct_labels_and_can_be_removed_by_labe
 
 
 def test_changing_one_field_of_a_rule_keeps_the_others(cluster):
-    shared = cluster.shared["n0"]
+    shared = cluster["n0"].shared
     shared.set_rule({"rule": "memory_full", "above": 80, "for": "2m", "advice": "Ask Ann."})
     shared.set_rule({"rule": "memory_full", "severity": "critical", "advice": None})
     shared.set_rule({"rule": "memory_full", "nodes": "n1", "above": 85})
@@ -114,7 +122,7 @@ def test_changing_one_field_of_a_rule_keeps_the_others(cluster):
 
 
 def test_set_rule_warns_about_a_mistyped_machine_name_but_not_about_one_yet_to_join(cluster):
-    shared = cluster.shared["n0"]
+    shared = cluster["n0"].shared
     assert shared.set_rule({"rule": "down", "severity": "off", "nodes": "1n"}) == [
         "no machine matches 1n yet; did you mean n1?"
     ]
@@ -124,9 +132,9 @@ def test_set_rule_warns_about_a_mistyped_machine_name_but_not_about_one_yet_to_j
 
 def test_set_rule_warns_about_a_mistyped_subject(cluster, monkeypatch):
     shop = Subject.of_cluster("check", "shop")
-    monkeypatch.setattr(cluster.evaluators["n0"].observer, "subjects", lambda: [shop])
+    monkeypatch.setattr(cluster["n0"].evaluator.observer, "subjects", lambda: [shop])
     rule = {"rule": "check_down", "severity": "off", "subjects": "shop,shpo"}
-    assert cluster.shared["n0"].set_rule(rule) == ["nothing matches shpo yet; did you mean shop?"]
+    assert cluster["n0"].shared.set_rule(rule) == ["nothing matches shpo yet; did you mean shop?"]
 
 
 @pytest.mark.parametrize(
@@ -152,27 +160,27 @@ def test_set_rule_warns_about_a_mistyped_subject(cluster, monkeypatch):
 )
 def test_add_channel_rejects_an_invalid_or_local_channel(cluster, line, reason):
     with pytest.raises(SettingError, match=reason):
-        cluster.shared["n0"].add_channel(line)
+        cluster["n0"].shared.add_channel(line)
 
 
+@without_key
 def test_add_channel_needs_a_cluster_key(cluster):
-    cluster.keyrings["n0"] = None
     with pytest.raises(SettingError, match="the cluster has no key"):
-        cluster.shared["n0"].add_channel("ntfy:topic")
+        cluster["n0"].shared.add_channel("ntfy:topic")
 
 
 def test_invalid_stored_channel_does_not_affect_other_channels(cluster):
-    cluster.shared["n0"].add_channel("ntfy:topic")
+    cluster["n0"].shared.add_channel("ntfy:topic")
     # An earlier release accepted this address.
-    cluster.shared["n0"]._write(f"{KEY_PREFIX}x", {"channel": "http://[hooks.example.org/x"})
+    cluster["n0"].shared._write(f"{KEY_PREFIX}x", {"channel": "http://[hooks.example.org/x"})
     cluster.wait(5)
-    assert cluster.channels_in_use() == {name: ["ntfy"] for name in cluster.agents}
+    assert channels_in_use(cluster) == {name: ["ntfy"] for name in cluster.agents}
 
 
 def test_stored_channels_that_run_code_or_are_not_encrypted_are_ignored(
     cluster,
 ):
-    shared, agent = cluster.shared["n0"], cluster.agents["n0"]
+    shared, agent = cluster["n0"].shared, cluster.agents["n0"]
     shared._write(f"{KEY_PREFIX}1", {"channel": "command:siren"})
     agent.node.notes.put_long(
         f"{KEY_PREFIX}2", json.dumps({"channel": "http://10.0.0.9/"}), agent.now_ns(), 10**12
@@ -180,16 +188,16 @@ def test_stored_channels_that_run_code_or_are_not_encrypted_are_ignored(
     agent.node.notes.put_long(f"{KEY_PREFIX}3", "AAAA", agent.now_ns(), 10**12)
     agent.flush()
     cluster.wait(3)
-    assert not any(cluster.channels_in_use().values())
+    assert not any(channels_in_use(cluster).values())
 
 
 def names(rules):
     return [(rule.name, rule.severity, rule.nodes) for rule in rules]
 
 
+@without_key  # rules hold no secrets
 def test_rules_are_replicated_and_ordered_by_specificity(cluster):
-    cluster.keyrings = dict.fromkeys(cluster.keyrings)  # rules hold no secrets
-    first, last = cluster.shared["n0"], cluster.shared["n2"]
+    first, last = cluster["n0"].shared, cluster["n2"].shared
     first.set_rule({"rule": "down", "severity": "off"})
     first.set_rule({"rule": "down", "severity": "warning", "nodes": "db-*"})
     last.set_rule({"rule": "down", "severity": "critical", "nodes": ["db-1"]})
@@ -197,8 +205,8 @@ def test_rules_are_replicated_and_ordered_by_specificity(cluster):
     cluster.wait(3)
     first.set_rule({"rule": "busy", "metric": "cpu", "above": "95"})
     cluster.wait(3)
-    for evaluator in cluster.evaluators.values():
-        rules = evaluator.rules
+    for host in cluster.running:
+        rules = host.evaluator.rules
         assert [rule for rule in names(rules) if rule[0] == "down"] == [
             ("down", "critical", ("db-1",)),
             ("down", "warning", ("db-*",)),
@@ -210,7 +218,7 @@ def test_rules_are_replicated_and_ordered_by_specificity(cluster):
         ]
     last.remove_rule("down", ["db-*"])
     cluster.wait(3)
-    assert ("down", "warning", ("db-*",)) not in names(cluster.evaluators["n0"].rules)
+    assert ("down", "warning", ("db-*",)) not in names(cluster["n0"].evaluator.rules)
     with pytest.raises(SettingError, match="no machine measures cup; did you mean cpu"):
         first.set_rule({"rule": "busy", "metric": "cup", "above": 1})
     with pytest.raises(SettingsError, match="storage is never above 100%"):

@@ -27,13 +27,14 @@ from priomon_node.cluster.persistence import agent_files, restore_stores
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.cluster.views import describe_nodes
 from priomon_node.measure.storage import FileSystem
-from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.runtime.logs import Log
 from priomon_node.state.directory import NOTES, StateDirectory
-from tests.support.alerting import AlertingCluster, FakeChannel
-from tests.support.app_client import call_app
-from tests.support.fake_agent import FakeAgent, fake_app, fake_program
+from tests.support.fake_agent import FakeAgent
 from tests.support.member_cluster import NOON, MemberCluster
+from tests.support.programs import (
+    ALERTS,
+    Cluster,
+)
 from tests.support.virtual_cluster import NatRouter, VirtualCluster
 
 LOG = Log("text", "error", io.StringIO())
@@ -60,19 +61,18 @@ def publish(agent, percent):
     )
 
 
-def post_silence(agent, folder):
-    program, tokens = fake_program(agent), Tokens()
-    program.shared_state = SharedState(agent, StateDirectory(folder, LOG))
-    tokens.permissions = {"t": Permission.COMMAND}
-    app = fake_app(program, tokens)
-    body = {"nodes": "db-*", "seconds": 600}
-    return asyncio.run(call_app(app, "POST", "/v1/silences", body, token="t"))
+@pytest.fixture
+def cluster():
+    with Cluster(ALERTS) as cluster:
+        yield cluster
+
+
+def post_silence(host):
+    return host.request("POST", "/v1/silences", {"nodes": "db-*", "seconds": 600})
 
 
 @pytest.mark.verify
-def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
-    phone = FakeChannel()
-    cluster = AlertingCluster(virtual_loop, phone)
+def test_alert_is_sent_after_many_removals_reboots_and_incidents(cluster):
     cluster.start("n0", "n1", "n2", "n3")
     cluster.wait(15)
     first = cluster.agents["n0"]
@@ -82,8 +82,8 @@ def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
             f"old-{number}", 1, "10.9.9.9:7946", (), NOON, NOON
         )
     with first.node.stores.replicator.batch():
-        for name in list(first.registry.members):
-            first.registry.remove(name, first.now_ns())
+        for number in range(1030):
+            first.registry.remove(f"old-{number}", first.now_ns())
     first.node.notes.put(
         {f"missing rebooted-{i}": "" for i in range(500)},
         first.now_ns(),
@@ -97,7 +97,7 @@ def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
     cluster.wait(10)
     cluster.crash("n2")
     cluster.wait(40)
-    assert phone.titles == ["n2 is down"]
+    assert cluster.channel.titles == ["n2 is down"]
     for agent in cluster.agents.values():
         assert agent.node.stores.config.get("rule", agent.now_ns()).text == "kept"
         assert len(agent.node.stores.members.find("removed ", agent.now_ns())) == 1030
@@ -117,7 +117,7 @@ def test_membership_entries_of_guest_machines_and_rebooted_machines_are_cleaned_
         "missing vanished",
         "removed forgotten",
     ]
-    it.start("n2", generation=2)
+    it.start("n2")
     it.run(20)
     assert store.dump(it.cluster.now + GUEST_TIMEOUT_SECONDS * SECOND) == []
 
@@ -198,28 +198,31 @@ def test_metered_agent_keeps_frequent_disk_usage_updates_within_its_data_budget(
     assert counter.bytes < 2_000_000 * 0.08 / 10
 
 
-def test_silence_is_saved_to_disk_before_it_is_acknowledged(tmp_path):
-    assert post_silence(FakeAgent(), tmp_path)[0] == 200
-    assert [entry.key for entry in restarted(tmp_path).stores.config.find("", 0)] == [
-        "silence db-*"
-    ]
+def test_silence_is_saved_to_disk_before_it_is_acknowledged(cluster):
+    cluster.start("n0")
+    assert post_silence(cluster["n0"])[0] == 200
+    cluster.power_cycle()
+    config = cluster["n0"].agent.node.stores.config
+    assert [entry.key for entry in config.find("", 0)] == ["silence db-*"]
 
 
-def test_silence_that_cannot_be_saved_is_not_acknowledged(tmp_path):
+def test_silence_that_cannot_be_saved_is_not_acknowledged(cluster, tmp_path):
     (tmp_path / "file").touch()
-    status, body = post_silence(FakeAgent(), tmp_path / "file" / "state")
+    cluster.start("n0", state_dir=str(tmp_path / "file" / "state"))
+    status, body = post_silence(cluster["n0"])
     assert status == 507 and "could not save" in body["error"]
 
 
-def test_store_warns_when_nearly_full_and_rejects_api_writes_when_full(tmp_path):
-    agent = FakeAgent()
-    warnings, config = SharedState(agent, StateDirectory(None, LOG)).warnings, agent.stores.config
+def test_store_warns_when_nearly_full_and_rejects_api_writes_when_full(cluster):
+    cluster.start("n0")
+    host = cluster["n0"]
+    warnings, config = host.program.shared_state.warnings, host.agent.node.stores.config
     config.put({f"rule {i}": "x" for i in range(3000)}, 0, None)
     assert list(warnings()) == []
     config.put({f"rule {i}": "x" for i in range(3500)}, 0, None)
     assert "rules, channels, silences and checks is 85% full" in next(warnings())
     config.put({f"rule {i}": "x" for i in range(config.quota)}, 0, None)
-    assert post_silence(agent, tmp_path) == (409, {"error": config.full_message})
+    assert post_silence(host) == (409, {"error": config.full_message})
 
 
 def test_legacy_notes_file_is_kept_current_for_a_downgrade(tmp_path):

@@ -1,4 +1,4 @@
-"""Tests maintenance through the subcommand `alerts silence` and a real HTTP server."""
+"""Tests maintenance through the subcommand `alerts silence`."""
 
 import json
 import re
@@ -7,22 +7,19 @@ from shlex import split
 
 import pytest
 
-from priomon_core.state.identity import Address, Identity
-from tests.support.agent_server import Service, run
+from tests.support.agent_server import run
+from tests.support.programs import ALERTS, Cluster
 
 GUIDE = Path(__file__).parents[3] / "docs/guides/silences.md"
 
 
 @pytest.fixture
-def alerts(still_agent, tmp_path):
-    agent, token = still_agent(), tmp_path / "token"
-    for number, name in enumerate(("web", "db")):
-        agent.add_node(Identity(name, 2, Address(f"10.0.0.{number + 9}", 7946)), 1, ())
-    token.write_text("s3cret")
-    token.chmod(0o600)
-    with Service(agent, "s3cret").running() as service:
-        options = "--url", service.url, "--token-file", str(token)
-        yield lambda command: run("alerts", *split(command), *options)
+def alerts():
+    with Cluster(ALERTS) as cluster:
+        cluster.start("web", "db")
+        cluster.wait(3)
+        cluster.direct_commands_to("web")
+        yield lambda command: run("alerts", *split(command))
 
 
 def listed(alerts, key):

@@ -1,7 +1,5 @@
 """Tests the alerts about subjects that an `AlertSource` reports."""
 
-import time
-
 import pytest
 
 from priomon_core.alerting.incidents import Incident, Subject
@@ -13,8 +11,10 @@ from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Unknown
 from priomon_monitor.alerts.silences import Silence, start_silence
 from priomon_monitor.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import read_rule
-from tests.support.alerting import FakeChannel
-from tests.support.alerting_site import NAMES, Site, raw_value
+from tests.monitor.alerts.site import NAMES, Site, raw_value
+from tests.support.programs import (
+    FakeChannel,
+)
 
 RULE = "heartbeat_failed"  # any rule of a source that fires at once will do
 JOB = Subject.of_cluster("heartbeat", "job")
@@ -49,33 +49,27 @@ class FakeSource:
 class SourceSite(Site):
     """All agents see `states`, except for those in `own_states`."""
 
-    def __init__(self, loop):
-        super().__init__(loop)
+    def __init__(self):
+        super().__init__()
         self.states = {JOB: "ok", ARRAY: "ok"}
         self.own_states = {}
         self.sources = {}
 
-    def extend(self, name, alerting):
-        self.sources[name] = FakeSource(self.own_states.get(name, self.states))
-        alerting.evaluator.add_source(self.sources[name])
-        return ()
-
-    def isolate(self, name):
-        address = self.agents[name].identity.address
-        self.cut = lambda source, target: address in (source, target)
+    def prepare(self, host):
+        self.sources[host.name] = FakeSource(self.own_states.get(host.name, self.states))
+        host.evaluator.add_source(self.sources[host.name])
 
 
 @pytest.fixture
-def site(virtual_loop, monkeypatch):
-    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
-    site = SourceSite(virtual_loop)
-    site.start(*NAMES)
-    site.wait(12)
-    return site
+def site():
+    with SourceSite() as site:
+        site.start(*NAMES)
+        site.wait(12)
+        yield site
 
 
 def titles_about(site, name):
-    parts = [part for message in site.channels[0].messages for part in message["alerts"]]
+    parts = site.channel.alerts
     return [part["title"] for part in parts if part["subject"]["name"] == name]
 
 
@@ -83,7 +77,7 @@ def test_cluster_wide_alert_is_sent_once_and_resolved_once_across_restarts(site)
     site.states[JOB] = "critical"
     site.wait(8)
     assert site.titles == [BROKEN]
-    site.restart_all()
+    site.power_cycle()
     site.states[JOB] = None  # missing data is not recovery
     site.wait(100)
     assert site.titles == [BROKEN]
@@ -111,12 +105,12 @@ def test_long_suspend_does_not_extend_the_resolve_delay_of_a_flapping_alert(site
 def test_cluster_wide_alert_names_no_machine_in_messages_and_notices(site):
     site.states[JOB] = "critical"
     site.wait(8)
-    [part] = site.channels[0].last_alerts
+    [part] = site.channel.last_alerts
     assert (part["node"], part["subject"]) == ("", {"kind": "heartbeat", "name": "job"})
     assert compose_message([part], "c", "n0", "http://n0")["url"] == "http://n0/#check=job"
     labels = {"alertname": RULE, "severity": "critical", "cluster": "c", "subject": "job"}
     assert _labels(part, "c") == labels
-    [notice] = site.alerting["n2"].evaluator.notices()
+    [notice] = site["n2"].evaluator.notices()
     assert (notice["node"], notice["text"]) == ("", "job is broken.")
 
 
@@ -125,15 +119,16 @@ def test_rising_severity_is_sent_again_but_falling_severity_is_not(site):
         site.states[ARRAY] = severity
         site.wait(8)
     assert site.titles == ["md0 on n1 is broken"] * 2
-    assert [message["severity"] for message in site.channels[0].messages] == ["warning", "critical"]
+    assert [message["severity"] for message in site.channel.messages] == ["warning", "critical"]
 
 
 def test_briefly_isolated_agent_does_not_report_its_own_view(site):
     site.isolate("n2")
     site.sources["n2"].states = {JOB: "critical"}
     site.wait(40)
-    site.cut = lambda source, target: False
-    site.wait(15)  # the agent is back, and still catching up
+    site.isolate()
+    site.until(lambda: site["n2"].evaluator.freshness.isolated_since is None, 30)
+    site.wait(8)  # the agent is back, and still catching up
     site.sources["n2"].states = site.states
     site.wait(10)
     assert titles_about(site, "job") == []
@@ -144,7 +139,7 @@ def test_old_data_right_after_a_restart_is_not_reported(site):
     site.own_states["n2"] = {JOB: "critical"}
     site.start("n2")
     site.wait(8)
-    assert not site.alerting["n2"].evaluator.alerts
+    assert not site["n2"].evaluator.alerts
 
 
 def test_new_agent_does_not_resolve_an_alert_whose_subject_it_has_not_received_yet(site):
@@ -153,7 +148,7 @@ def test_new_agent_does_not_resolve_an_alert_whose_subject_it_has_not_received_y
     site.own_states["n3"] = {}
     site.start("n3")
     site.wait(20)
-    assert site.alerting["n3"].evaluator.verdicts[Incident(RULE, JOB).key] is None
+    assert site["n3"].evaluator.verdicts[Incident(RULE, JOB).key] is None
     del site.states[JOB]
     site.wait(75)
     assert site.titles == [BROKEN, "Resolved: job is deleted"]
@@ -166,13 +161,13 @@ def test_alert_about_a_component_stays_open_while_its_machine_is_dead(site):
     site.wait(20)
     site.states[ARRAY] = "ok"
     site.wait(5)
-    assert site.alerting["n0"].evaluator.alerts[Incident(RULE, ARRAY).key].state == "firing"
+    assert site["n0"].evaluator.alerts[Incident(RULE, ARRAY).key].state == "firing"
 
 
 def test_rule_can_be_switched_off_for_some_subjects(site):
     site.states |= {JOB: "critical", ARRAY: "critical"}
     site.wait(8)
-    site.use_rules({RULE: {"subjects": "j*", "severity": "off"}})
+    site.reload(alerts={RULE: {"subjects": "j*", "severity": "off"}})
     site.wait(75)
     assert site.titles[1:] == [f"Resolved: job is no longer monitored by the rule {RULE}"]
 
@@ -183,12 +178,12 @@ def test_rule_can_be_switched_off_for_some_subjects(site):
 def test_subject_is_silenced_by_name(site, nodes, subject, sent):
     agent = site.agents["n0"]
     silence = Silence(nodes, 600, "", subject)
-    assert views.find_typo(agent, site.alerting["n0"].evaluator, silence) is None
+    assert views.find_typo(agent, site["n0"].evaluator, silence) is None
     start_silence(agent.node, nodes, 600, "", agent.now_ns(), subject)
     site.wait(2)
     site.states |= {JOB: "critical", ARRAY: "critical"}
     site.wait(8)
-    assert [part["title"] for part in site.channels[0].last_alerts] == [sent]
+    assert [part["title"] for part in site.channel.last_alerts] == [sent]
 
 
 def test_failing_source_leaves_other_alerts_working(site):
@@ -200,7 +195,7 @@ def test_failing_source_leaves_other_alerts_working(site):
     site.wait(15)
     assert site.titles == ["memory on n1 is 99% full"]
     assert set(failures) == {"alerts of FakeSource"}
-    texts = [notice["text"] for notice in site.alerting["n0"].evaluator.notices()]
+    texts = [notice["text"] for notice in site["n0"].evaluator.notices()]
     assert f"Some alerts cannot be evaluated ({RULE}); see the log." in texts
 
 
@@ -215,8 +210,8 @@ def test_custom_rule_may_have_the_name_of_a_source_rule():
 
 
 def test_repeats_to_alertmanager_do_not_escalate_a_silenced_alert(site):
-    site.channels[:] = [manager := FakeChannel("alertmanager")]
-    site.restart_all()
+    site.channels[:] = [manager := FakeChannel(kind="alertmanager")]
+    site.power_cycle()
     site.states[ARRAY] = "warning"
     site.wait(25)
     agent = site.agents["n0"]

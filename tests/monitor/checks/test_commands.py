@@ -6,23 +6,24 @@ import time
 import pytest
 
 from priomon_monitor.checks import commands as check_command
-from priomon_node.client import http_client
 from priomon_node.probes.result import Cause, Certificate
+from tests.monitor.checks.checking import CheckingCluster
 from tests.support.agent_server import run
-from tests.support.checking_cluster import CheckingCluster
-from tests.support.checks_api import ChecksClient
+from tests.support.programs import (
+    HEARTBEATS,
+)
 
 URL = "https://shop.example/"
 
 
 @pytest.fixture
-def cluster(virtual_loop, monkeypatch):
-    cluster = CheckingCluster(virtual_loop)
-    cluster.start("n0", "n1")
-    cluster.internet.add_site("shop.example")
-    cluster.wait(3)
-    monkeypatch.setattr(http_client, "Client", lambda *_, **__: ChecksClient(cluster))
-    return cluster
+def cluster():
+    with CheckingCluster(HEARTBEATS) as cluster:
+        cluster.start("n0", "n1")
+        cluster.internet.add_site("shop.example")
+        cluster.wait(3)
+        cluster.direct_commands_to("n0")
+        yield cluster
 
 
 def check(*arguments, given=None):

@@ -1,43 +1,50 @@
 """Tests for the rows and alerts of the checks in a machine's settings file."""
 
 import time
+from unittest.mock import AsyncMock
 
 import pytest
 
-from priomon_core.metrics import BUILT_IN, CHECK_UNIT, Metric
 from priomon_core.shared.checks import LocalCheck, publish_check_failures, publish_local_checks
 from priomon_monitor.alerts.silences import Silence
 from priomon_monitor.alerts.views import find_typo
 from priomon_monitor.checks.local import local_check_rows
-from priomon_monitor.checks.local_alerts import LocalCheckAlerts
 from priomon_monitor.checks.uptime import availability_of
 from priomon_node.cluster.machines import collect_machines
-from tests.support.alerting import SharedConfigCluster
+from priomon_node.cluster.shared_state import SharedState
+from priomon_node.measure.custom import MetricSource
+from tests.support.programs import (
+    CHECKS,
+    Cluster,
+)
 
-BLOG = Metric("blog", CHECK_UNIT, 1.0, alarm=1.0)
-OTHER_VALUES = (12.0, 40.0, 2e5, 70.0)
 REASON = "blog.test answered HTTP 502 Bad Gateway"
 
 
 @pytest.fixture
-def cluster(virtual_loop):
-    """Two agents, of which n1 has the check `blog`."""
-    cluster = SharedConfigCluster(virtual_loop)
-    cluster.values["n1"] = (*OTHER_VALUES, 0.0)
-    cluster.start("n0")
-    cluster.start("n1", metrics=(*BUILT_IN, BLOG))
-    cluster.until(cluster.all_alive, 10)
-    return cluster
+def cluster(monkeypatch):
+    """Two agents. n1 has the check `blog`, whose results the test publishes."""
+    monkeypatch.setattr(SharedState, "publish_checks", lambda *_: None)
+    with Cluster(CHECKS) as cluster:
+        set_value(cluster, 0.0)
+        cluster.start("n0")
+        cluster.start("n1", metrics={"blog": {"check": "https://blog.test"}})
+        cluster.until(cluster.all_alive, 10)
+        yield cluster
+
+
+def set_value(cluster, value):
+    cluster.replace(MetricSource, "read", AsyncMock(return_value=value))
 
 
 def report(cluster, value, reason="", **details):
     """Let n1 publish a result, and return the row that n0 then shows."""
     agent = cluster.agents["n1"]
     status, now = agent.node.stores.status, agent.now_ns()
-    cluster.values["n1"] = (*OTHER_VALUES, value)
+    set_value(cluster, value)
     publish_check_failures(status, {"blog": reason} if reason else {}, now)
     publish_local_checks(status, {"blog": LocalCheck("http", "https://blog.test", **details)}, now)
-    cluster.wait(3)
+    cluster.wait(5)
     return row_on_n0(cluster)
 
 
@@ -60,8 +67,8 @@ def test_row_has_the_state_and_reason_on_every_machine(cluster):
 
 
 def test_check_of_an_agent_that_publishes_no_details_has_a_row(cluster):
-    cluster.values["n1"] = (*OTHER_VALUES, 1.0)
-    cluster.wait(3)
+    set_value(cluster, 1.0)
+    cluster.wait(5)
     row = row_on_n0(cluster)
     assert (row["name"], row["state"], row["target"]) == ("blog", "down", "")
 
@@ -79,8 +86,7 @@ def test_check_that_cannot_run_is_unknown(cluster):
     ],
 )
 def test_warning_is_an_alert_that_ends_only_when_the_check_passes(cluster, details, rule, reason):
-    evaluator = cluster.evaluators["n0"]
-    evaluator.add_source(LocalCheckAlerts(cluster.agents["n0"].node.stores.status))
+    evaluator = cluster["n0"].evaluator
 
     def alerts():
         active = (key for key, alert in evaluator.alerts.items() if alert.state != "resolved")
@@ -108,7 +114,7 @@ def test_check_of_a_dead_machine_is_unknown(cluster):
 
 def test_notice_is_about_the_check_and_not_its_machine(cluster):
     report(cluster, 1.0, REASON)
-    (notice,) = cluster.evaluators["n0"].notices()
+    (notice,) = cluster["n0"].evaluator.notices()
     assert (notice["rule"], notice["subject"]) == ("blog_alarm", {"kind": "check", "name": "blog"})
     assert REASON in notice["text"]
 
@@ -119,6 +125,6 @@ def test_notice_is_about_the_check_and_not_its_machine(cluster):
 )
 def test_check_can_be_silenced_by_name(cluster, nodes, subject, is_silenced):
     report(cluster, 1.0, REASON)
-    evaluator, silence = cluster.evaluators["n0"], Silence(nodes, 60, "", subject)
+    evaluator, silence = cluster["n0"].evaluator, Silence(nodes, 60, "", subject)
     assert find_typo(cluster.agents["n0"], evaluator, silence) is None
     assert evaluator.is_silenced("blog_alarm n1", [silence]) == is_silenced

@@ -1,22 +1,8 @@
 """Tests which machines send alerts when not all are reachable, as in docs/design/alerting.md."""
 
-import time
-from contextlib import closing
-
 import pytest
 
 from priomon_node.probes.result import Cause
-from tests.support.checking_cluster import CheckingCluster
-from tests.support.virtual_cluster import VirtualLoop
-
-START_TIME = 1_800_000_000  # Unix seconds
-
-
-@pytest.fixture
-def cluster(monkeypatch):
-    with closing(VirtualLoop()) as loop:
-        monkeypatch.setattr(time, "time", lambda: START_TIME + loop.now)
-        yield CheckingCluster(loop)
 
 
 def start(cluster, server_count, guest_count):
@@ -24,7 +10,7 @@ def start(cluster, server_count, guest_count):
     names = [f"n{number}" for number in range(server_count + guest_count)]
     servers, guests = names[:server_count], names[server_count:]
     cluster.start(*servers)
-    cluster.start(*guests, tags={"guest": "yes"})
+    cluster.start(*guests, tags=["guest=yes"])
     cluster.wait(5)
     site = cluster.add_check("shop")
     cluster.wait(20)
@@ -50,8 +36,7 @@ def rules_sent(cluster, senders):
 def test_guests_that_stop_together_do_not_cost_the_majority(cluster):
     site, servers, guests = start(cluster, 1, 2)
     for name in guests:
-        cluster.run(cluster.leave(name))
-        cluster.crash(name)
+        cluster.stop(name)
     site.failure = Cause.STATUS
     cluster.wait(90)
     assert rules_sent(cluster, servers) == ["check_down"]
@@ -113,8 +98,7 @@ def test_minority_reports_a_failing_check_as_its_own_view_after_ten_minutes(clus
 @pytest.mark.verify
 def test_guests_give_a_server_that_was_stopped_time_to_come_back(cluster):
     site, _, guests = start(cluster, 1, 2)
-    cluster.run(cluster.leave("n0"))
-    cluster.crash("n0")
+    cluster.stop("n0")
     site.failure = Cause.STATUS
     cluster.wait(590)
     assert rules_sent(cluster, guests) == []

@@ -7,18 +7,23 @@ import pytest
 
 from priomon_monitor.checks.maxima import add_maxima
 from priomon_monitor.history.routes import Period
-from tests.support.checking_cluster import CheckingCluster
+from tests.support.programs import CHECKS
 
 
-def test_machine_remembers_a_probe_that_is_too_ordinary_to_be_gossiped(virtual_loop):
-    cluster = CheckingCluster(virtual_loop)
-    cluster.start("n0")
+def test_machine_remembers_a_probe_that_is_too_ordinary_to_be_gossiped(cluster):
+    cluster.features = (*CHECKS, "history")
+    cluster.start("n0", history=None)
     site = cluster.add_check("shop", every="10s")
     for response_seconds, seconds in ((0.1, 60), (0.14, 30), (0.1, 30)):
         site.seconds = response_seconds
         cluster.wait(seconds)
         assert cluster.row("shop")["response_seconds"] == pytest.approx(0.1)
-    assert [cluster.any_service.pop_slowest() for _ in range(2)] == [{"shop": 0.14}, {}]
+    path = "/v1/checks/shop/maxima?seconds=120&points=12"
+    highs = [
+        each for each in cluster["n0"].expect("GET", path)["maxima"]["high"] if each is not None
+    ]
+    assert (highs[0], max(highs), highs[-1]) == pytest.approx((100, 140, 100), rel=0.05)
+    cluster.stop("n0")  # closes the database
 
 
 def test_maxima_come_from_the_machines_that_answer_in_time(virtual_loop):

@@ -5,36 +5,39 @@ import pytest
 from priomon_monitor.checks.views import check_view
 from priomon_monitor.overview.combined import summarize_checks
 from priomon_node.probes.result import Cause, ProbeResult
-from tests.support.checking_cluster import CheckingCluster
-from tests.support.checks_api import ChecksClient
+from tests.monitor.checks.checking import CheckingCluster
 from tests.support.editing import put_heartbeat
+from tests.support.programs import (
+    HEARTBEATS,
+)
 
 URL = "https://shop.example/"
 
 
 @pytest.fixture
-def cluster(virtual_loop):
-    cluster = CheckingCluster(virtual_loop)
-    cluster.start("n0")
-    cluster.internet.add_site("shop.example")
-    return cluster
+def cluster():
+    with CheckingCluster(HEARTBEATS) as cluster:
+        cluster.start("n0")
+        cluster.internet.add_site("shop.example")
+        yield cluster
 
 
 @pytest.fixture
 def api(cluster):
-    return ChecksClient(cluster)
+    return cluster["n0"]
 
 
 def add(api, target=URL, **fields):
-    status, response = api.call("POST", "/v1/checks", {"target": target, **fields})
+    status, response = api.request("POST", "/v1/checks", {"target": target, **fields})
     return response["check"]["name"] if status == 200 else status
 
 
 def test_added_check_is_saved_and_returned_with_its_first_result(api):
-    status, response = api.call("POST", "/v1/checks", {"target": URL})
-    assert (status, response["check"]["state"], api.commits) == (200, "up", 1)
+    status, response = api.request("POST", "/v1/checks", {"target": URL})
+    assert (status, response["check"]["state"]) == (200, "up")
     assert [result["node"] for result in response["check"]["results"]] == ["n0"]
-    assert api.call("GET", "/v1/checks/shop.example")[1]["check"]["target"] == URL
+    api.cluster.power_cycle()
+    assert api.request("GET", "/v1/checks/shop.example")[1]["check"]["target"] == URL
 
 
 def test_unnamed_check_is_added_once_per_target(api):
@@ -46,7 +49,7 @@ def test_unnamed_check_is_added_once_per_target(api):
 def test_only_a_change_to_the_probes_of_a_failing_check_is_taken_back(cluster, api):
     def is_saved(**fields):
         body = {"name": "shop", "target": URL, "replace": True, **fields}
-        return api.call("POST", "/v1/checks?unless_failing=1", body)[1]["saved"]
+        return api.request("POST", "/v1/checks?unless_failing=1", body)[1]["saved"]
 
     cluster.internet.sites["shop.example"].failure = Cause.STATUS
     add(api, name="shop")
@@ -57,7 +60,7 @@ def test_existing_check_is_changed_only_on_request(api):
     assert add(api, name="shop") == add(api, name="shop") == "shop"
     assert add(api, name="shop", every="5m") == 409
     assert add(api, name="shop", every="5m", replace=True) == "shop"
-    assert api.call("GET", "/v1/checks/shop")[1]["check"]["every_seconds"] == 300
+    assert api.request("GET", "/v1/checks/shop")[1]["check"]["every_seconds"] == 300
 
 
 @pytest.mark.parametrize(
@@ -74,15 +77,15 @@ def test_existing_check_is_changed_only_on_request(api):
     ],
 )
 def test_invalid_request_is_explained_and_changes_nothing(api, path, body, problem):
-    status, response = api.call("POST", path, body)
+    status, response = api.request("POST", path, body)
     assert (status, response["error"][: len(problem)]) == (400, problem)
-    assert api.call("GET", "/v1/checks") == (200, {"checks": []})
+    assert api.request("GET", "/v1/checks") == (200, {"checks": []})
 
 
 def test_edit_changes_only_the_given_fields_and_keeps_the_password(cluster, api):
     add(api, "https://me:secret@shop.example/", name="shop", every="5m", slow="2s", probes=1)
     changes = {"slow": None, "probes": "", "depends": ["n0"], "public": "Shop", "group": "A"}
-    status, response = api.call("PATCH", "/v1/checks/shop", changes)
+    status, response = api.request("PATCH", "/v1/checks/shop", changes)
     labels = {key: changes[key] for key in ("depends", "public", "group")}
     assert status == 200 and response["check"].items() >= {"state": "up", **labels}.items()
     fields = cluster.any_service.catalog.get("shop").to_fields()
@@ -108,37 +111,36 @@ def test_edit_changes_only_the_given_fields_and_keeps_the_password(cluster, api)
 )
 def test_invalid_edit_names_the_field_and_changes_nothing(cluster, api, changes, field):
     add(api, name="shop")
-    status, response = api.call("PATCH", "/v1/checks/shop", changes)
+    status, response = api.request("PATCH", "/v1/checks/shop", changes)
     assert (status, response["field"]) == (400, field)
     assert response["error"].startswith(f"{field}: ")
     assert cluster.any_service.catalog.get("shop").to_fields() == {"target": URL}
 
 
 def test_only_admins_edit_and_only_existing_checks(api):
-    assert api.call("PATCH", "/v1/checks/shop", {"target": URL})[0] == 404
+    assert api.request("PATCH", "/v1/checks/shop", {"target": URL})[0] == 404
     add(api, name="shop")
-    assert api.call("PATCH", "/v1/checks/shop", {"group": "a"}, token="reader")[0] == 403
+    assert api.request("PATCH", "/v1/checks/shop", {"group": "a"}, token="reader")[0] == 403
 
 
 def test_check_of_a_machine_is_listed_but_cannot_be_changed(cluster, api):
     rows = [check_view("blog", "http", "", "up") | {"node": node} for node in ("a", "b")]
     cluster.any_service.row_sources.append(lambda: rows)
-    assert api.call("GET", "/v1/checks/blog?node=b")[1]["check"]["node"] == "b"
+    assert api.request("GET", "/v1/checks/blog?node=b")[1]["check"]["node"] == "b"
     for method, path in (("DELETE", "/v1/checks/blog"), ("POST", "/v1/checks/blog/pause")):
-        status, response = api.call(method, path)
+        status, response = api.request(method, path)
         assert status == 409
         assert "blog is defined in the settings file of a" in response["error"]
     assert add(api, name="blog") == "blog"
-    assert api.call("DELETE", "/v1/checks/blog") == (200, {"removed": "blog"})
+    assert api.request("DELETE", "/v1/checks/blog") == (200, {"removed": "blog"})
 
 
 def test_heartbeat_keeps_its_name_and_is_paused_and_removed_like_a_check(cluster, api):
-    cluster.any_service.row_sources.append(api.heartbeats.rows)
     cluster.call(put_heartbeat, api.heartbeats, {"name": "backup", "every": "1d"})
     assert add(api, name="backup") == 409
-    assert api.call("POST", "/v1/check-definitions", {"checks": {"backup": URL}})[0] == 409
-    assert api.call("POST", "/v1/checks/backup/pause")[1]["check"]["state"] == "paused"
-    assert api.call("DELETE", "/v1/checks/backup") == (200, {"removed": "backup"})
+    assert api.request("POST", "/v1/check-definitions", {"checks": {"backup": URL}})[0] == 409
+    assert api.request("POST", "/v1/checks/backup/pause")[1]["check"]["state"] == "paused"
+    assert api.request("DELETE", "/v1/checks/backup") == (200, {"removed": "backup"})
     assert not api.heartbeats.heartbeats
 
 
@@ -146,10 +148,10 @@ def test_only_admins_see_the_number_that_fails_a_condition(cluster, api, monkeyp
     async def probe(*_):
         return ProbeResult(Cause.CONTENT, "it fails queue < 100", found="queue was 250")
 
-    monkeypatch.setattr(cluster.services["n0"], "_run_probe", probe)
+    monkeypatch.setattr(cluster.internet, "probe", probe)
     add(api, name="shop")
-    assert api.call("GET", "/v1/checks/shop")[1]["found"] == "queue was 250"
-    assert "was 250" not in str(api.call("GET", "/v1/checks/shop", token="reader"))
+    assert api.request("GET", "/v1/checks/shop")[1]["found"] == "queue was 250"
+    assert "was 250" not in str(api.request("GET", "/v1/checks/shop", token="reader"))
 
 
 def test_headline_does_not_count_a_check_under_maintenance_as_failing():

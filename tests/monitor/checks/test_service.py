@@ -1,43 +1,27 @@
 """Whole agents run shared checks against simulated targets, in virtual time."""
 
 import asyncio
-import time
-from contextlib import closing
-from dataclasses import replace
 from itertools import pairwise
 from unittest.mock import Mock
 
 import pytest
 
-from priomon_core.shared.filesystems import FileSystem, publish_filesystems
-from priomon_core.state.description import Release
 from priomon_monitor.alerts.silences import start_silence
 from priomon_monitor.checks import scheduler
 from priomon_monitor.checks.catalog import CheckCatalog
 from priomon_monitor.checks.definitions import MAX_CHECKS, parse_definition
 from priomon_monitor.checks.probing import run_probe
-from priomon_node.network.keys import Key, Keyring
+from priomon_node.cluster.persistence import THROTTLED_SAVE_SECONDS
 from priomon_node.probes.guard import NetworkPolicy
 from priomon_node.probes.result import Cause, Certificate
-from priomon_node.settings.rules import BUILT_IN_RULES
-from tests.support import checking_cluster
-from tests.support.checking_cluster import CheckingCluster
 from tests.support.editing import pause_check, put_check
+from tests.support.programs import START_TIME
 from tests.support.sites import hosts  # noqa: F401
-from tests.support.virtual_cluster import VirtualLoop
 
-START_TIME = 1_800_000_000  # Unix seconds
 DAY = 86_400
 SHOP_IS_DOWN = "shop is down: HTTP 502 (seen from 3 of 3 machines)"
 SHOP_IS_UP = "Resolved: shop is up again"
 SHOP_WORKS_EVERYWHERE = "Resolved: shop works from all probing machines again"
-
-
-@pytest.fixture
-def cluster(monkeypatch):
-    with closing(VirtualLoop()) as loop:
-        monkeypatch.setattr(time, "time", lambda: START_TIME + loop.now)
-        yield CheckingCluster(loop)
 
 
 def start(cluster, count, *checks, **fields):
@@ -60,7 +44,7 @@ def wait_for_alerts(cluster, count, seconds):
 
 def test_three_machines_probe_and_all_show_the_same_row(cluster):
     start(cluster, 5)
-    rows = [cluster.row("shop", observer) for observer in cluster.services]
+    rows = [cluster.row("shop", observer) for observer in cluster.agents]
     assert all(row == rows[0] for row in rows)
     row = rows[0]
     assert (row["state"], row["reason"], row["response_seconds"]) == ("up", "", 0.1)
@@ -125,7 +109,7 @@ def test_first_failure_makes_the_others_probe_at_once(cluster):
     cluster.internet.probes.clear()
     site.failure = Cause.STATUS
     first = cluster.probers("shop")[0]
-    cluster.services[first].set_policy(NetworkPolicy(("public",)))  # makes it probe now
+    cluster[first].reload(check_networks="public")  # makes it probe now
     assert wait_for_alerts(cluster, 1, 40) == [SHOP_IS_DOWN]
     assert cluster.internet.probes[0].machine == first
 
@@ -164,11 +148,6 @@ def test_failure_from_one_machine_is_a_warning_after_ten_minutes(cluster):
     ]
 
 
-def stop(cluster, name):
-    cluster.run(cluster.leave(name))
-    cluster.crash(name)
-
-
 def start_partial_failure(cluster, site):
     """Let the site fail from one machine until that is notified, and return the machine."""
     machine = cluster.probers("shop")[0]
@@ -179,11 +158,8 @@ def start_partial_failure(cluster, site):
 
 
 @pytest.fixture
-def quick_partial_rule(monkeypatch):
-    rules = [
-        replace(rule, wait=30) if rule.name == "check_partial" else rule for rule in BUILT_IN_RULES
-    ]
-    monkeypatch.setattr(checking_cluster, "BUILT_IN_RULES", rules)
+def quick_partial_rule(cluster):
+    cluster.settings["alerts"] = {"check_partial": {"for": 30}}
 
 
 @pytest.mark.verify
@@ -192,12 +168,12 @@ def quick_partial_rule(monkeypatch):
 def test_partial_failure_stays_open_while_the_failing_machine_is_down(cluster, ending):
     site = start(cluster, 4)
     machine = start_partial_failure(cluster, site)
-    stop(cluster, machine)
+    cluster.stop(machine)
     cluster.wait(200)
     assert len(cluster.check_alerts) == 1
     if ending == "recovers":
         site.failures_by_machine.clear()
-        cluster.start(machine, generation=2)
+        cluster.start(machine)
     else:
         agent = next(iter(cluster.agents.values()))
         agent.registry.remove(machine, agent.now_ns())
@@ -208,7 +184,7 @@ def test_partial_failure_stays_open_while_the_failing_machine_is_down(cluster, e
 @pytest.mark.usefixtures("quick_partial_rule")
 def test_partial_failure_stays_open_if_the_failing_machine_misses_a_restart(cluster):
     machine = start_partial_failure(cluster, start(cluster, 3))
-    cluster.wait(10)
+    cluster.wait(THROTTLED_SAVE_SECONDS)  # until the votes are on disk
     cluster.power_cycle(*sorted(cluster.agents.keys() - {machine}))
     cluster.wait(600)
     assert len(cluster.check_alerts) == 1
@@ -220,12 +196,12 @@ def test_unrelated_machines_that_are_down_do_not_keep_a_partial_failure_open(clu
     site = start(cluster, 5)
     site.failure = Cause.STATUS
     wait_for_alerts(cluster, 1, 60)
-    stop(cluster, cluster.probers("shop")[0])  # its last vote is a failure, from an earlier outage
+    cluster.stop(cluster.probers("shop")[0])  # its last vote is a failure, from an earlier outage
     site.failure = None
     assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
     cluster.channel.messages.clear()
     start_partial_failure(cluster, site)
-    stop(cluster, cluster.probers("shop")[1])  # its last vote passes
+    cluster.stop(cluster.probers("shop")[1])  # its last vote passes
     site.failures_by_machine.clear()
     assert wait_for_alerts(cluster, 2, 200)[1:] == [SHOP_WORKS_EVERYWHERE]
 
@@ -236,7 +212,7 @@ def test_outage_stays_open_while_a_machine_of_the_failing_majority_is_down(clust
     site.failures_by_machine.update(n1=Cause.STATUS, n2=Cause.STATUS)
     is_down = "shop is down: HTTP 502 (seen from 2 of 3 machines)"
     assert wait_for_alerts(cluster, 1, 60) == [is_down]
-    stop(cluster, "n2")
+    cluster.stop("n2")
     cluster.wait(120)
     assert cluster.check_alerts == [is_down]
     if ending == "site_recovers":
@@ -251,8 +227,8 @@ def test_outage_ends_if_the_only_running_machine_sees_the_recovery(cluster):
     site = start(cluster, 3)
     site.failure = Cause.STATUS
     wait_for_alerts(cluster, 1, 60)
-    stop(cluster, "n1")
-    stop(cluster, "n2")
+    cluster.stop("n1")
+    cluster.stop("n2")
     site.failure = None
     assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
 
@@ -262,7 +238,7 @@ def test_outage_ends_if_the_last_vote_of_a_stopped_machine_makes_no_majority(clu
     site.failure = Cause.STATUS
     wait_for_alerts(cluster, 1, 60)
     stopped, still_failing, _ = cluster.probers("shop")
-    stop(cluster, stopped)
+    cluster.stop(stopped)
     site.failure = None
     site.failures_by_machine[still_failing] = Cause.STATUS
     assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
@@ -289,8 +265,6 @@ def test_votes_of_members_that_have_not_returned_after_a_power_cut_do_not_count(
     wait_for_alerts(cluster, 1, 60)
     missing = cluster.probers("shop")[:2]
     survivors = sorted(cluster.agents.keys() - missing)
-    for name in missing:
-        publish_filesystems(cluster.agents[name].node.stores.status, [FileSystem("/", 9, 1, 11)], 0)
     cluster.wait(5)
     cluster.power_cycle(*survivors)
     site.failure = None
@@ -302,7 +276,7 @@ def test_alert_stays_open_on_an_agent_that_cannot_read_the_check(cluster):
     site = start(cluster, 1)
     site.failure = Cause.STATUS
     wait_for_alerts(cluster, 1, 70)
-    cluster.keyring = Keyring((Key(b"n" * 32),))
+    cluster.lose_key()
     cluster.wait(80)
     assert cluster.any_service.rows() == []
     assert len(cluster.check_alerts) == 1
@@ -312,7 +286,7 @@ def test_votes_from_before_a_restart_or_an_edit_do_not_count(cluster):
     site = start(cluster, 3)
     site.seconds = 5
     cluster.crash("n1")
-    cluster.start("n1", generation=2)
+    cluster.start("n1")
     cluster.wait(4)
     assert [each["state"] for each in cluster.row("shop")["results"]] == ["up", "unknown", "up"]
     edited = parse_definition({"target": "https://shop.example/basket"}, "shop")
@@ -355,7 +329,7 @@ def test_location_without_internet_causes_one_alert_and_no_outage(cluster):
     assert cluster.channel.messages[0]["severity"] == "critical"
     assert [row["state"] for row in cluster.any_service.rows()] == ["unknown", "up", "unknown"]
     cluster.internet.outage = Cause.RESOLVER  # the cached names expire
-    cluster.power_cycle(*cluster.agents)
+    cluster.power_cycle()
     cluster.wait(100)
     assert len(cluster.check_alerts) == 1
     cluster.internet.outage = None
@@ -364,8 +338,8 @@ def test_location_without_internet_causes_one_alert_and_no_outage(cluster):
 
 def start_with_offline_lab(cluster):
     """Start two checks in two locations. The only machine of the lab, n2, is offline."""
-    cluster.start("n0", "n1", tags={"location": "office"})
-    cluster.start("n2", tags={"location": "lab"})
+    cluster.start("n0", "n1", tags=["location=office"])
+    cluster.start("n2", tags=["location=lab"])
     cluster.internet.offline.add("n2")
     cluster.wait(5)
     cluster.add_check("shop")
@@ -384,7 +358,7 @@ def test_offline_location_is_only_a_warning_while_other_locations_vote(cluster):
 def test_location_stays_offline_while_its_machine_is_down_until_the_checks_are_removed(cluster):
     start_with_offline_lab(cluster)
     wait_for_alerts(cluster, 1, 90)
-    stop(cluster, "n2")
+    cluster.stop("n2")
     cluster.wait(200)
     assert cluster.check_alerts == ["the location lab seems to be offline"]
     for name in ("shop", "blog"):
@@ -427,8 +401,8 @@ def test_site_that_is_known_to_be_down_does_not_hide_the_next_outage(cluster):
 @pytest.mark.verify
 def test_answer_from_a_member_in_another_network_rules_out_a_lost_uplink(cluster):
     cluster.start("n0")
-    cluster.start("n1", network="93.184.1.")
-    cluster.start("n2", network="93.184.2.")
+    cluster.start("n1", address="93.184.1.1")
+    cluster.start("n2", address="93.184.2.1")
     cluster.wait(5)
     sites = [cluster.add_check("shop"), cluster.add_check("blog")]
     cluster.wait(20)
@@ -499,20 +473,20 @@ def test_of_two_machines_both_must_agree_until_one_is_gone_for_good(cluster):
     site = start(cluster, 2)
     site.failures_by_machine["n0"] = Cause.STATUS
     cluster.wait(60)
-    cluster.run(cluster.leave("n1"))
-    cluster.crash("n1")
+    cluster.stop("n1")
     cluster.wait(25)  # as long as a slow restart
     assert cluster.check_alerts == []
     assert wait_for_alerts(cluster, 1, 20) == ["shop is down: HTTP 502 (seen only from n0)"]
 
 
 def test_unsuitable_machines_are_not_assigned(cluster):
-    cluster.policies["n1"] = NetworkPolicy(())
-    cluster.start("n0", "n1")
-    cluster.start("n2", release=Release("0.2.0", 1, 2))
-    cluster.start("n3", budget=100_000_000)
-    cluster.start("n4", tags={"guest": "yes"})
-    cluster.start("n5", tags={"role": "edge"})
+    cluster.start("n0")
+    cluster.start("n1", check_networks="none")
+    cluster.start("n2")
+    cluster["n2"].claim_release("0.2.0")
+    cluster.start("n3", data="100MB/month")
+    cluster.start("n4", tags=["guest=yes"])
+    cluster.start("n5", tags=["role=edge"])
     cluster.wait(15)
     cluster.add_check("all", probes=5)
     cluster.add_check("two", probes=2)
@@ -533,7 +507,7 @@ def test_machine_does_not_probe_itself_if_others_can(cluster):
     cluster.start("n0", "n1", "n2", "n3")
     cluster.wait(5)
     for name in cluster.agents:
-        for host in (name, cluster.address_of(name).host):
+        for host in (name, cluster[name].address.host):
             cluster.call(
                 put_check,
                 cluster.any_service.catalog,
@@ -550,7 +524,7 @@ def test_check_that_no_machine_may_run_is_unknown_after_five_minutes(cluster):
     assert cluster.check_alerts == []
     (title,) = wait_for_alerts(cluster, 1, 70)
     assert title.startswith("shop has no verdict: n0 and n1 cannot probe it: the setting check_")
-    cluster.services["n0"].set_policy(NetworkPolicy(("loopback",)))
+    cluster["n0"].reload(check_networks="loopback")
     assert wait_for_alerts(cluster, 2, 90)[1:] == ["Resolved: shop can be checked again"]
 
 
@@ -682,7 +656,7 @@ def test_name_of_a_member_resolves_to_its_address(cluster):
         check, nothing = parse_definition({"target": target}), NetworkPolicy(("loopback",))
         return asyncio.run(run_probe(check, nothing, cluster.any_service.address_of_member)).reason
 
-    assert reason_for("N1:5432").startswith(f"{cluster.address_of('n1').host} is not allowed")
+    assert reason_for("N1:5432").startswith(f"{cluster['n1'].address.host} is not allowed")
     assert reason_for("dv:5432") == "the name dv does not exist"
 
 
@@ -712,7 +686,7 @@ def test_dead_resolver_causes_one_alert_about_dns(cluster, is_public):
     assert cluster.check_alerts == ["DNS is failing in the local network"]
     assert "These checks cannot run: blog and shop." in cluster.channel.messages[0]["text"]
     assert cluster.channel.messages[0]["severity"] == "critical"
-    cluster.power_cycle(*cluster.agents)
+    cluster.power_cycle()
     cluster.wait(100)
     assert len(cluster.check_alerts) == 1
     cluster.internet.without_resolver.clear()
@@ -732,14 +706,14 @@ def test_resolver_that_answers_only_for_its_local_zone_makes_no_public_site_down
 
 @pytest.mark.verify
 def test_dead_resolver_of_one_location_is_a_warning_that_outlasts_its_machine(cluster):
-    cluster.start("n0", "n1", tags={"location": "office"})
-    cluster.start("n2", tags={"location": "lab"})
+    cluster.start("n0", "n1", tags=["location=office"])
+    cluster.start("n2", tags=["location=lab"])
     cluster.internet.without_resolver.add("n2")
     cluster.wait(5)
     cluster.add_check("shop")
     assert wait_for_alerts(cluster, 1, 90) == ["DNS is failing in the location lab"]
     assert cluster.channel.messages[0]["severity"] == "warning"
-    stop(cluster, "n2")
+    cluster.stop("n2")
     cluster.wait(200)
     assert len(cluster.check_alerts) == 1
     cluster.call(cluster.any_service.catalog.remove, "shop")

@@ -1,53 +1,32 @@
 """Tests how an agent fetches the uptime that it missed, through the HTTP API of its peers."""
 
 import time
-from types import SimpleNamespace
 
 import pytest
 
-from priomon_monitor.checks import uptime_backfill
 from priomon_monitor.checks.uptime_record import Interval, Record
-from priomon_monitor.checks.views import check_view
-from tests.support.alerting import quiet_log
-from tests.support.checking_cluster import CheckingCluster
-from tests.support.checks_api import ChecksClient, InlineWorker
+from tests.support.programs import START_TIME
 
-NOW = 1_800_000_000
-
-
-@pytest.fixture
-def cluster(virtual_loop, monkeypatch):
-    monkeypatch.setattr(time, "time", lambda: NOW)
-    monkeypatch.setattr(uptime_backfill, "Worker", InlineWorker)
-    cluster = CheckingCluster(virtual_loop)
-    cluster.start("n0", "n1", "n2")
-    cluster.wait(3)
-    for name, interval in (("n1", (NOW - 400, NOW - 100, 1)), ("n2", (NOW - 200, NOW, 0))):
-        cluster.services[name].uptime.restore({("", "shop"): Record([Interval(*interval)])})
-    return cluster
+NOW = START_TIME
 
 
 def backfill_on_n0(cluster, change_response=lambda peer, response: response):
-    """Record and backfill for 50 s. Return the peers that were asked, and the check's row."""
-    responses = {
-        name: ChecksClient(cluster, name).call("GET", "/v1/uptime", token="reader")[1]
-        for name in ("n1", "n2")
-    }
-    asked = []
+    """Run for 50 s. Return the peers that n0 has asked, and its row of a check without votes."""
+    cluster.start("n0", "n1", "n2")
+    cluster.add_check("shop", nodes="nobody")
+    for name, interval in (("n1", (NOW - 400, NOW - 100, 1)), ("n2", (NOW - 200, NOW, 0))):
+        cluster[name].checks.uptime.restore({("", "shop"): Record([Interval(*interval)])})
+        cluster[name].program.peer_client.url_of = lambda peer: None  # only n0 asks
+    client, asked = cluster["n0"].program.peer_client, []
+    names, get = {host.url: host.name for host in cluster.running}, client.get
 
-    def get(peer, *_):
-        asked.append(peer)
-        return change_response(peer, responses[peer])
+    def get_and_change(url, *arguments):
+        asked.append(names[url])
+        return change_response(names[url], get(url, *arguments))
 
-    agent, uptime = cluster.agents["n0"], cluster.services["n0"].uptime
-    client = SimpleNamespace(url_of=lambda peer: peer.name, get=get)
-    backfill = uptime_backfill.UptimeBackfill(agent, uptime, client, quiet_log())
-    row = check_view("shop", "http", "", "unknown")
-    for _ in range(10):
-        uptime.record([row], cluster.loop.now, NOW)
-        cluster.loop.run_until_complete(backfill.poll())
-        cluster.wait(5)
-    return asked, uptime.fill(row, NOW)
+    client.get = get_and_change
+    cluster.wait(50)
+    return asked, cluster["n0"].expect("GET", "/v1/checks/shop")["check"]
 
 
 def test_gap_is_filled_from_one_peer_after_another(cluster):
@@ -56,7 +35,11 @@ def test_gap_is_filled_from_one_peer_after_another(cluster):
     assert row["observed_seconds"]["1d"] == 400
 
 
-@pytest.mark.parametrize("fault", [{"unix_seconds": NOW + 31}, {"checks": [["", "shop", 1, 2]]}])
+@pytest.mark.parametrize(
+    "fault",
+    [lambda: {"unix_seconds": time.time() + 31}, lambda: {"checks": [["", "shop", 1, 2]]}],
+    ids=["clock", "format"],
+)
 def test_unusable_response_costs_only_that_peer(cluster, fault):
-    _, row = backfill_on_n0(cluster, lambda peer, given: given | fault if peer == "n2" else given)
+    _, row = backfill_on_n0(cluster, lambda peer, given: given | fault() if peer == "n2" else given)
     assert (row["uptime"]["1d"], row["observed_seconds"]["1d"]) == (1, 300)

@@ -15,13 +15,11 @@ from priomon_node.cli import DEFAULT_COMMAND
 def test_agent_without_a_key_does_not_import_cryptography() -> None:
     program = """if True:
         import sys
-        from tests.support.alerting import SharedConfigCluster
-        from tests.support.virtual_cluster import VirtualLoop
-        cluster = SharedConfigCluster(VirtualLoop())
-        cluster.keyrings["n0"] = None
-        cluster.start("n0")
-        cluster.shared["n0"].set_rule({"rule": "memory_full", "above": 90})
-        cluster.wait(300)
+        from tests.support.programs import Cluster
+        with Cluster(has_key=False) as cluster:
+            cluster.start("n0")
+            cluster["n0"].expect("POST", "/v1/alerts/rules", {"rule": "memory_full", "above": 90})
+            cluster.wait(300)
         print(*sys.modules)"""
     loaded = subprocess.run(
         [sys.executable, "-c", program],

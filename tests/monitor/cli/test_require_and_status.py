@@ -1,34 +1,23 @@
-"""The subcommand require, and the monitor's rows of status, against a fake agent."""
+"""The subcommand require, and the monitor's rows of status."""
 
 import json
 import shlex
 
 import pytest
 
-from priomon_core.metrics import BUILT_IN
-from priomon_core.state.description import Release, format_description
-from priomon_core.state.identity import Address, Identity
 from priomon_node.client.http_client import Client
-from tests.support.agent_server import Service, run
-from tests.support.fake_agent import FakeAgent
-from tests.support.secret_files import write_secret
-
-ADMIN = "admin-token-0123456789abcdef0123456789"
-
-
-@pytest.fixture(scope="module")
-def service():
-    agent = FakeAgent()
-    about = format_description(BUILT_IN, release=Release("0.3.0", 1, 3))
-    agent.add_node(Identity("old", 1, Address("10.0.0.2", 7946), about), 1, [(0, 1)])
-    with Service(agent, ADMIN).running() as running:
-        yield running
+from tests.support.agent_server import run
+from tests.support.programs import HEALTH, Cluster
 
 
 @pytest.fixture
-def priomon(service, tmp_path):
-    options = ["--url", service.url, "--token-file", str(write_secret(tmp_path, ADMIN))]
-    return lambda line: run(*shlex.split(line), *options)
+def priomon():
+    with Cluster(HEALTH, notify=None) as cluster:
+        cluster.start("me", "old")
+        cluster["old"].claim_release("0.3.0")
+        cluster.wait(3)
+        cluster.direct_commands_to("me")
+        yield lambda line: run(*shlex.split(line))
 
 
 def test_item_is_required_listed_and_released(priomon):

@@ -1,12 +1,23 @@
-import time
 from pathlib import Path
 
 import pytest
 
 from priomon_monitor.configuration.file import ConfigurationFile
-from priomon_node.cli import common
 from priomon_node.network.keys import write_key
-from tests.support.configured_cluster import ClusterClient, ConfiguredCluster
+from tests.support.programs import Cluster
+
+
+class ConfiguredCluster(Cluster):
+    def call(self, method, path, body=None, token="admin", node="n0"):
+        return self[node].request(method, path, body, token)
+
+    def apply(self, document, **options):
+        """Apply a document, and return the response, which must be a success."""
+        return self["n0"].expect("POST", "/v1/configuration", {"configuration": document} | options)
+
+    def export(self, node="n0"):
+        """Return an agent's configuration with its secrets."""
+        return self[node].configuration.export(with_secrets=True)
 
 
 @pytest.fixture
@@ -21,13 +32,12 @@ def everything(sample):
 
 
 @pytest.fixture
-def cluster(virtual_loop, monkeypatch, tmp_path):
+def cluster(monkeypatch, tmp_path):
     """Two agents in January 2027. Commands talk to n0, in a folder that has the file `key`."""
-    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
-    cluster = ConfiguredCluster(virtual_loop)
-    cluster.start("n0", "n1")
-    cluster.wait(12)
-    monkeypatch.setattr(common, "open_client", lambda *_: ClusterClient(cluster))
     monkeypatch.chdir(tmp_path)
-    write_key(tmp_path / "key", cluster.keyring.keys[0])
-    return cluster
+    with ConfiguredCluster(notify=None) as cluster:
+        cluster.start("n0", "n1")
+        cluster.wait(12)
+        cluster.direct_commands_to("n0")
+        write_key(tmp_path / "key", cluster.keys[0])
+        yield cluster

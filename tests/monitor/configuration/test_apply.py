@@ -10,7 +10,6 @@ from priomon_monitor.checks import section as checks
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE
 from priomon_monitor.configuration.plan import MAX_PROBLEMS
 from priomon_monitor.health import section as required
-from priomon_node.network.keys import Key, Keyring
 
 TOKEN = "ab" * 16
 
@@ -45,7 +44,7 @@ def test_export_without_secrets_keeps_them_when_it_is_applied(cluster, everythin
     before = cluster.export()
     _, exported = cluster.call("GET", "/v1/configuration")
     _, encrypted = cluster.call("GET", "/v1/configuration/encrypted")
-    decrypted = cluster.keyring.decrypt(encrypted["encrypted"], ENCRYPTION_PURPOSE)
+    decrypted = cluster["n0"].program.keyring.decrypt(encrypted["encrypted"], ENCRYPTION_PURPOSE)
     for secret in ("secret-", "5bf66975", "01234567"):
         assert secret in decrypted
         assert secret not in str([changes, exported, encrypted])
@@ -86,7 +85,7 @@ def test_entry_replaces_all_fields_of_a_rule(cluster):
     cluster.apply({"rules": {"memory_full": {"above": 80, "for": "1m", "nodes": "b,a"}}})
     [change] = cluster.apply({"rules": {"memory_full": {"above": 80, "nodes": "b,a"}}})["changes"]
     assert change["fields"] == {"for": {"before": "1m", "after": None}}
-    assert cluster.programs["n0"].alerts.rules[0].wait == 300
+    assert cluster["n0"].evaluator.rules[0].wait == 300
 
 
 @pytest.mark.parametrize(
@@ -178,13 +177,13 @@ def test_reading_stops_after_too_many_mistakes(cluster):
 
 
 def test_many_rules_take_effect_in_one_step(cluster):
-    rulebook = cluster.programs["n0"].alerts.rulebook
+    rulebook = cluster["n0"].evaluator.rulebook
     cluster.export()
     for count in (30, 0):
         before = rulebook.changes
         rules = [{"nodes": f"web-{number}", "severity": "off"} for number in range(count)]
         cluster.apply({"rules": {"down": rules}}, prune=True)
-        assert (len(cluster.programs["n0"].shared.rules), rulebook.changes) == (count, before + 1)
+        assert (len(cluster["n0"].shared.rules), rulebook.changes) == (count, before + 1)
 
 
 @pytest.mark.parametrize(("cron", "count"), [("* * * * *", 1), ("* 2 * * *", 0)])
@@ -215,7 +214,7 @@ def test_stored_secret_cannot_be_sent_to_another_server(cluster, everything):
 
 
 def test_channel_keeps_its_receipts_under_a_new_name_and_a_new_address(cluster):
-    shared = cluster.programs["n0"].shared
+    shared = cluster["n0"].shared
     shared.add_channel("ntfy:one")
     [(key, first)] = shared.channels.items()
     assert sorted(summarize(cluster.apply({"channels": {"phone": "ntfy:one"}}))) == [
@@ -296,7 +295,7 @@ def test_older_agent_is_named_and_shown_with_its_own_bound(cluster):
 
 def test_export_says_what_it_cannot_read(cluster, everything):
     cluster.apply(everything)
-    cluster.programs["n0"].keyring = Keyring((Key.generate(),))
+    cluster.lose_key()
     agent = cluster.agents["n0"]
     agent.node.stores.config.put({maintenance.KEY_PREFIX + "x": "[]"}, agent.now_ns(), None)
     incomplete = " ".join(cluster.call("GET", "/v1/configuration")[1]["incomplete"])

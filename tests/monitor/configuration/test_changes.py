@@ -125,7 +125,7 @@ def test_limit_can_be_reached_but_not_exceeded(cluster, monkeypatch):
 
 
 def test_items_with_an_existing_conflict_stay_editable(cluster):
-    cluster.programs["n0"].checks.catalog.store([parse_definition(CHECK, "job")])
+    cluster["n0"].checks.catalog.store([parse_definition(CHECK, "job")])
     assert cluster.call("POST", "/v1/heartbeats/job/pause", {})[0] == 200
     _, response = cluster.call("PATCH", "/v1/checks/job", {"every": "5m"})
     assert "a heartbeat has the same name" in response["warnings"][0]
@@ -140,7 +140,7 @@ def test_rules_for_a_machine_and_a_subject_of_the_same_name_are_distinct(cluster
 
 
 def test_ended_window_is_reopened_by_a_command_but_not_by_a_file(cluster):
-    in_effect = cluster.programs["n0"].alerts.silences
+    in_effect = cluster["n0"].evaluator.silences
     cluster.call("POST", "/v1/silences", SILENCE)
     assert cluster.call("POST", "/v1/silences", {"nodes": "n1", "seconds": 0})[0] == 200
     cluster.apply(cluster.export())

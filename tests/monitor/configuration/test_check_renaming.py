@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from priomon_monitor.alerts.silences import active_silences, start_silence
-from priomon_monitor.checks.views import check_view
 from priomon_monitor.configuration import commands as configuration
 from tests.support.agent_server import run
 
@@ -21,17 +20,10 @@ REFERENCES = {
 }
 
 
-def observe(cluster, name):
-    cluster.wait(40)
-    row = check_view(name, "http", "", "up")
-    for moment in (time.time() - 10, time.time()):
-        cluster.programs["n1"].checks.uptime.record([row], moment, moment)
-
-
-def observed_seconds(cluster, name):
+def observed_since(cluster, name):
+    """Return the Unix time at which the uptime of a check begins on n1."""
     cluster.wait(2)
-    row = cluster.programs["n1"].checks.uptime.fill(check_view(name, "http", "", "up"), time.time())
-    return row["observed_seconds"]["1d"]
+    return cluster["n1"].checks.uptime.copy_record(name).intervals[0].start
 
 
 @pytest.mark.parametrize("document", [CHECKS, HEARTBEATS])
@@ -40,20 +32,23 @@ def test_everything_follows_the_new_name_on_all_machines(cluster, document):
     cluster.apply(REFERENCES)
     agent = cluster.agents["n1"]
     start_silence(agent.node, "shop", 600, "", agent.now_ns())
-    observe(cluster, "shop")
+    if document is HEARTBEATS:
+        cluster["n0"].expect("POST", "/v1/heartbeats/shop/ping", {"event": "0"})
+    cluster.wait(40)
+    began = observed_since(cluster, "shop")
     before = cluster.export()
     assert run("rename", "shop", "till", "--dry-run").exit_code == 0
     assert cluster.export() == before
 
     assert run("rename", "shop", "till").stderr == ""
-    assert observed_seconds(cluster, "till") == 10
+    assert observed_since(cluster, "till") == began
     assert cluster.export("n1") == json.loads(json.dumps(before).replace("shop", "till"))
     assert [each.nodes for each in active_silences(agent.node, agent.now_ns())] == ["till"]
 
 
 def test_job_keeps_its_runs_and_its_deadline(cluster):
     cluster.apply(HEARTBEATS)
-    service = cluster.programs["n1"].heartbeats
+    service = cluster["n1"].heartbeats
     cluster.wait(2)
     service.ping(service.get("shop"), "fail")
     cluster.wait(20)
@@ -66,13 +61,15 @@ def test_job_keeps_its_runs_and_its_deadline(cluster):
 
 def test_later_check_with_the_former_name_keeps_its_own_uptime(cluster):
     cluster.apply(CHECKS)
-    observe(cluster, "shop")
+    cluster.wait(38)
+    began, renamed = observed_since(cluster, "shop"), time.time()
     run("rename", "shop", "till")
     cluster.wait(2)
     cluster.apply(CHECKS)
-    observe(cluster, "shop")
-    cluster.programs["n0"].checks.catalog.remove("shop")
-    assert observed_seconds(cluster, "till") == observed_seconds(cluster, "shop") == 10
+    cluster.wait(40)
+    cluster["n0"].checks.catalog.remove("shop")
+    assert observed_since(cluster, "till") == began
+    assert observed_since(cluster, "shop") > renamed
 
 
 def test_machine_and_container_with_the_same_name_keep_their_configuration(cluster):

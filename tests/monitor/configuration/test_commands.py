@@ -1,6 +1,5 @@
 """Tests `priomon export` and `priomon apply`, and their examples in docs/guides."""
 
-import asyncio
 import json
 import re
 import shlex
@@ -13,7 +12,7 @@ import pytest
 import yaml
 
 from priomon_monitor.configuration import commands as configuration
-from priomon_node.network.keys import Key, Keyring, write_key
+from priomon_node.network.keys import Key, write_key
 from priomon_node.state import directory
 from tests.support.agent_server import run
 
@@ -56,7 +55,7 @@ def test_backup_is_private_and_survives_an_incomplete_export(cluster, sample):
     backup = Path("backup.yaml")
     assert run(*WITH_SECRETS, "--output", backup.name).exit_code == 0
     assert stat.S_IMODE(backup.stat().st_mode) == 0o600
-    cluster.programs["n0"].keyring = Keyring((Key.generate(),))
+    cluster.lose_key()
     failed = run("export", "--output", backup.name)
     assert (failed.exit_code, backup.read_text("utf-8")) == (1, VERSION + sample.read_text("utf-8"))
     printed = run("export")
@@ -64,9 +63,12 @@ def test_backup_is_private_and_survives_an_incomplete_export(cluster, sample):
 
 
 @pytest.mark.parametrize("fault", ["zeroed", "zeroed on a read-only disk", "unreadable", "newer"])
-def test_backup_survives_a_state_file_that_was_not_loaded(cluster, tmp_path, monkeypatch, fault):
+def test_backup_survives_a_state_file_that_was_not_loaded(cluster, monkeypatch, fault):
     stored = directory.STORES["config"]
-    for file in map(Path, (stored.name, stored.backup_name)):
+    cluster.stop("n0", "n1")
+    for name in (stored.name, stored.backup_name):
+        file = cluster["n0"].state_dir / name
+        file.unlink()
         if fault == "unreadable":
             file.mkdir()
         else:
@@ -75,8 +77,7 @@ def test_backup_survives_a_state_file_that_was_not_loaded(cluster, tmp_path, mon
         monkeypatch.setattr(directory, "rename_damaged_file", Mock(side_effect=OSError))
     Path("backup.yaml").write_text("good")
     for _start in range(2):
-        state = cluster.programs["n0"].state = directory.StateDirectory(tmp_path, Mock())
-        asyncio.run(state.load(stored, Mock()))
+        cluster.power_cycle("n0")
         failed = run(*WITH_SECRETS, "--output", "backup.yaml")
         assert (failed.exit_code, Path("backup.yaml").read_text()) == (1, "good")
         assert stored.name in failed.stderr
@@ -124,7 +125,7 @@ def test_mistake_is_reported_with_its_line(cluster, text, message):
 
 def test_examples_in_the_docs_print_what_the_page_shows(cluster, monkeypatch):
     monkeypatch.setenv("PHONE_CHANNEL", "ntfy:my-topic")
-    monkeypatch.setattr(configuration, "load_local_keys", lambda _: cluster.keyring.keys)
+    monkeypatch.setattr(configuration, "load_local_keys", lambda _: cluster.keys)
     page = "".join(
         (GUIDES / name).read_text("utf-8") for name in ("configure-cluster.md", "backup.md")
     )

@@ -53,7 +53,7 @@ def defaults_in_use(item):
 
 def test_sample_sets_every_attribute_of_every_kind_of_item(cluster, everything):
     cluster.apply(everything)
-    plan = cluster.programs["n0"].configuration.plan()
+    plan = cluster["n0"].configuration.plan()
     found = {
         usage
         for items in plan.current.values()

@@ -1,6 +1,5 @@
 """Tests that secret entries survive every way of changing the key, without being rewritten."""
 
-import time
 from random import Random
 from types import SimpleNamespace
 
@@ -11,10 +10,12 @@ from priomon_node.cluster.encrypted_table import EncryptedTable
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.state.directory import StateDirectory
-from tests.support.alerting import KEYRING, SharedConfigCluster, quiet_log
+from tests.monitor.alerts.site import NAMES, channels_in_use
 from tests.support.fake_agent import FakeAgent
+from tests.support.logs import quiet_log
+from tests.support.programs import ALERTS, Cluster
 
-OLD, NEW = KEYRING.keys[0], Key(b"n" * 32)
+OLD, NEW = Key(b"o" * 32), Key(b"n" * 32)
 
 
 class Machine:
@@ -111,23 +112,22 @@ def test_entry_without_a_key_is_reported_until_the_key_is_back_or_the_entry_is_d
 
 
 @pytest.mark.parametrize("steps", [[(OLD, NEW)], [(OLD, NEW), (NEW, OLD), (NEW,)], [(NEW,)]])
-def test_key_change_during_a_partition_does_not_revive_a_channel(virtual_loop, steps):
-    cluster = SharedConfigCluster(virtual_loop)
-    cluster.start("n0", "n1", "n2")
-    for agent in cluster.agents.values():
-        agent.node.stores.set_wall_clock(time.time_ns(), agent.now_ns())
-    cluster.wait(3)
-    cluster.shared["n0"].add_channel("ntfy:leaked-topic")
-    cluster.shared["n0"].add_channel("https://kept.example.org/")
-    cluster.wait(2)
-    alone = cluster.address_of("n2")
-    cluster.cut = lambda source, target: alone in (source, target)
-    cluster.shared["n0"].remove_channel("ntfy:leaked-topic")
-    for keys in steps:
+def test_key_change_during_a_partition_does_not_revive_a_channel(steps):
+    with Cluster(ALERTS, notify=None) as cluster:
+        cluster.keys = [OLD]
+        cluster.start(*NAMES)
+        cluster.wait(3)
+        cluster["n0"].shared.add_channel("ntfy:leaked-topic")
+        cluster["n0"].shared.add_channel("https://kept.example.org/")
         cluster.wait(2)
-        cluster.keyrings = dict.fromkeys(cluster.keyrings, Keyring(keys))
-    cluster.wait(2)
-    assert len(cluster.channels_in_use()["n2"]) == 2
-    cluster.cut = lambda source, target: False
-    expected = {name: ["https kept.example.org"] for name in cluster.agents}
-    cluster.until(lambda: cluster.channels_in_use() == expected, 60)
+        cluster.isolate("n2")
+        cluster["n0"].shared.remove_channel("ntfy:leaked-topic")
+        for keys in steps:
+            cluster.wait(2)
+            cluster.keys = keys
+            cluster.reload()
+        cluster.wait(2)
+        assert len(channels_in_use(cluster)["n2"]) == 2
+        cluster.isolate()
+        expected = {name: ["https kept.example.org"] for name in cluster.agents}
+        cluster.until(lambda: channels_in_use(cluster) == expected, 60)

@@ -37,7 +37,7 @@ def restore_backup(cluster):
 )
 def test_stored_rule_is_in_effect_and_survives_a_backup(cluster, stored, meaning):
     entry = json.dumps({"rule": "memory_full", **stored})
-    cluster.programs["n0"].shared.entries.write("alerting 4e6dba6f", entry)
+    cluster["n0"].shared.entries.write("alerting 4e6dba6f", entry)
     restore_backup(cluster)
     assert cluster.export()["rules"] == {"memory_full": meaning}
 
@@ -46,7 +46,7 @@ def test_stored_rule_is_in_effect_and_survives_a_backup(cluster, stored, meaning
     ("zone", "is_ambiguous"), [("EST", True), ("MST", True), ("posix/Europe/Berlin", False)]
 )
 def test_stored_time_zone_survives_a_backup(cluster, zone, is_ambiguous):
-    service = cluster.programs["n0"].heartbeats
+    service = cluster["n0"].heartbeats
     service.store(Heartbeat("job", Cron("0 3 * * *", zone), 60, "ab" * 16))
     assert ("no daylight saving time" in restore_backup(cluster)) == is_ambiguous
     assert service.get("job").schedule.timezone in (zone, zone.removeprefix("posix/"))
@@ -61,7 +61,6 @@ def test_stored_time_zone_survives_a_backup(cluster, zone, is_ambiguous):
     ],
 )
 def test_capital_m_in_a_command_means_minutes_with_a_warning(cluster, command):
-    cluster.programs["n0"].page_url = str
     result = run(*command.split())
     assert result.exit_code == 0, result.output
     assert "10 min" in result.stdout
@@ -94,7 +93,7 @@ def test_text_that_is_not_unicode_is_not_stored(cluster, path, body, field):
 
 
 def test_dns_failing_follows_no_internet_unless_it_has_its_own_settings(cluster):
-    rulebook = cluster.programs["n0"].alerts.rulebook
+    rulebook = cluster["n0"].evaluator.rulebook
     cluster.apply({"rules": {"no_internet": "off"}})
     assert rulebook.built_in("dns_failing") is None
     cluster.apply({"rules": {"dns_failing": "warning"}})

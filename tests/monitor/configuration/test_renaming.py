@@ -1,6 +1,7 @@
 """Tests that a machine's configuration follows it to a new name, and stays with it otherwise."""
 
 import json
+import shutil
 import time
 from math import inf
 
@@ -10,9 +11,6 @@ from priomon_core.cluster import acceptances, renames
 from priomon_core.shared.health import HealthItem, State
 from priomon_monitor.alerts.silences import active_silences, start_silence
 from priomon_monitor.checks.views import check_view
-from priomon_monitor.renaming.machines import announce_new_name
-from priomon_node.cluster.persistence import restore_members
-from priomon_node.state.directory import SavedMembers
 
 ARRAY = HealthItem("array", "md0", State.FAILING, "is degraded", 1)
 
@@ -34,18 +32,8 @@ def replace_n1(cluster):
 
 
 def start_with_the_state_of_n1(cluster, has_same_host):
-    """Start n2 as an agent does that finds the files of n1 in its state directory."""
-    members = cluster.agents["n0"].registry.snapshot(int(time.time()))
-    cluster.start("n2")
-    agent = cluster.agents["n2"]
-    if has_same_host:
-        address = str(agent.identity.address)
-        members = [
-            each._replace(address=address) if each.name == "n1" else each for each in members
-        ]
-    saved = SavedMembers(members, "n1")
-    restore_members(agent, saved)
-    announce_new_name(agent, saved)
+    shutil.copytree(cluster["n1"].state_dir, cluster["n2"].state_dir)
+    cluster.start("n2", address=cluster["n1"].address.host if has_same_host else None)
 
 
 def test_everything_follows_the_machine(cluster, everything):
@@ -70,7 +58,7 @@ def test_everything_follows_the_machine(cluster, everything):
 
 
 def test_uptime_of_a_machines_own_check_follows_it(cluster):
-    uptime = cluster.programs["n0"].checks.uptime
+    uptime = cluster["n0"].checks.uptime
     row = check_view("disk", "command", "", "up") | {"node": "n1"}
     for seconds in (0, 10):
         uptime.record([row], seconds, time.time() - 10 + seconds)

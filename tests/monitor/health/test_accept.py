@@ -1,18 +1,12 @@
 """Tests for `priomon accept` and its endpoints."""
 
-import asyncio
 import json
 
 import pytest
 
 from priomon_core.shared.health import Counts, HealthItem, State, publish_health
-from priomon_node.network.tokens import Tokens
-from tests.support.agent_server import Service, run
-from tests.support.app_client import call_app
-from tests.support.fake_agent import FakeAgent, fake_app, fake_program
-from tests.support.secret_files import write_secret
+from tests.support.agent_server import run
 
-TOKEN = "admin-token-0123456789abcdef0123456789"
 ITEMS = [
     HealthItem("md", "md0", State.WARNING, "is degraded: 1 of 2 disks", 1),
     HealthItem("unit", "backup.service", State.FAILING, "has failed"),
@@ -21,24 +15,13 @@ ITEMS = [
 ]
 
 
-@pytest.fixture(scope="module")
-def service():
-    agent = FakeAgent()
+@pytest.fixture
+def accept(site):
+    site.start("me")
+    site.direct_commands_to("me")
     counts = {item.kind: Counts(**{item.state: 1}) for item in ITEMS}
-    publish_health(agent.stores.status, counts, ITEMS, 0)
-    with Service(agent, TOKEN).running() as running:
-        yield running
-
-
-@pytest.fixture
-def token_file(tmp_path):
-    return write_secret(tmp_path, TOKEN)
-
-
-@pytest.fixture
-def accept(service, token_file):
-    options = ["--url", service.url, "--token-file", str(token_file)]
-    return lambda *words: run("accept", *words, *options)
+    publish_health(site["me"].agent.node.stores.status, counts, ITEMS, 0)
+    return lambda *words: run("accept", *words)
 
 
 def test_accept_command_accepts_lists_and_withdraws_a_problem(accept):
@@ -80,7 +63,6 @@ def test_mistakes_are_explained(accept, words, error):
 @pytest.mark.parametrize(
     "body", [{}, {"node": "me", "name": 0}, {"node": "me", "name": "md0", "undo": "no"}]
 )
-def test_malformed_request_is_refused(body, token_file):
-    app = fake_app(fake_program(FakeAgent()), Tokens(None, token_file))
-    status, _ = asyncio.run(call_app(app, "POST", "/v1/accepted", body, TOKEN))
-    assert status == 400
+def test_malformed_request_is_refused(site, body):
+    site.start("me")
+    assert site["me"].request("POST", "/v1/accepted", body)[0] == 400

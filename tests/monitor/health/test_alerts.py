@@ -5,10 +5,9 @@ import pytest
 from priomon_core.shared.health import Counts, publish_health
 from priomon_core.shared.status import MAX_ITEMS, StatusItem
 from priomon_monitor.health import accepting
-from priomon_node.settings.agent import AgentSettings
 from priomon_node.state.root_snapshot import SNAPSHOT_PATH
-from tests.support.alerting_site import NAMES
-from tests.support.inspected_site import item
+from tests.monitor.alerts.site import NAMES
+from tests.support.fake_host import item
 from tests.support.virtual_cluster import NatRouter
 
 pytestmark = pytest.mark.verify
@@ -43,21 +42,21 @@ def accepted(site):
 
 
 def test_agent_without_root_service_reports_its_degraded_array_and_the_repair(site):
-    site.host("n1").write("proc/mdstat", MDSTAT.format(working=3))
+    site["n1"].hardware.write("proc/mdstat", MDSTAT.format(working=3))
     site.start(*NAMES)
     site.wait(15)
     assert site.node("n1")["health"]["summary"] == "1 RAID array"
 
-    site.host("n1").write("proc/mdstat", MDSTAT.format(working=1))
+    site["n1"].hardware.write("proc/mdstat", MDSTAT.format(working=1))
     (alert,) = site.wait_for_message()["alerts"]
     assert alert["title"] == "md0 on n1 is degraded: 1 of 3 disks"
     assert (alert["rule"], alert["severity"]) == ("array_degraded", "warning")
     assert alert["subject"] == {"kind": "md", "name": "md0"}
 
-    site.host("n1").write("proc/mdstat", MDSTAT.format(working=0))
+    site["n1"].hardware.write("proc/mdstat", MDSTAT.format(working=0))
     assert site.wait_for_message()["severity"] == "critical"
 
-    site.host("n1").write("proc/mdstat", MDSTAT.format(working=3))
+    site["n1"].hardware.write("proc/mdstat", MDSTAT.format(working=3))
     message = site.wait_for_message(RESOLUTION_SECONDS)
     assert message["title"] == "Resolved: md0 on n1 is active"
     assert message["alerts"][0]["reason"] == "recovered"
@@ -67,7 +66,7 @@ def test_health_and_facts_cross_nat_and_outlive_their_machine(site):
     site.routers.append(NatRouter("10.0.0.99", "192.168.1."))
     site.report("n1", UNHEALTHY)
     site.start("n0", "n2")
-    site.start("n1", network="192.168.1.")
+    site.start("n1", address="192.168.1.2")
     assert site.wait_for_message()["title"] == "container web on n1 is unhealthy"
 
     site.crash("n1")
@@ -80,7 +79,7 @@ def test_health_and_facts_cross_nat_and_outlive_their_machine(site):
 
 def test_unit_that_had_failed_before_is_shown_without_a_notification_even_after_restarts(site):
     start(site, item("unit", "old.service", "failing", "has failed"))
-    site.restart_all()
+    site.power_cycle()
     site.report("n1", item("unit", "new.service", "failing", "has failed"))
     site.wait(90)
     assert site.titles == ["new.service on n1 has failed"]
@@ -92,7 +91,7 @@ def test_unit_that_had_failed_before_is_shown_without_a_notification_even_after_
 
 
 def test_problem_from_before_a_restart_raises_no_alert(site, monkeypatch):
-    site.rules = {name: {"container_failing": {"for": "1m"}} for name in NAMES}
+    site.settings["alerts"] = {"container_failing": {"for": "1m"}}
     start(site, UNHEALTHY)
     site.wait(10)
     site.report("n1", WEB)
@@ -121,10 +120,10 @@ def test_results_of_an_earlier_generation_resolve_no_alert(site):
 def test_pending_alert_fires_after_the_generation_of_a_running_agent_changes(
     site, monkeypatch, is_blocked
 ):
-    site.rules = {name: {"health_unknown": {"for": "5m"}} for name in NAMES}
+    site.settings["alerts"] = {"health_unknown": {"for": "5m"}}
     start(site, WEB if is_blocked else RESTARTING)
     if is_blocked:
-        worker = site.inventories["n1"].health._worker
+        worker = site["n1"].inventory.health._worker
         monkeypatch.setattr(worker, "call", lambda work: site.loop.create_future())
         site.wait(360)
     agent = site.agents["n1"]
@@ -171,7 +170,7 @@ def test_container_that_starts_again_is_resolved_only_when_it_is_healthy(site):
 def test_removed_container_is_resolved_as_deleted(site):
     start(site, UNHEALTHY, item("container", "db"))
     site.wait_for_message()
-    del site.items["n1"]["web"]
+    del site["n1"].hardware.items["web"]
     message = site.wait_for_message(RESOLUTION_SECONDS)
     assert message["title"] == "Resolved: container web on n1 is no longer present or monitored"
     assert message["alerts"][0]["reason"] == "deleted"
@@ -179,12 +178,12 @@ def test_removed_container_is_resolved_as_deleted(site):
 
 @pytest.mark.parametrize("fault", ["stale", "damaged", "missing"])
 def test_failure_of_the_root_service_is_unknown_and_not_a_recovery(site, fault):
-    site.rules = {name: {"health_unknown": {"for": "2m"}} for name in NAMES}
+    site.settings["alerts"] = {"health_unknown": {"for": "2m"}}
     start(site, UNHEALTHY, item("unit", "ssh.service"))
     site.wait_for_message()
 
-    site.services.clear()
-    file = site.host("n1").root / SNAPSHOT_PATH
+    site["n1"].hardware.has_root_service = False
+    file = site["n1"].hardware.root / SNAPSHOT_PATH
     if fault == "damaged":
         file.write_text('{"version": 1, "items": [')
     elif fault == "missing":
@@ -197,7 +196,7 @@ def test_failure_of_the_root_service_is_unknown_and_not_a_recovery(site, fault):
 
     site.report("n1", WEB)
     site.wait(RESOLUTION_SECONDS)
-    resolved = [alert for message in site.channels[0].messages[2:] for alert in message["alerts"]]
+    resolved = [alert for message in site.channel.messages[2:] for alert in message["alerts"]]
     assert [alert["reason"] for alert in resolved] == ["recovered"] * (len(alerts) + 1)
     assert "Resolved: container web on n1 is running" in [alert["title"] for alert in resolved]
 
@@ -211,7 +210,7 @@ def test_item_that_no_longer_fits_in_the_status_is_not_a_recovery(site):
     site.wait(RESOLUTION_SECONDS)
     assert len(site.titles) == 1
     assert site.node("n1")["health"]["omitted"] == 1
-    assert any("raise no alert" in text for text in site.inventories["n1"].health.warnings())
+    assert any("raise no alert" in text for text in site["n1"].inventory.health.warnings())
 
 
 def test_accepted_problem_alerts_again_when_it_gets_worse(site):
@@ -242,10 +241,10 @@ def test_acceptance_does_not_cover_an_item_that_has_become_unreadable(site):
 
 def test_repair_of_a_pool_ends_its_alert_without_the_root_service(site):
     state_file = "proc/spl/kstat/zfs/tank/state"
-    site.host("n1").write(state_file, "DEGRADED")
+    site["n1"].hardware.write(state_file, "DEGRADED")
     site.start(*NAMES)
     assert site.wait_for_message()["title"] == "ZFS pool tank on n1 is degraded"
-    site.host("n1").write(state_file, "ONLINE")
+    site["n1"].hardware.write(state_file, "ONLINE")
     message = site.wait_for_message(RESOLUTION_SECONDS)
     assert message["title"] == "Resolved: ZFS pool tank on n1 has recovered"
 
@@ -270,17 +269,17 @@ def test_acceptance_ends_when_undone_and_after_a_recovery(site):
 def test_disabled_source_is_withdrawn_and_its_alert_ends(site):
     start(site, UNHEALTHY, item("md", "md0"))
     site.wait_for_message()
-    site.inventories["n1"].configure(AgentSettings(disable_health=("container",)))
+    site["n1"].reload(disable_health="container")
     assert site.wait_for_message(RESOLUTION_SECONDS)["alerts"][0]["reason"] == "deleted"
     assert site.node("n1")["health"]["summary"] == "1 RAID array"
 
-    site.inventories["n1"].configure(AgentSettings(disable_health=("all",)))
+    site["n1"].reload(disable_health="all")
     site.wait(60)
     assert site.node("n1")["health"]["counts"] == {}
 
 
 def test_container_does_not_report_the_arrays_of_its_host(site):
-    site.host("n1").write("run/systemd/container", "lxc")
+    site["n1"].hardware.write("run/systemd/container", "lxc")
     start(site, degraded(working=1), WEB)
     site.wait(5)
     assert site.node("n1")["health"]["summary"] == "1 container"
@@ -300,7 +299,7 @@ def test_progress_of_a_rebuild_is_published_only_every_ten_minutes(site):
 
 def test_blocked_collector_makes_its_items_unknown(site, monkeypatch):
     start(site, WEB)
-    publisher = site.inventories["n1"].health
+    publisher = site["n1"].inventory.health
     monkeypatch.setattr(publisher._worker, "call", lambda work: site.loop.create_future())
     site.wait(360)
     health = site.node("n1")["health"]
@@ -310,15 +309,15 @@ def test_blocked_collector_makes_its_items_unknown(site, monkeypatch):
 def test_agent_without_root_service_saves_its_readings_when_a_state_changes(site, monkeypatch):
     monkeypatch.setattr("priomon_monitor.health.publisher.READINGS_SAVE_SECONDS", float("inf"))
     device = "sys/fs/btrfs/data/devinfo/1"
-    site.host("n1").write(f"{device}/missing", "0")
-    site.host("n1").write(f"{device}/error_stats", "read_errs 0")
+    site["n1"].hardware.write(f"{device}/missing", "0")
+    site["n1"].hardware.write(f"{device}/error_stats", "read_errs 0")
     site.start("n1")
     site.wait(15)
-    change_marker = site.inventories["n1"].health.state_file.change_marker
+    change_marker = site["n1"].inventory.health.state_file.change_marker
     before = change_marker()
     site.wait(70)
     assert change_marker() == before
-    site.host("n1").write(f"{device}/error_stats", "read_errs 1")
+    site["n1"].hardware.write(f"{device}/error_stats", "read_errs 1")
     site.wait(70)
     assert change_marker() != before
 

@@ -6,8 +6,7 @@ import pytest
 
 from priomon_core.errors import PriomonError
 from priomon_monitor.health.inspection.usage import Usage
-from priomon_node.settings.agent import AgentSettings
-from tests.support.alerting_site import NAMES
+from tests.monitor.alerts.site import NAMES
 
 USAGES = [
     Usage("process", "postgres", 2.0, 9 * 10**9),
@@ -21,15 +20,15 @@ USAGES = [
 def busy_site(site):
     """Return a cluster in which n1 has a root service that reports `USAGES`."""
     site.report("n1")
-    site.busiest["n1"] = USAGES
-    site.rules = {name: {"memory_full": {"for": "30s"}} for name in NAMES}
+    site["n1"].hardware.busiest = USAGES
+    site.settings["alerts"] = {"memory_full": {"for": "30s"}}
     site.start(*NAMES)
     site.wait(12)
     return site
 
 
 def ask(site, agent, machine):
-    return site.loop.run_until_complete(site.inventories[agent].busiest.describe(machine))
+    return site[agent].run(site[agent].inventory.busiest.describe(machine))
 
 
 def names(entries):
@@ -40,7 +39,8 @@ def names(entries):
 def test_memory_alert_names_the_top_three_in_the_message_and_the_history(busy_site):
     site = busy_site
     events = []
-    site.alerting["n0"].evaluator._report = lambda event, **fields: events.append(fields)
+    site["n0"].program.log.listeners.append(lambda event, **fields: events.append(fields))
+    site["n0"].program.peer_client.url_of = lambda identity: None
     assert site.node("n1")["busiest"] is None
 
     site.set_memory(97.0)
@@ -58,7 +58,7 @@ def test_memory_alert_names_the_top_three_in_the_message_and_the_history(busy_si
 
 def test_disabled_process_list_is_neither_served_nor_published(busy_site):
     site = busy_site
-    site.inventories["n1"].configure(AgentSettings(disable_health=("process",)))
+    site["n1"].reload(disable_health="process")
     site.set_memory(97.0)
     site.wait(10)
     assert site.node("n1")["busiest"] is None
@@ -75,14 +75,13 @@ def test_simultaneous_requests_for_another_machine_share_one_fetch(busy_site):
         fetched.append(url + path)
         return {"node": "n1", "busiest": own}
 
-    site.client.url_of = lambda identity: f"http://{identity.name}"
-    site.client.get = get
+    site["n0"].program.peer_client.get = get
 
     async def ask_twice():
-        return await asyncio.gather(*(site.inventories["n0"].busiest.describe("n1") for _ in "12"))
+        return await asyncio.gather(*(site["n0"].inventory.busiest.describe("n1") for _ in "12"))
 
     assert site.loop.run_until_complete(ask_twice()) == [own, own]
-    assert fetched == ["http://n1/v1/busiest"]
+    assert fetched == ["http://10.0.0.1:7947/v1/busiest"]
 
 
 @pytest.mark.parametrize(
@@ -91,7 +90,7 @@ def test_simultaneous_requests_for_another_machine_share_one_fetch(busy_site):
         (PriomonError("the connection was refused"), "the connection was refused"),
         (
             {"node": "n2", "busiest": {}},
-            "the agent at http://n1 belongs to a machine other than n1",
+            "the agent at http://10.0.0.1:7947 belongs to a machine other than n1",
         ),
         ({"node": "n1", "busiest": {"cpu": [{"name": 7}]}}, "its answer was not understood"),
     ],
@@ -102,7 +101,6 @@ def test_failed_fetch_is_explained(busy_site, response, cause):
             raise response
         return response
 
-    busy_site.client.url_of = lambda identity: "http://n1"
-    busy_site.client.get = get
+    busy_site["n0"].program.peer_client.get = get
     note = f"The current processes of n1 are not available: {cause}."
     assert ask(busy_site, "n0", "n1") == {"cpu": [], "memory": [], "note": note}

@@ -8,7 +8,7 @@ import pytest
 from priomon_node.measure import samples, storage
 from priomon_node.measure.storage import FileSystem
 from priomon_node.settings.agent import load
-from tests.support.alerting import quiet_log
+from tests.support.logs import quiet_log
 
 MOUNTS = "28 1 8:1 / / rw - ext4 /dev/sda1 rw\n29 28 8:2 / /home rw - ext4 /dev/sdb1 rw"
 

@@ -10,8 +10,8 @@ from priomon_monitor.health.inspection.usage import Usage
 from priomon_node.network.keys import Key
 from tests.support.agent_process import Running
 from tests.support.agent_server import run
+from tests.support.fake_host import container, item
 from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
-from tests.support.inspected_site import container, item
 from tests.support.secret_files import write_secret
 from tests.support.waiting import until
 from tests.support.webhook_server import WebhookServer, serving

@@ -14,8 +14,8 @@ from priomon_monitor.health.required import (
     describe_missing_support,
     parse_requirement,
 )
-from tests.support.alerting_site import NAMES
-from tests.support.inspected_site import container, item
+from tests.monitor.alerts.site import NAMES
+from tests.support.fake_host import container, item
 
 WEB = ("container", "web")
 
@@ -66,7 +66,7 @@ def test_required_items_alert_from_the_first_check_until_they_run(site):
         add_requirement(agent.node.stores.config, Requirement("n1", *key), agent.now_ns())
     agent.flush()
     site.wait(120)
-    messages = site.channels[0].messages
+    messages = site.channel.messages
     assert {alert["title"] for message in messages for alert in message["alerts"]} == {
         "container web on n1 is required, but is stopped",
         "nginx.service on n1 is required, but is not running",
@@ -97,7 +97,7 @@ def test_requirements_of_a_removed_machine_are_deleted_unless_it_is_being_rename
 )
 def test_required_units_that_the_root_service_omits_are_looked_up(site, output, problems):
     site.report("n0", item("unit", "ssh.service"))
-    site.host("n0").programs["systemctl"] = lambda *_: output
+    site["n0"].hardware.programs["systemctl"] = lambda *_: output
     site.start("n0")
     agent = site.agents["n0"]
     for name in ("a.timer", "b.mount"):

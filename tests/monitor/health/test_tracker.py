@@ -11,7 +11,7 @@ from priomon_monitor.health.inspection.runner import KINDS
 from priomon_monitor.health.inspection.zfs import Device, Pool, judge_pool
 from priomon_monitor.health.tracker import MAX_LISTED_ITEMS, Memory, Tracker
 from priomon_node.cluster.machine_status import describe_health
-from tests.support.inspected_site import item
+from tests.support.fake_host import item
 
 SSH = item("unit", "ssh.service")
 FAILED_UNIT = item("unit", "old.service", "failing", "has failed")

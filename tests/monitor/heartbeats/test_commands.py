@@ -7,46 +7,29 @@ from types import SimpleNamespace
 
 import pytest
 
-from priomon_core.alerting.freshness import Freshness
-from priomon_core.config import SECOND
-from priomon_monitor.heartbeats.output_exchange import OutputExchange
-from priomon_monitor.heartbeats.service import HeartbeatService
-from priomon_node.client.http_client import Client
-from priomon_node.network.keys import Key, Keyring
-from tests.support.agent_server import Service, run
-from tests.support.fake_agent import FakeAgent
-from tests.support.secret_files import write_secret
+from tests.support.agent_server import run
+from tests.support.programs import HEARTBEATS, Cluster
 
-ADMIN = "admin-token-0123456789abcdef0123456789"
 PING_TOKEN = "0123456789abcdef" * 2
 
 
 @pytest.fixture
-def server(tmp_path):
-    agent, keyring = FakeAgent(), Keyring((Key(b"k" * 32),))
-    agent.now = 1000 * SECOND
-    heartbeats = HeartbeatService(agent, lambda: keyring, Freshness(agent.node, 0))
-    parts = {
-        "heartbeats": heartbeats,
-        "job_output": OutputExchange(heartbeats, agent, lambda: keyring, None),
-        "page_url": str,
-    }
-    with Service(agent, ADMIN, parts=parts).running() as service:
-        options = ["--url", service.url, "--token-file", str(write_secret(tmp_path, ADMIN))]
-        client = Client(service.url, ADMIN)
+def server():
+    with Cluster(HEARTBEATS) as cluster:
+        cluster.start("me")
+        cluster.direct_commands_to("me")
+        host = cluster["me"]
 
         def ping(event, after=0, **fields):
-            agent.now += after * SECOND
-            client.request("POST", "/v1/heartbeats/job/ping", "ok", {"event": event} | fields)
+            cluster.wait(after)
+            body, headers = {"event": event} | fields, {"x-forwarded-for": host.address.host}
+            assert host.request("POST", "/v1/heartbeats/job/ping", body, headers=headers)[0] == 200
 
         yield SimpleNamespace(
-            agent=agent,
-            url=service.url,
-            client=client,
+            host=host,
             ping=ping,
-            run=lambda line, **more: run("heartbeat", *shlex.split(line), *options, **more),
+            run=lambda line, **more: run("heartbeat", *shlex.split(line), **more),
         )
-        client.close()
 
 
 def cells(line):
@@ -65,7 +48,7 @@ def test_heartbeat_is_added_changed_paused_and_removed(server):
     assert server.run("add job --every 2h --grace 5m").output.startswith("Updated job: every 2 h")
     assert cells(server.run("list --urls").output.strip()) == [
         "job",
-        f"{server.url}/ping/{PING_TOKEN}",
+        f"{server.host.url}/ping/{PING_TOKEN}",
     ]
     assert server.run("pause job").output.startswith("Paused job.")
     assert cells(server.run("list").output.splitlines()[1])[:2] == ["job", "paused"]
@@ -100,7 +83,8 @@ def test_mistakes_are_explained(server, line, error):
 def test_list_says_how_late_a_job_is_during_its_grace_period(server):
     server.run("add job --every 1h")
     server.ping("0")
-    server.agent.now += 3720 * SECOND
+    server.host.cluster.loop.now += 3700
+    server.host.cluster.wait(20)
     row = cells(server.run("list").output.splitlines()[1])
     assert row[:5] == ["job", "up", "every 1 h", "6 min", "2 min overdue"]
 
@@ -127,6 +111,6 @@ def test_page_gets_the_recent_runs_and_when_the_next_is_due(server):
     server.run("add job --every 1h")
     server.ping("fail")
     server.ping("0", after=60)
-    (job,) = server.client.request("GET", "/v1/recent-runs", "jobs")["jobs"]
+    (job,) = server.host.expect("GET", "/v1/recent-runs")["jobs"]
     assert [run["result"] for run in job["runs"]] == ["succeeded", "failed"]
     assert job["due"] - job["runs"][0]["ended"] == 3600

@@ -1,7 +1,7 @@
 """Tests heartbeats in a virtual cluster, from the ping to the notification."""
 
-import time
-from types import SimpleNamespace
+from errno import ENOSPC
+from unittest.mock import Mock
 
 import pytest
 from starlette.requests import Request
@@ -10,75 +10,31 @@ from priomon_core.errors import SettingError
 from priomon_core.shared.store import StoreFullError
 from priomon_monitor.checks.definitions import parse_definition
 from priomon_monitor.heartbeats import service as service_module
-from priomon_monitor.heartbeats.alerts import HeartbeatAlerts
 from priomon_monitor.heartbeats.commands.run import PING_URL
 from priomon_monitor.heartbeats.definitions import MAX_HEARTBEATS
-from priomon_monitor.heartbeats.output_exchange import OutputExchange
 from priomon_monitor.heartbeats.ping_requests import read_output
-from priomon_monitor.heartbeats.service import PING_BURST, HeartbeatService
-from priomon_node.network.keys import Key, Keyring
-from priomon_node.network.tokens import Permission, Tokens
-from tests.support.alerting import KEYRING
-from tests.support.alerting_site import NAMES, Site
-from tests.support.app_client import call_app
-from tests.support.editing import put_heartbeat
-from tests.support.fake_agent import fake_app
+from priomon_monitor.heartbeats.service import PING_BURST
+from priomon_node.state import directory
+from tests.monitor.alerts.site import NAMES, Site
+from tests.support.editing import put_check, put_heartbeat
+from tests.support.programs import HEARTBEATS
 
-NEW_KEY = Key(b"n" * 32)
 SHOP = parse_definition({"target": "shop.test:443"}, "shop")
 FAILED = "job failed with exit code 3"
 
 
 class HeartbeatSite(Site):
-    def __init__(self, loop):
-        super().__init__(loop)
-        self.services = {}
-        self.keyrings = dict.fromkeys((*NAMES, "n3"), KEYRING)
-        self.disk_error = None
-        self.exchanges = {}
-        self.peer_client = SimpleNamespace(url_of=lambda peer: f"http://{peer.name}", get=self.get)
-
-    def get(self, url, path, _field):
-        """Answer one agent's request to another, as the route for encrypted output does."""
-        exchange = self.exchanges[url.removeprefix("http://")]
-        return {"encrypted": exchange.encrypt(path.rpartition("/")[2])}
-
-    def extend(self, name, alerting):
-        agent, evaluator = self.agents[name], alerting.evaluator
-        service = self.services[name] = HeartbeatService(
-            agent, lambda: self.keyrings[name], evaluator.freshness
-        )
-        evaluator.add_source(HeartbeatAlerts(service, agent.node.stores.replicator.catch_up))
-        exchange = self.exchanges[name] = OutputExchange(
-            service, agent, lambda: self.keyrings[name], self.peer_client
-        )
-        return [service.poll, exchange.poll]
+    def __init__(self):
+        super().__init__(HEARTBEATS)
 
     def add(self, every="1h", grace="5s"):
         self.job = put_heartbeat(
-            self.services["n0"], {"name": "job", "every": every, "grace": grace}
+            self["n0"].heartbeats, {"name": "job", "every": every, "grace": grace}
         )
         self.wait(1)
 
     def request(self, method, path, body=None, token=None, node="n0", headers=None):
-        async def commit():
-            return self.disk_error
-
-        program = SimpleNamespace(
-            agent=self.agents[node],
-            alerts=self.alerting[node].evaluator,
-            heartbeats=self.services[node],
-            job_output=self.exchanges[node],
-            peer_client=self.peer_client,
-            checks=SimpleNamespace(catalog=SimpleNamespace(definitions={"shop": SHOP})),
-            shared_state=SimpleNamespace(commit=commit, commit_pings=commit, counters=dict),
-            page_url=lambda: "http://10.0.0.1:7947",
-        )
-        tokens = Tokens()
-        tokens.permissions = {"admin": Permission.COMMAND, "reader": Permission.READ}
-        tokens.trusts_localhost = False
-        app = fake_app(program, tokens)
-        return self.loop.run_until_complete(call_app(app, method, path, body, token, headers))
+        return self[node].request(method, path, body, token, headers=headers)
 
     def ping(self, suffix="", node="n0"):
         status, _ = self.request("GET", f"/ping/{self.job.token}{suffix}", node=node)
@@ -93,26 +49,18 @@ class HeartbeatSite(Site):
             self.request("POST", "/v1/heartbeats/job/pause", {"paused": paused}, "admin")[0] == 200
         )
 
-    def isolate(self, name):
-        address = self.agents[name].identity.address
-        self.cut = lambda source, target: address in (source, target)
-
-    def heal(self):
-        self.cut = lambda source, target: False
-
     @property
     def job_titles(self):
-        parts = [part for message in self.channels[0].messages for part in message["alerts"]]
+        parts = self.channel.alerts
         return [part["title"] for part in parts if part["subject"]["kind"] == "heartbeat"]
 
 
 @pytest.fixture
-def site(virtual_loop, monkeypatch):
-    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
-    site = HeartbeatSite(virtual_loop)
-    site.start(*NAMES)
-    site.wait(12)
-    return site
+def site():
+    with HeartbeatSite() as site:
+        site.start(*NAMES)
+        site.wait(12)
+        yield site
 
 
 @pytest.mark.verify
@@ -123,7 +71,7 @@ def test_job_that_never_reports_is_late_once_and_recovers_once(site):
     site.wait(15)
     assert site.titles == ["job is late"]
     assert site.job_titles == ["job is late: it has never reported"]
-    site.restart_all()
+    site.power_cycle()
     site.wait(15)
     assert site.ping(node="n2") == 200
     site.wait(90)
@@ -138,7 +86,7 @@ def test_job_failure_is_notified_even_if_the_agent_that_received_the_ping_dies(s
     assert site.job_titles == [FAILED]
     site.ping("/start")  # a new run is no recovery yet
     site.wait(2)
-    assert site.services["n2"].rows()[0]["state"] == "down"
+    assert site["n2"].heartbeats.rows()[0]["state"] == "down"
     site.ping("/0")
     site.wait(70)
     assert site.job_titles == [FAILED, "Resolved: job has run successfully"]
@@ -152,12 +100,12 @@ def test_agent_that_missed_the_ping_fetches_it_before_it_alerts(site):
     deliver.receive, deliver.round = lambda *_: None, lambda now: None
     site.isolate("n0")
     site.ping()
-    site.heal()
+    site.isolate()
     site.wait(11)
-    assert site.services["n1"].rows()[0]["state"] == "down"
+    assert site["n1"].heartbeats.rows()[0]["state"] == "down"
     del deliver.receive
     site.wait(25)
-    assert (site.services["n1"].rows()[0]["state"], site.titles) == ("up", [])
+    assert (site["n1"].heartbeats.rows()[0]["state"], site.titles) == ("up", [])
 
 
 def test_isolated_agent_raises_no_alert_and_tells_the_job_to_ping_another(site):
@@ -166,37 +114,37 @@ def test_isolated_agent_raises_no_alert_and_tells_the_job_to_ping_another(site):
     for _ in range(3):
         site.ping()
         site.wait(20)
-    assert site.services["n2"].rows()[0]["state"] == "unknown"
+    assert site["n2"].heartbeats.rows()[0]["state"] == "unknown"
     response = site.request("GET", f"/ping/{site.job.token}", node="n2")
     assert response == (200, {"ok": True, "is_cut_off": True})
     site.ping()
-    site.heal()
+    site.isolate()
     site.wait(30)
     assert site.job_titles == []
 
 
 def restart_without_the_agent_that_has_the_last_ping(site):
-    site.add(every="60s")
-    site.crash("n0")
-    site.crash("n1")
-    site.wait(5)
-    site.services["n2"].ping(site.job, "ok")
+    site.add(every="120s")
+    site.wait(10)
+    site.crash("n0", "n1")
+    site.wait(80)
+    assert site.ping(node="n2") == 200
     site.crash("n2")
     site.start("n0", "n1")
-    site.wait(90)
-    assert site.services["n1"].rows()[0]["state"] == "down"
+    site.wait(70)
+    assert site["n1"].heartbeats.rows()[0]["state"] == "down"
 
 
 def test_job_is_not_late_while_the_agent_with_its_last_ping_may_be_booting(site):
     restart_without_the_agent_that_has_the_last_ping(site)
-    site.start("n2")  # the test site does not count the downtime, so the ping is still fresh
+    site.start("n2")
     site.wait(30)
-    assert (site.services["n1"].rows()[0]["state"], site.job_titles) == ("up", [])
+    assert (site["n1"].heartbeats.rows()[0]["state"], site.job_titles) == ("up", [])
 
 
 def test_job_is_late_if_the_absent_agent_does_not_return(site):
     restart_without_the_agent_that_has_the_last_ping(site)
-    site.wait(120)
+    site.wait(140)
     assert site.job_titles == ["job is late: it has never reported"]
 
 
@@ -231,15 +179,15 @@ def test_unreadable_heartbeat_definition_does_not_count_as_removed(site):
     site.add()
     site.ping("/3")
     site.wait(8)
-    site.keyrings["n1"] = Keyring((NEW_KEY,))
-    site.wait(2)
-    states = site.alerting["n1"].evaluator.verdicts
+    site.lose_key()
+    site.wait(40)
+    states = site["n1"].evaluator.verdicts
     assert states["heartbeat_failed:heartbeat:job"] is None
 
 
 def test_resuming_forgets_failed_and_missed_runs(site):
     site.add(every="10s")
-    service = site.services["n0"]
+    service = site["n0"].heartbeats
     site.pause(True)
     site.ping("/fail")
     site.wait(20)
@@ -263,7 +211,7 @@ def test_removing_and_adding_again_resolves_a_failure(site, changes_schedule):
     site.add()
     site.ping("/3")
     site.wait(8)
-    site.services["n0"].remove("job")
+    site["n0"].heartbeats.remove("job")
     site.add()
     if changes_schedule:
         site.add(every="2h")
@@ -290,17 +238,17 @@ def test_quick_job_that_pings_two_agents_is_not_left_running(site):
     site.ping("/0", node="n1")
     site.ping("/start", node="n2")  # it arrives late, or gets a later time from its agent's clock
     site.wait(8)
-    assert site.services["n0"].rows()[0]["state"] == "up"
+    assert site["n0"].heartbeats.rows()[0]["state"] == "up"
 
 
 def test_url_survives_a_new_schedule_and_a_key_rotation(site):
     site.add()
     assert (
-        put_heartbeat(site.services["n1"], {"name": "job", "cron": "@daily"}).token
+        put_heartbeat(site["n1"].heartbeats, {"name": "job", "cron": "@daily"}).token
         == site.job.token
     )
-    rotated = Keyring((NEW_KEY,), earlier=(KEYRING.keys[0].data_key,))
-    site.keyrings = dict.fromkeys(site.keyrings, rotated)
+    site.keys = [site.create_key()]
+    site.reload()
     site.wait(2)
     assert [site.ping(node=name) for name in NAMES] == [200] * 3
 
@@ -319,7 +267,7 @@ def test_given_token_replaces_the_url_and_survives_an_edit(site, token):
     assert post_job(site, token=token)[1]["heartbeat"]["ping_path"] == f"/ping/{token.lower()}"
     assert post_job(site, every="2h")[0] == 200
     site.wait(1)
-    assert site.services["n1"].rows()[0]["reason"] == "waiting for the first ping"
+    assert site["n1"].heartbeats.rows()[0]["reason"] == "waiting for the first ping"
     assert site.request("GET", f"/ping/{token}", node="n1")[0] == 200
     assert site.ping() == 404
 
@@ -349,10 +297,11 @@ def test_row_has_the_fields_for_editing_a_heartbeat(site):
     ],
 )
 def test_error_starts_with_the_field(site, fields, key):
+    put_check(site["n0"].checks.catalog, SHOP)
     post_job(site, name="other", token=UUID)
     _, response = post_job(site, **fields)
     assert response["error"].startswith(f"{key}: ")
-    assert list(site.services["n0"].heartbeats) == ["other"]
+    assert list(site["n0"].heartbeats.heartbeats) == ["other"]
 
 
 def assert_adding_keeps_the_url(site, node):
@@ -373,10 +322,10 @@ def test_adding_on_an_agent_that_has_just_found_its_peers_keeps_the_url(site):
     site.start("n3")
     site.isolate("n3")
     site.wait(12)
-    site.heal()
+    site.isolate()
     while not site.agents["n3"].node.stores.peers.groups.current:
         site.wait(0.01)
-    assert not site.services["n3"].heartbeats
+    assert not site["n3"].heartbeats.heartbeats
     assert_adding_keeps_the_url(site, "n3")
 
 
@@ -387,32 +336,32 @@ def test_adding_is_refused_during_a_partition_and_keeps_the_url_after_it(site):
     status, response = site.post("n2")
     assert status == 503
     assert "cannot reach most of the cluster" in response["error"]
-    assert not site.services["n2"].heartbeats
+    assert not site["n2"].heartbeats.heartbeats
     assert site.ping(node="n2") == 503
-    site.heal()
+    site.isolate()
     assert_adding_keeps_the_url(site, "n2")
 
 
 def test_agent_that_resumes_from_a_suspend_is_not_in_sync(site, monkeypatch):
     site.wait(15)
-    assert site.services["n0"].is_in_sync()
+    assert site["n0"].heartbeats.is_in_sync()
     an_hour_later = site.agents["n0"].now_ns() + 3600 * 10**9
     monkeypatch.setattr(site.agents["n0"], "now_ns", lambda: an_hour_later)
-    assert not site.services["n0"].is_in_sync()
+    assert not site["n0"].heartbeats.is_in_sync()
 
 
-def test_agent_without_peers_accepts_a_heartbeat(virtual_loop):
-    site = HeartbeatSite(virtual_loop)
-    site.start("n0")
-    assert site.post("n0", every="1s")[0] == 400
-    assert not site.services["n0"].is_in_sync()  # the mistake was reported without waiting
-    assert site.post("n0")[0] == 200
+def test_agent_without_peers_accepts_a_heartbeat():
+    with HeartbeatSite() as site:
+        site.start("n0")
+        assert site.post("n0", every="1s")[0] == 400
+        assert not site["n0"].heartbeats.is_in_sync()  # the mistake was reported without waiting
+        assert site.post("n0")[0] == 200
 
 
 def test_unreadable_heartbeat_is_replaced_only_after_it_was_removed(site):
     site.add()
-    site.keyrings["n1"] = Keyring((NEW_KEY,))
-    service, fields = site.services["n1"], {"name": "job", "every": "1d"}
+    site.lose_key()
+    service, fields = site["n1"].heartbeats, {"name": "job", "every": "1d"}
     with pytest.raises(SettingError, match="the heartbeat job exists"):
         put_heartbeat(service, fields)
     assert site.request("DELETE", "/v1/heartbeats/job", token="admin", node="n1")[0] == 200
@@ -500,7 +449,7 @@ def test_request_counts_as_what_its_client_means(site, method, suffix, headers, 
 )
 def test_job_keeps_its_path_from_another_service(site, token, path):
     site.add()
-    put_heartbeat(site.services["n0"], {"name": "job", "every": "1d", "token": token})
+    put_heartbeat(site["n0"].heartbeats, {"name": "job", "every": "1d", "token": token})
     site.wait(1)
     assert site.request("GET", path.format(token))[0] == 200
     assert [run["result"] for run in runs_on(site)] == ["failed"]
@@ -522,16 +471,6 @@ def test_output_is_decoded_as_it_declares_itself(site, charset, content_type):
     assert site.loop.run_until_complete(read_output(request)).decode().endswith("xGerät fehlt")
 
 
-@pytest.fixture
-def inline_worker(monkeypatch):
-    """Run an agent's requests to its peers without a thread, which virtual time would not await."""
-
-    async def call(_, work):
-        return work()
-
-    monkeypatch.setattr("priomon_node.runtime.concurrency.Worker.call", call)
-
-
 def fail_with_output(site, node="n1"):
     """Report a failure, and return the path of its output."""
     body = b"x" * 100_000 + b"\n\x1b[31mpassword hunter2\x1b[0m\r\nis wrong\xff\n"
@@ -540,15 +479,14 @@ def fail_with_output(site, node="n1"):
     return f"/v1/heartbeats/job/runs/{runs_on(site)[0]['id']}/output"
 
 
-@pytest.mark.usefixtures("inline_worker")
 def test_output_is_not_gossiped_and_only_admins_get_it_on_any_agent(site):
     site.add()
     path = fail_with_output(site)
     site.wait(15)
     assert site.titles == [FAILED]
-    encrypted = f"/v1/job-output/{site.services['n1'].runs(site.job)[0].output_id}"
+    encrypted = f"/v1/job-output/{site['n1'].heartbeats.runs(site.job)[0].output_id}"
     public = [
-        site.channels[0].messages,
+        site.channel.messages,
         site.agents["n1"].node.stores.snapshot(site.agents["n1"].now_ns()),
         site.request("GET", encrypted, token="reader", node="n1")[1]["encrypted"],
         runs_on(site, "n1"),
@@ -570,17 +508,16 @@ def test_output_on_a_dead_agent_is_reported_as_missing(site):
     assert site.request("GET", path, token="admin") == (503, {"error": error})
 
 
-@pytest.mark.usefixtures("inline_worker")
 def test_every_agent_has_the_output_for_its_alert_if_the_heartbeat_asks(site):
     site.job = put_heartbeat(
-        site.services["n0"], {"name": "job", "every": "1h", "notify_output": True}
+        site["n0"].heartbeats, {"name": "job", "every": "1h", "notify_output": True}
     )
     site.wait(1)
     fail_with_output(site)
     site.wait(15)
-    assert "hunter2 | is wrong" in site.channels[0].messages[0]["text"]
-    for service in site.services.values():
-        assert "hunter2 | is wrong" in service.describe_failure(site.job)
+    assert "hunter2 | is wrong" in site.channel.messages[0]["text"]
+    for host in site.running:
+        assert "hunter2 | is wrong" in host.heartbeats.describe_failure(site.job)
 
 
 def test_alert_about_a_failure_says_where_and_how_long_the_job_ran(site):
@@ -589,38 +526,38 @@ def test_alert_about_a_failure_says_where_and_how_long_the_job_ran(site):
     site.wait(3)
     site.request("GET", f"/ping/{site.job.token}/3?ping=4000", headers={"x-forwarded-for": "::9"})
     site.wait(15)
-    assert "It ran on ::9 for 4 s. It last succeeded" in site.channels[0].messages[0]["text"]
+    assert "It ran on ::9 for 4 s. It last succeeded" in site.channel.messages[0]["text"]
 
 
 def test_alert_about_a_cron_job_gives_the_time_that_it_missed(site):
     fields = {"name": "job", "cron": "1 17 * * *", "timezone": "Asia/Tokyo", "grace": "1s"}
-    put_heartbeat(site.services["n0"], fields)
+    put_heartbeat(site["n0"].heartbeats, fields)
     site.wait(80)
-    assert "It was due at 17:01 on 15 January (Asia/Tokyo)." in site.channels[0].messages[0]["text"]
+    assert "It was due at 17:01 on 15 January (Asia/Tokyo)." in site.channel.messages[0]["text"]
 
 
 def test_output_is_dropped_with_its_heartbeat(site):
     site.add()
     fail_with_output(site)
-    outputs, exchange = site.services["n1"].outputs, site.exchanges["n1"]
+    outputs, exchange = site["n1"].heartbeats.outputs, site["n1"].job_output
     exchange._clean_up()
     assert outputs.jobs() == {site.job.id}
-    site.services["n1"].remove("job")
+    site["n1"].heartbeats.remove("job")
     exchange._clean_up()
     assert not outputs.jobs()
 
 
 def test_adding_names_other_agents_as_fallbacks(site):
-    assert site.post("n0")[1]["fallbacks"] == ["http://n1", "http://n2"]
+    assert site.post("n0")[1]["fallbacks"] == [site["n1"].url, site["n2"].url]
 
 
-def test_ping_errors_have_their_own_status(site):
+def test_ping_errors_have_their_own_status(site, monkeypatch):
     site.add()
     assert site.request("GET", "/ping/wrong")[0] == 404
     assert site.ping("/256") == 400
-    site.disk_error = "No space left on device"
-    assert site.ping() == 507
-    site.disk_error = None
+    with monkeypatch.context() as patch:
+        patch.setattr(directory, "replace_file", Mock(side_effect=OSError(ENOSPC, "No space left")))
+        assert site.ping() == 507
     assert [site.ping() for _ in range(PING_BURST)] == [200] * (PING_BURST - 1) + [429]
     site.wait(4)
     assert site.ping() == 200
@@ -630,6 +567,7 @@ def test_ping_errors_have_their_own_status(site):
 
 def test_heartbeat_commands_refuse_the_name_of_a_check_and_unknown_names(site):
     site.add()
+    put_check(site["n0"].checks.catalog, SHOP)
     body = {"name": "shop", "every": "1d"}
     assert site.request("POST", "/v1/heartbeats", body, "admin")[0] == 409
     status, response = site.request("DELETE", "/v1/heartbeats/jobs", token="admin")
@@ -639,7 +577,7 @@ def test_heartbeat_commands_refuse_the_name_of_a_check_and_unknown_names(site):
 @pytest.mark.verify
 def test_number_of_heartbeats_is_limited(site):
     for number in range(MAX_HEARTBEATS):
-        put_heartbeat(site.services["n0"], {"name": f"job-{number}", "every": "1d"})
+        put_heartbeat(site["n0"].heartbeats, {"name": f"job-{number}", "every": "1d"})
     with pytest.raises(StoreFullError, match="at most 100 heartbeats"):
         site.add()
 

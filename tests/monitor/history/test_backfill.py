@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -34,8 +35,9 @@ from priomon_monitor.history.transfer import decode_span, encode_span
 from priomon_node.client import http_client
 from priomon_node.client.peers import PeerClient
 from priomon_node.network.tokens import Tokens
+from priomon_node.runtime.concurrency import Worker
 from tests.support.app_client import AppClient
-from tests.support.inspected_site import inline_workers
+from tests.support.programs.edges import submit_inline
 from tests.support.waiting import WAIT_SECONDS
 
 NOW = 300 * 5_000_000 + 10
@@ -298,5 +300,5 @@ def test_events_from_just_after_a_start_are_fetched_later_and_not_doubled(
     log = SimpleNamespace(info=lambda *_, **__: None, listeners=[])
     texts = {8: "shop is up again", 40: "shop is slow", 41: "shop is flaky"}
     theirs = [HistoryEvent(NOW + at, "check:shop", CHECK, text) for at, text in texts.items()]
-    with inline_workers():
+    with patch.object(Worker, "submit", submit_inline):
         assert virtual_loop.run_until_complete(scenario()) == list(texts.values())

@@ -13,8 +13,8 @@ from priomon_monitor.health.container_history import ContainerHistory, Point
 from priomon_monitor.health.inspection.usage import Usage
 from priomon_node.network.keys import Key, write_key
 from tests.support.browser import PHONE
+from tests.support.fake_host import container
 from tests.support.inspected_agent import report_as_root_service, start_inspecting_agent
-from tests.support.inspected_site import container
 from tests.support.page_browser import is_listening, log_in_as_admin
 from tests.support.ports import free_port
 from tests.support.sample_status import MARKUP

@@ -4,18 +4,15 @@ import csv
 import json
 import re
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
 import priomon_sim as sim
-from priomon_core.state.description import THIS_RELEASE, format_description
 from priomon_monitor.recording import recorder, requests, routes
 from priomon_node.network.tokens import Permission, derive_token, sign_ticket
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.scenario.document import load
-from tests.histories.harness import simulated_cluster
-from tests.support.recorded_cluster import RecordedCluster
+from tests.monitor.recording.two_sites import TwoSites
 
 SCENARIO = Path("mine/scenario.yaml")
 BYTES = "bytes_per_node_per_second"
@@ -24,10 +21,8 @@ BYTES = "bytes_per_node_per_second"
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    errors = []
-    with simulated_cluster(None, None, errors.append, lambda _: None, RecordedCluster) as cluster:
+    with TwoSites() as cluster:
         yield cluster
-    assert not errors
 
 
 def export(cluster, duration="10s", folder="mine"):
@@ -43,8 +38,7 @@ def read_samples(name, metric="cpu"):
 
 
 def find_recorders(cluster):
-    services = [host.program.monitor.recordings for host in cluster.hosts.values()]
-    return [each for service in services for each in service.recorders.values()]
+    return [each for host in cluster.hosts.values() for each in host.recordings.recorders.values()]
 
 
 def admin_token(host):
@@ -58,7 +52,7 @@ def simulate(**overrides):
 @pytest.mark.verify
 def test_model_matches_the_cluster_and_predicts_a_narrower_bound(cluster):
     cluster.local_loss = cluster.remote_loss = 0.05
-    cluster.start("a1 a2 a3 a4 b1 b2")
+    cluster.start("a1", "a2", "a3", "a4", "b1", "b2")
     cluster.wait(20)
     before = export(cluster, "3m")
     assert load(SCENARIO).network.loss.share == pytest.approx(0.05, abs=0.015)
@@ -74,7 +68,7 @@ def test_model_matches_the_cluster_and_predicts_a_narrower_bound(cluster):
 
 
 def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):
-    cluster.start("a1 a2")
+    cluster.start("a1", "a2")
     export(cluster)
     for name, host in cluster.hosts.items():
         written, measured = read_samples(name), host.samples["cpu"]
@@ -82,11 +76,11 @@ def test_every_sample_is_written_and_the_agents_keep_nothing(cluster):
         assert any(measured[start : start + len(written)] == written for start in range(20))
     cluster.wait(2)
     assert not find_recorders(cluster)
-    assert not any(host.program.agent.tracers for host in cluster.hosts.values())
+    assert not any(host.agent.tracers for host in cluster.hosts.values())
 
 
 def test_more_nodes_keep_the_sites_and_their_proportions(cluster):
-    cluster.start("a1 a2 b1")
+    cluster.start("a1", "a2", "b1")
     assert export(cluster)["sites"] == {"site1": ["a1", "a2"], "site2": ["b1"]}
     plan = plan_cluster(load(SCENARIO, [("nodes", "30")]))
     regions = plan.network.regions
@@ -101,7 +95,7 @@ def test_more_nodes_keep_the_sites_and_their_proportions(cluster):
 
 @pytest.mark.verify
 def test_loss_between_sites_stays_between_them(cluster):
-    cluster.start("a1 a2 b1")
+    cluster.start("a1", "a2", "b1")
     cluster.remote_loss = 0.2
     export(cluster, "90s")
     loss = load(SCENARIO).network.regions.loss
@@ -114,10 +108,10 @@ def test_settings_in_effect_are_written_without_secrets(cluster):
     memory = {"bound": 0.5, "priority": "high", "silence": 20}
     common = {"period": 2, "degree": 4, "disable": ["network"]}
     cluster.start("a1", metrics={"queue": queue}, **common)
-    cluster.start("a2 a3", metrics={"memory": memory}, **common)
+    cluster.start("a2", "a3", metrics={"memory": memory}, **common)
     notes = export(cluster)["notes"]
 
-    scenario, agent = load(SCENARIO), cluster.hosts["a2"].program.agent
+    scenario, agent = load(SCENARIO), cluster.hosts["a2"].agent
     assert scenario.gossip.settings() == cluster.hosts["a2"].program.settings.gossip
     assert (scenario.gossip.sealed, scenario.detection.detector) == (True, "swim")
     assert scenario.enabled_metrics()[:2] == agent.metrics[:2]
@@ -125,7 +119,9 @@ def test_settings_in_effect_are_written_without_secrets(cluster):
     assert any("the metric memory is set differently on a1" in note for note in notes)
     assert "only some of the machines measure queue" in plan_cluster(scenario).notes[0]
     written = "".join(file.read_text() for file in Path("mine").iterdir())
-    assert not [secret for secret in ("hunter2", cluster.keys[0], "127.1.") if secret in written]
+    assert not [
+        secret for secret in ("hunter2", cluster.keys[0].text, "10.0.0.") if secret in written
+    ]
     assert "# Not measured: the speed of the lines" in written
     summary = simulate()
     assert 0 < 2 * summary["filtered"]["queue"] < summary["filtered"]["storage"]
@@ -133,13 +129,11 @@ def test_settings_in_effect_are_written_without_secrets(cluster):
 
 @pytest.mark.verify
 def test_machines_that_cannot_record_are_named_and_the_rest_is_written(cluster):
-    cluster.start("a1 a-stopped a-restarted a-old")
-    cluster.start("a-port", http="127.1.0.5:8000")
+    cluster.start("a1", "a-stopped", "a-restarted", "a-old")
+    cluster.start("a-port", http="10.0.0.5:8000")
     cluster.start("b-closed", http="off")
     cluster.start("a-metered", data="1GB/month")
-    old = cluster.hosts["a-old"].program.agent
-    release = THIS_RELEASE._replace(version="0.5.0")
-    old.set_description(old.metrics, format_description(old.metrics, release=release))
+    cluster["a-old"].claim_release("0.5.0")
     cluster.wait(15)
     cluster.hosts["a-stopped"].stop()
     restarted = cluster.hosts["a-restarted"]
@@ -173,17 +167,17 @@ def test_ctrl_c_writes_what_has_been_recorded(cluster):
     def interrupt():
         raise KeyboardInterrupt
 
-    cluster.start("a1 a2")
+    cluster.start("a1", "a2")
     cluster.meanwhile = {8: interrupt}
     assert 7 < export(cluster, "1h")["seconds"] < 10
     assert len(read_samples("a2")) >= 7
     cluster.wait(2)
-    assert not any(host.program.agent.tracers for host in cluster.hosts.values())
+    assert not any(host.agent.tracers for host in cluster.hosts.values())
 
 
 def test_large_cluster_is_sampled(cluster, monkeypatch):
     monkeypatch.setattr(routes, "MAX_MACHINES", 2)
-    cluster.start("a1 a2 b1 b2")
+    cluster.start("a1", "a2", "b1", "b2")
     recorders = []
     cluster.meanwhile = {4: lambda: recorders.extend(find_recorders(cluster))}
     assert export(cluster, "5s")["recorded"] == ["a1", "b1"]
@@ -211,13 +205,12 @@ def test_change_of_metrics_keeps_the_longer_part(cluster, changed_at, bound):
 
 @pytest.mark.verify
 def test_traffic_of_other_features_is_listed_apart(cluster):
-    cluster.start("a1 a2")
+    cluster.start("a1", "a2")
     host = cluster.hosts["a1"]
     cluster.wait(30)
     check = {"checks": {"shop": {"target": "https://shop.invalid/", "every": "10s"}}}
-    cluster.truth = SimpleNamespace(without_dns=(), shop="works")
     cluster.meanwhile = {
-        4: lambda: host.serve("POST", "/v1/check-definitions", check, admin_token(host))
+        4: lambda: host.request("POST", "/v1/check-definitions", check, admin_token(host))
     }
     export(cluster, "30s")
     other = json.loads(Path("mine/measured.json").read_text())["other_bytes_per_second"]
@@ -231,14 +224,14 @@ def test_only_an_admin_starts_a_recording_and_it_ends_by_itself(cluster, monkeyp
     host = cluster.hosts["a1"]
 
     def start(seconds, token):
-        return host.serve("POST", "/v1/recordings", {"seconds": seconds}, token)[0]
+        return host.request("POST", "/v1/recordings", {"seconds": seconds}, token)[0]
 
     assert start(10, sign_ticket(host.program.keyring.keys[0])) == 403
     assert {start(seconds, admin_token(host)) for seconds in (None, "10", 0, 3601)} == {400}
     assert [start(10, admin_token(host)) for _ in range(5)] == [200, 200, 200, 200, 409]
     cluster.wait(11)
     assert find_recorders(cluster)
-    assert not host.program.agent.tracers
+    assert not host.agent.tracers
     cluster.wait(6)
     assert not find_recorders(cluster)
 

@@ -1,4 +1,4 @@
-"""Tests the cluster-wide settings, and the subcommand `settings` against a real HTTP server."""
+"""Tests the cluster-wide settings, and the subcommand `settings`."""
 
 import json
 
@@ -10,18 +10,16 @@ from priomon_monitor.settings.definitions import (
     change_cluster_settings,
     read_cluster_settings,
 )
-from tests.support.agent_server import Service, run
+from tests.support.agent_server import run
+from tests.support.programs import ALERTS, Cluster
 
 
 @pytest.fixture
-def settings(still_agent, tmp_path):
-    token = tmp_path / "token"
-    token.touch(0o600)
-    token.write_text("s3cret")
-    with Service(still_agent(), "s3cret").running() as service:
-        yield lambda *words: run(
-            "settings", *words, "--url", service.url, "--token-file", str(token)
-        )
+def settings():
+    with Cluster(ALERTS) as cluster:
+        cluster.start("me")
+        cluster.direct_commands_to("me")
+        yield lambda *words: run("settings", *words)
 
 
 def test_setting_is_changed_shown_and_unset(settings):

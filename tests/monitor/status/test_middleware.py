@@ -3,9 +3,6 @@
 import gzip
 import re
 import time
-from concurrent.futures import Future
-from contextlib import closing
-from types import SimpleNamespace
 from typing import NamedTuple
 from xml.etree import ElementTree
 
@@ -14,16 +11,12 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_monitor.alerts.maintenance import parse_plan, put_plans
 from priomon_monitor.alerts.silences import start_silence
-from priomon_monitor.checks.recording import CheckRecorder
 from priomon_monitor.settings.definitions import change_cluster_settings
 from priomon_monitor.status import middleware
 from priomon_monitor.status.report import build_report
-from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.probes.result import Cause
-from tests.support.asgi_requests import scope
-from tests.support.checking_cluster import CheckingCluster
-from tests.support.fake_agent import fake_app
-from tests.support.virtual_cluster import VirtualLoop, call_each_second
+from tests.monitor.checks.checking import CheckingCluster
+from tests.support.app_client import send_request
 
 NOON = 1_780_315_200  # 1 June 2026, UTC
 BADGE = "/status/badges/online-shop.svg"
@@ -43,44 +36,18 @@ class Answer(NamedTuple):
         )
 
 
-class InlineWorker:
-    """A stand-in for `Worker` that needs no thread, and so works in virtual time."""
-
-    def submit(self, work):
-        future = Future()
-        future.set_result(work())
-        return future
-
-
 class Site(CheckingCluster):
-    """A cluster whose first machine records uptime and serves the page."""
+    """A cluster whose first machine gets the requests."""
 
-    def __init__(self, loop, monkeypatch, names=("n0", "n1", "n2")):
-        monkeypatch.setattr(time, "time", lambda: NOON + loop.now)
-        monkeypatch.setattr(middleware, "Worker", InlineWorker)
-        super().__init__(loop)
-        self.start(*names)
-        self.agent, checks = self.agents[names[0]], self.services[names[0]]
-        alerts = self.evaluators[names[0]]
-        recorder = CheckRecorder(
-            self.agent, checks.rows, lambda: not alerts.outages.lacks_majority, checks.uptime, None
-        )
-        self.recording = loop.create_task(call_each_second(recorder.poll))
-        tokens = Tokens()
-        tokens.permissions = {"admin": Permission.COMMAND}
-        self.program = SimpleNamespace(agent=self.agent, alerts=alerts, checks=checks)
-        self._app = fake_app(self.program, tokens)
+    start_time = NOON
+
+    @property
+    def agent(self):
+        return self.running[0].agent
 
     def get(self, path="/status", method="GET", headers=None):
-        sent = []
-
-        async def send(message):
-            sent.append(message)
-
-        request = scope(path, method, {"host": "status.example", **(headers or {})})
-        self.loop.run_until_complete(self._app(request, None, send))
-        response_headers = {name.decode(): value.decode() for name, value in sent[0]["headers"]}
-        return Answer(sent[0]["status"], response_headers, sent[1]["body"])
+        host, headers = self.running[0], {"host": "status.example", **(headers or {})}
+        return Answer(*host.run(send_request(host.app, method, path, headers=headers)))
 
     def badge(self, path=BADGE):
         return ElementTree.fromstring(self.get(path).body).get("aria-label")
@@ -96,8 +63,10 @@ class Site(CheckingCluster):
 
 
 @pytest.fixture
-def site(virtual_loop, monkeypatch):
-    return Site(virtual_loop, monkeypatch)
+def site():
+    with Site() as site:
+        site.start("n0", "n1", "n2")
+        yield site
 
 
 def test_page_is_on_only_while_a_check_has_a_display_name(site):
@@ -237,15 +206,15 @@ def test_other_sites_may_embed_a_badge_and_the_api_stays_closed(site):
 
 
 @pytest.mark.verify
-def test_responses_reveal_nothing_about_machines_or_other_checks(monkeypatch):
+def test_responses_reveal_nothing_about_machines_or_other_checks():
     """Two clusters that differ in everything but their public facts answer identically."""
     paths = ["/status", "/status/", BADGE, UPTIME_BADGE, "/status/../v1/nodes", "/status/x\ny"]
     paths += [f"/status/badges/{word}-{part}.svg" for word in ("red", "blue") for part in "ap"]
     headers = [{}, {"accept": "text/html"}, {"authorization": "Bearer admin"}]
 
     def collect_answers(word, machines, private_checks, failure):
-        with closing(VirtualLoop()) as loop:
-            site = Site(loop, monkeypatch, [f"{word[0]}{number}" for number in range(machines)])
+        with Site() as site:
+            site.start(*[f"{word[0]}{number}" for number in range(machines)])
             checks = [site.add_check(f"{word}-a", public="Online shop", group="Web", every="10s")]
             site.add_check(f"{word}-b", public="Blog", group="Web")
             site.add_check(f"{word}-c", public="Wiki", group="Web")
@@ -278,7 +247,7 @@ SITUATIONS = {
     "planned": lambda site: site.plan(nodes="shop", at="20:00"),
     "stopping": lambda site: setattr(site.agent, "last_round", None),
     "stuck": lambda site: setattr(site.agent, "last_round", site.agent.last_round - 600 * SECOND),
-    "cut off": lambda site: site.program.alerts.freshness.set_majority(False, site.agent.now_ns()),
+    "cut off": lambda site: site["n0"].evaluator.freshness.set_majority(False, site.agent.now_ns()),
 }
 
 
@@ -297,14 +266,15 @@ SITUATIONS = {
         (True, ["silenced", "stuck"], "unknown"),
     ],
 )
-def test_state_in_the_report(virtual_loop, monkeypatch, fails, situations, state):
-    site = Site(virtual_loop, monkeypatch, ["n0"])
-    site.add_check("shop", public="Online shop").failure = Cause.STATUS if fails else None
-    site.wait(60)
-    for situation in situations:
-        SITUATIONS[situation](site)
-    report = build_report(site.agent, site.program.alerts, site.program.checks, time.time())
-    assert (report.services[0].state, report.is_current) == (state, state != "unknown")
+def test_state_in_the_report(fails, situations, state):
+    with Site() as site:
+        site.start("n0")
+        site.add_check("shop", public="Online shop").failure = Cause.STATUS if fails else None
+        site.wait(60)
+        for situation in situations:
+            SITUATIONS[situation](site)
+        report = build_report(site.agent, site["n0"].evaluator, site["n0"].checks, time.time())
+        assert (report.services[0].state, report.is_current) == (state, state != "unknown")
 
 
 def test_outage_of_the_cluster_is_listed_once_as_not_observed(site):

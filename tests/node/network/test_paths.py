@@ -131,7 +131,7 @@ def test_machine_switches_from_a_working_address_only_to_the_address_that_replac
     machines = MovingCluster(virtual_loop, 3)
     old = machines.address_of("n2")
     machines.move(n2="10.0.0.77")
-    machines._agents_by_address[old] = machines.agents["n2"]  # the old address still works
+    machines.endpoints[old] = machines.agents["n2"]  # the old address still works
     machines.wait(30)
     assert machines.known_at("n2", machines.address_of("n2") if is_successor else old)
     assert not machines.find_reports("node suspected")

@@ -4,12 +4,13 @@ import time
 
 from priomon_monitor.alerts import maintenance
 from priomon_monitor.alerts.silences import start_silence
-from priomon_monitor.heartbeats.alerts import HeartbeatAlerts
 from priomon_monitor.heartbeats.pings import PingDetails
 from priomon_monitor.heartbeats.runs import SUCCESS
-from priomon_monitor.heartbeats.service import HeartbeatService
 from priomon_node.probes.result import Cause
-from tests.support.checking_cluster import CheckingCluster
+from tests.monitor.checks.checking import CheckingCluster
+from tests.support.programs import (
+    HEARTBEATS,
+)
 from tests.support.virtual_cluster import call_each_second
 
 HOST, HOST_ADDRESS = "n2", "10.0.0.3"
@@ -19,42 +20,28 @@ JOB_INTERVAL_SECONDS = 30
 class HostingCluster(CheckingCluster):
     """Three machines. The jobs ping n0 while `HOST` is up."""
 
-    def __init__(self, loop):
-        super().__init__(loop)
+    def __init__(self):
+        super().__init__(HEARTBEATS)
         self.sites = []
-        self.jobs = {}  # each agent's `HeartbeatService`
-        self._generation = 0
-
-    def start(self, *names, **options):
-        self._generation += 1
-        super().start(*names, **options | {"generation": self._generation})
-        for name in names:
-            agent, evaluator = self.agents[name], self.evaluators[name]
-            jobs = self.jobs[name] = HeartbeatService(
-                agent, lambda: self.keyring, evaluator.freshness
-            )
-            alerts = HeartbeatAlerts(jobs, agent.node.stores.replicator.catch_up)
-            evaluator.add_source(alerts)
-            evaluator.dependencies.sources.append(alerts.dependencies)
-            evaluator.dependencies.find_hosts = alerts.find_hosts
-            polls = [jobs.poll, self._run_jobs] if name == HOST else [jobs.poll]
-            self._tasks[name].append(self.loop.create_task(call_each_second(*polls)))
 
     def set_up(self, site_count, job_count=0, depends=(HOST,)):
         """Start the machines. Add sites whose names resolve to `HOST`, and jobs that name it."""
         self.start("n0", "n1", HOST)
+        self.loop.create_task(call_each_second(self._run_jobs))
         self.wait(12)
         for number in range(site_count):
             self.sites.append(self.add_check(f"site{number}", is_public=False))
             self.sites[-1].address = HOST_ADDRESS
         for number in range(job_count):
             fields = {"every": JOB_INTERVAL_SECONDS, "grace": 10, "depends": list(depends)}
-            service, now = self.jobs["n0"], self.call(self.agents["n0"].unix_time)
+            service, now = self["n0"].heartbeats, self.call(self.agents["n0"].unix_time)
             self.call(service.store, self.call(service.prepare, f"job{number}", fields, now))
         self.wait(20)
 
     def _run_jobs(self):
-        jobs = self.jobs["n0"]
+        if not self[HOST].is_running:
+            return
+        jobs = self["n0"].heartbeats
         for job in jobs.heartbeats.values():
             if (jobs.status(job).due_in_seconds or 0) < 5:
                 jobs.ping(job, SUCCESS, PingDetails(machine=HOST))
@@ -68,9 +55,8 @@ class HostingCluster(CheckingCluster):
         self.set_sites(Cause.TIMEOUT)
 
     def shut_down_host(self):
-        self.run(self.leave(HOST))
-        self.wait(0.1)
-        self.crash_host()
+        self.stop(HOST)
+        self.set_sites(Cause.TIMEOUT)
 
     def boot_host(self):
         self.start(HOST)

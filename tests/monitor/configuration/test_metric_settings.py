@@ -1,17 +1,13 @@
 """Tests the section `metrics` on whole agents, through the commands that an admin types."""
 
 import json
-from types import SimpleNamespace
 
 import pytest
 
 from priomon_core.metrics import SWAP
-from priomon_node.cli import common
 from priomon_node.measure import Collector, samples
-from tests.histories.harness import simulated_cluster
-from tests.histories.truth import Truth
 from tests.support.agent_server import run
-from tests.support.configured_cluster import ClusterClient
+from tests.support.programs import Cluster
 
 pytestmark = pytest.mark.verify
 
@@ -19,25 +15,16 @@ PRECISE = "metrics: {memory: {bound: 0.5, priority: high}}"
 
 
 @pytest.fixture
-def site(monkeypatch):
-    """A cluster of three machines that are not started yet. Commands go to a1."""
-    messages, errors, log = [], [], []
-
-    def receive(_channel, message):
-        messages.append(message["title"])
-
-    with simulated_cluster(Truth(["a1", "a2", "a3"]), receive, errors.append, log.append) as site:
-        client = ClusterClient(SimpleNamespace(call=site.host("a1").request))
-        monkeypatch.setattr(common, "open_client", lambda *_: client)
-        site.messages, site.lines = messages, log
+def site():
+    """A cluster whose machines are not started yet. Commands go to a1."""
+    with Cluster(period=2, alerts={"memory_full": {"for": 10}}) as site:
+        site.direct_commands_to("a1")
         yield site
-    assert not errors
 
 
 def start(site, **settings):
-    for name in site.truth.machines:
-        site.host(name).extra_settings = settings.get(name, {})
-        site.host(name).start()
+    for name in ("a1", "a2", "a3"):
+        site.start(name, **settings.get(name, {}))
         site.wait(0.3)
     site.wait(20)
 
@@ -67,46 +54,46 @@ def test_cluster_sets_what_machines_do_not_through_reloads_and_restarts(site):
         "metrics:\n  memory:\n    bound: 0.5\n    priority: high\n"
     )
 
-    site.host("a2").extra_settings = {}
-    site.host("a2").reload()
-    site.host("a3").stop()
-    site.host("a3").start()
-    (node,) = site.host("a3").expect("GET", "/v1/nodes/a3")["nodes"]
+    site["a2"].reload(metrics=None)
+    site["a3"].stop()
+    site["a3"].start()
+    (node,) = site["a3"].expect("GET", "/v1/nodes/a3")["nodes"]
     assert node["metrics"]["memory"]["bound"] == 0.5  # from its first sample on
     site.wait(15)
     assert show_settings() == ["memory 0.5 (cluster) high (cluster) a1, a2 and a3"]
 
     apply(site, "metrics: {}", "--prune")
     site.wait(10)
-    assert (show_settings(), site.messages) == ([], [])
+    assert (show_settings(), site.channel.titles) == ([], [])
     assert "metrics" not in run("export").stdout
 
 
 def test_ranges_stay_true_and_alerts_stay_as_they_are_while_bounds_change(site):
     broken = {"battery": {"unit": "%", "bound": 1, "file": str(site.folder / "absent")}}
-    site.truth.machines["a2"].values["memory"] = 99
-    site.truth.machines["a3"].values["memory"] = 43
+    memory = {"a1": 40, "a2": 99, "a3": 43}
+    for name, percent in memory.items():
+        site[name].hardware.set_memory(percent)
     start(site, a3={"metrics": broken, "alerts": {"not_measured": {"for": 10}}})
     site.wait(60)
-    assert "memory" in str(site.messages) and "battery" in str(site.messages)
-    site.messages.clear()
-    site.lines.clear()
-    site.truth.packet_loss = 0.1
+    assert "memory" in str(site.channel.titles) and "battery" in str(site.channel.titles)
+    site.channel.messages.clear()
+    site.logged.clear()
+    site.loss = lambda source, target: 0.1
     for bound, priority in ((0.01, "low"), (7, "critical"), (0.5, "high"), (3, "low")):
         apply(site, json.dumps({"metrics": {"memory": {"bound": bound, "priority": priority}}}))
         for _ in range(20):
             site.wait(1)
             readings = [
-                (node["metrics"]["memory"], site.truth.machines[node["name"]].values["memory"])
+                (node["metrics"]["memory"], memory[node["name"]])
                 for host in site.hosts.values()
                 for node in host.expect("GET", "/v1/nodes")["nodes"]
                 if node["metrics"]
             ]
             assert all(each["low"] <= truth <= each["high"] for each, truth in readings)
         assert [each["bound"] for each, _ in readings] == [bound] * 9
-    assert site.messages == []
+    assert site.channel.titles == []
     for word in ("resolved", "node died", "node restarted"):
-        assert not [line for line in site.lines if word in line]
+        assert not [line for line in site.logged if word in line]
 
 
 def test_optional_metric_may_vanish_with_any_bound(site, monkeypatch):
@@ -125,7 +112,7 @@ def test_optional_metric_may_vanish_with_any_bound(site, monkeypatch):
         readings.clear()
         site.wait(50)
     assert run("show").stdout.count("not measured for") == 3
-    assert site.messages == []
+    assert site.channel.titles == []
 
 
 def test_machine_without_room_keeps_its_metrics_and_is_named(site):
