@@ -1,4 +1,4 @@
-"""Which suspects the tree routes around."""
+"""The suspects that the tree routes around."""
 
 import pytest
 

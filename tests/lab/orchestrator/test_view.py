@@ -1,4 +1,4 @@
-"""What the live page makes of the agents' traces, which arrive in any order."""
+"""The live page's view of the agents' traces, which arrive in any order."""
 
 import pytest
 
@@ -24,10 +24,10 @@ def publish(view, values):
         view.add_entries(0, [["published", version, version * SECOND, [(0, CPU.level(value))]]])
 
 
-def test_belief_is_about_the_newest_generation_that_a_node_knows(view):
+def test_membership_is_about_the_newest_generation_that_a_node_knows(view):
     snapshot = {"truth": [20], "held": [RESTARTED_KEY, 1], "beliefs": [FIRST_KEY, State.DEAD]}
     view.add_entries(1, [["look", SECOND, snapshot]])
-    assert view.describe_node(1, is_running=True)["beliefs"][0] == "alive"
+    assert view.describe_node(1, is_running=True)["membership"][0] == "alive"
 
 
 def test_arrival_may_be_reported_before_its_alarm(view):
