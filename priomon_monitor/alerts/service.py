@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from priomon_monitor.alerts.compat.upgrade import Backlogs, Upgrade
 from priomon_monitor.alerts.delivery.channel import Transport
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.delivery.links import PageLinks
@@ -27,6 +26,8 @@ from priomon_node.state.directory import SavedFile, Stored, unchanged
 # The interval between saves while an alert is pending. After a crash the saved state is then recent
 # enough for the alert's wait time to continue instead of restarting.
 PENDING_SAVE_SECONDS = 30
+
+Backlogs = dict[str, list[str]]  # the incidents that each channel has missed, by its address's hash
 
 
 class SavedState(NamedTuple):
@@ -74,7 +75,8 @@ class Alerting:
         self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
         self.watchdog = Watchdog(agent, self.evaluator, self.dispatcher, self.shared_config)
         self.evaluator.problem_sources.append(self.watchdog.warnings)
-        self.upgrade = Upgrade(agent, self.evaluator, self.dispatcher)
+        self.saved_backlogs: Backlogs | None = None
+        """The backlogs in the restored file, or None if there was no file."""
         clock = wrong_clock.WrongClock(agent)
         self.own_problems.watch(CLOCK_WRONG, "clock", clock.find, wrong_clock.RECOVERY)
         self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)
@@ -87,8 +89,7 @@ class Alerting:
             self.evaluator.alerts = saved.alerts.on_agent_clock(
                 self._agent.now_ns(), self._agent.store_time()
             )
-            self.upgrade.backlogs = saved.backlogs
-            self.upgrade.end_resolved_episodes()
+            self.saved_backlogs = saved.backlogs
 
     def _content(self) -> dict[str, Any]:
         alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())

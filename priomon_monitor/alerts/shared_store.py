@@ -21,14 +21,12 @@ from hashlib import blake2b
 
 from priomon_core.alerting.incidents import CLUSTER
 from priomon_core.errors import FieldError, SettingError
-from priomon_monitor.alerts.compat.older_evaluators import describe_older_evaluators
-from priomon_monitor.alerts.compat.older_senders import describe_older_senders
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.settings.store import ClusterSettings
 from priomon_node.agent import Agent
 from priomon_node.cluster.encrypted_table import EncryptedEntries
-from priomon_node.cluster.machines import cluster_metrics
+from priomon_node.cluster.machines import Machine, cluster_metrics
 from priomon_node.network.keys import Keyring
 from priomon_node.runtime.types import Json
 from priomon_node.settings.channels import Channel, short_hash
@@ -45,6 +43,10 @@ SHAREABLE_CHANNELS = ("http", "https", "ntfy", "alertmanager", "smtp", "smtps", 
 # A rule with `subjects` stores its name under this key instead of "rule". Older agents then skip
 # the entry; otherwise they would ignore `subjects` and apply the rule to whole machines.
 SUBJECT_RULE_KEY = "rule for subjects"
+
+# Functions that warn about the machines that do not fully apply the channels (by label), or a rule.
+ChannelCheck = Callable[[Mapping[str, Channel], Iterable[Machine]], Iterable[str]]
+RuleCheck = Callable[[Rule, Iterable[Machine]], Iterable[str]]
 
 
 class SharedStore:
@@ -68,6 +70,8 @@ class SharedStore:
             agent, keyring, KEY_PREFIX, "channels and rules", _parse_entry, _is_rule
         )
         self.settings = ClusterSettings(agent, keyring)
+        self.channel_checks: list[ChannelCheck] = []
+        self.rule_checks: list[RuleCheck] = []
         self._agent = agent
         self._evaluator = evaluator
         self._dispatcher = dispatcher
@@ -156,13 +160,15 @@ class SharedStore:
         self._remove([key for channel in channels for key in self._copies[channel]])
 
     def describe_ignored_filters(self) -> Iterator[str]:
-        """Yield a warning for each way in which older agents send more than they should."""
+        """Yield a warning for each way in which some machines send more than they should."""
         labelled = {self.label(each): each for each in self.channels.values()}
-        return describe_older_senders(labelled, self._evaluator.machines.values())
+        for check in self.channel_checks:
+            yield from check(labelled, self._evaluator.machines.values())
 
     def describe_ignored_keys(self, rule: Rule) -> Iterator[str]:
-        """Yield a warning if older agents ignore a part of a rule."""
-        return describe_older_evaluators(rule, self._evaluator.machines.values())
+        """Yield a warning if some machines ignore a part of a rule."""
+        for check in self.rule_checks:
+            yield from check(rule, self._evaluator.machines.values())
 
     def validate_rule(self, rule: Rule) -> None:
         """Raise `SettingError` if a rule is too long for `store_rules`."""

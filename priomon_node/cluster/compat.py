@@ -1,9 +1,9 @@
-"""Reads and writes notes.json, in which releases before 0.3.0 keep the shared state."""
+"""Shares the stores with releases before 0.3.0: with their agents, and in their notes.json."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 
 from priomon_core.compat.notes import MAX_NOTES, note_error
 from priomon_core.compat.notes_bridge import store_for, to_note
@@ -18,11 +18,26 @@ from priomon_node.state.directory import (
 )
 
 
+class OlderPeers:
+    """Makes `agent` exchange its stores with older agents, whenever the cluster has any."""
+
+    def __init__(self, agent: Agent) -> None:
+        self._bridge = agent.node.notes.bridge  # the first use of `notes` starts it
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning if entries do not fit in the older agents' table."""
+        if withheld := self._bridge.withheld:
+            yield (
+                f"Agents older than 0.3.0 have no room for {withheld} of the cluster's rules, "
+                "channels, silences, alerts and members. "
+                "Upgrade them; `priomon doctor` lists the releases in use."
+            )
+
+
 async def import_newer_notes(
     agent: Agent, state: StateDirectory, saved_at: Mapping[Store, float]
 ) -> None:
     """Import notes.json, unless every store was saved later (`saved_at`, in Unix seconds)."""
-    _ = agent.node.notes  # starts to share the stores with older agents
     if (notes := await state.read(NOTES)) is None:
         return
     notes_time, _ = notes

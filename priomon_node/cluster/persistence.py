@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable
 from functools import partial
+from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.shared.clock import EPOCH_NS, ClusterClock
@@ -13,7 +14,6 @@ from priomon_core.shared.kinds import CLOSED_RUN, OPEN_RUN
 from priomon_core.shared.store import Store
 from priomon_core.shared.timekeeper import Timekeeper
 from priomon_node.agent import Agent
-from priomon_node.cluster.compat import import_newer_notes
 from priomon_node.cluster.membership import remove_previous_name
 from priomon_node.state.directory import (
     GENERATION,
@@ -130,8 +130,15 @@ def _throttled_marker(store: Store) -> Callable[[], object]:
     return marker
 
 
-async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonitor:
-    """Load the shared stores, and return a monitor for the caller to poll."""
+class RestoredStores(NamedTuple):
+    """The result of `restore_stores`."""
+
+    clock_steps: ClockStepMonitor  # for the caller to poll
+    saved_at: dict[Store, float]  # in Unix seconds, for each store that had a file
+
+
+async def restore_stores(agent: Agent, state: StateDirectory) -> RestoredStores:
+    """Load the shared stores, and start the cluster's clock."""
     stores = agent.node.stores
     files: list[tuple[Store, SavedStore]] = []
 
@@ -151,8 +158,8 @@ async def restore_stores(agent: Agent, state: StateDirectory) -> ClockStepMonito
     timekeeper = stores.keep_time(ClusterClock(round(time.time() * SECOND), now, last_save), now)
     for store, file in files:
         restore(store, file)
-    await import_newer_notes(agent, state, {store: file.unix_seconds for store, file in files})
-    return ClockStepMonitor(agent, state, timekeeper)
+    saved_at = {store: file.unix_seconds for store, file in files}
+    return RestoredStores(ClockStepMonitor(agent, state, timekeeper), saved_at)
 
 
 def restore_members(agent: Agent, saved: SavedMembers | None) -> None:

@@ -166,9 +166,3 @@ class SharedState:
             content, advice = _ADVICE[usage.store]
             if usage.percent >= WARNING_PERCENT and not (usage.store == "status" and dropped):
                 yield f"The cluster's space for {content} is {usage.percent:.0f}% full. {advice}"
-        if withheld := self._agent.node.notes.bridge.withheld:
-            yield (
-                f"Agents older than 0.3.0 have no room for {withheld} of the cluster's rules, "
-                "channels, silences, alerts and members. "
-                "Upgrade them; `priomon doctor` lists the releases in use."
-            )

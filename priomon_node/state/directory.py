@@ -35,11 +35,11 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 from priomon_core.cluster.members import Member
-from priomon_core.compat.notes import Note
 from priomon_core.formatting import format_names
 from priomon_core.shared.entry import Entry
 from priomon_core.state.description import STORAGE_PREFIX
 from priomon_core.state.identity import MAX_GENERATION, Address
+from priomon_core.state.messages import Note
 from priomon_core.state.nat_addresses import nat_group_of
 from priomon_node.runtime.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.runtime.logs import Log

@@ -16,11 +16,10 @@ from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.alerts.evaluation.rulebook import runs_older_release
+from priomon_monitor.alerts.service import Backlogs
 from priomon_monitor.alerts.wording import Reason
 from priomon_node.agent import Agent
 from priomon_node.settings.channels import Channel
-
-Backlogs = dict[str, list[str]]
 
 
 class Upgrade:
@@ -28,7 +27,6 @@ class Upgrade:
 
     def __init__(self, agent: Agent, evaluator: AlertEvaluator, dispatcher: Dispatcher) -> None:
         self.backlogs: Backlogs = {}
-        """The incidents that each channel has missed, by the hash of the channel's address."""
         self._agent = agent
         self._evaluator = evaluator
         self._dispatcher = dispatcher

@@ -22,7 +22,7 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.shared.filesystems import read_filesystems
 from priomon_core.shared.sync import Sync
 from priomon_node.agent import Tracer
-from priomon_node.cluster.compat import notes_file
+from priomon_node.cluster.compat import import_newer_notes, notes_file
 from priomon_node.cluster.persistence import agent_files, restore_stores
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.cluster.views import describe_nodes
@@ -49,9 +49,14 @@ class SyncCounter(Tracer):
             self.bytes += size
 
 
+async def restore(agent, state):
+    restored = await restore_stores(agent, state)
+    await import_newer_notes(agent, state, restored.saved_at)
+
+
 def restarted(folder):
     agent = FakeAgent()
-    asyncio.run(restore_stores(agent, StateDirectory(folder, LOG)))
+    asyncio.run(restore(agent, StateDirectory(folder, LOG)))
     return agent
 
 
@@ -228,7 +233,7 @@ def test_store_warns_when_nearly_full_and_rejects_api_writes_when_full(cluster):
 def test_legacy_notes_file_is_kept_current_for_a_downgrade(tmp_path):
     def start_and_change_settings():
         agent, state = FakeAgent(), StateDirectory(tmp_path, LOG)
-        asyncio.run(restore_stores(agent, state))
+        asyncio.run(restore(agent, state))
         agent.stores.config.remove_long("alerting old", 0)
         agent.stores.config.put_long("alerting new", "{}", 0, None)
         agent.stores.config.put_long("check unknown-to-old-releases", "x", 0, None)

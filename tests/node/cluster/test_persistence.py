@@ -157,7 +157,7 @@ class Machine:
         self.agent: Any = FakeAgent()
         self.stores = self.agent.stores
         self.state = StateDirectory(self.folder, SimpleNamespace())  # type: ignore[arg-type]
-        self.monitor = asyncio.run(persistence.restore_stores(self.agent, self.state))
+        self.monitor, _ = asyncio.run(persistence.restore_stores(self.agent, self.state))
 
     def save(self) -> None:
         files = [persistence.store_file(self.agent, store) for store in self.stores.persistent]
