@@ -82,3 +82,15 @@ def test_only_an_average_fires_despite_dips_and_it_survives_a_restart():
         assert received() == [("busy", "firing")]
         use_memory((40, 110))
         assert received() == [("busy", "firing"), ("busy", "resolved")]
+
+
+def test_rules_on_one_metric_each_average_over_their_own_period():
+    with Cluster(ALERTS) as cluster:
+        cluster.start("n0")
+        host = cluster["n0"]
+        host.expect("POST", "/v1/alerts/rules", RULE)
+        host.expect("POST", "/v1/alerts/rules", RULE | {"rule": "burst", "for": "10s"})
+        for percent, seconds in ((20, 70), (75, 30)):
+            host.hardware.set_memory(percent)
+            cluster.wait(seconds)
+        assert [each["rule"] for each in cluster.channel.alerts] == ["burst"]

@@ -6,11 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
+from priomon_monitor.alerts import watchdog
 from priomon_monitor.alerts.cluster_outages import list_outages
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.absences import Absences
 from tests.histories.history import CHANNELS
 from tests.support.played import playing
+from tests.support.programs import ALERTS, Cluster
 
 pytestmark = pytest.mark.verify
 
@@ -123,6 +125,15 @@ def test_pings_stop_when_a_part_of_alerting_keeps_failing(monkeypatch, part):
         set_watchdog(player)
         assert not pings_during(player, 20)
         player.cluster.errors.clear()
+
+
+def test_watchdog_without_a_url_wakes_only_every_few_seconds():
+    with Cluster(ALERTS) as cluster:
+        sleep = Mock(wraps=watchdog.sleep_until_tick)
+        cluster.replace(watchdog, "sleep_until_tick", sleep)
+        cluster.start("a1")
+        cluster.wait(20)
+        assert 4 <= sleep.call_count <= 6
 
 
 def test_url_is_neither_shown_nor_stored_in_the_clear_and_survives_a_new_key():

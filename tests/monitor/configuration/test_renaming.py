@@ -99,6 +99,18 @@ def test_pattern_is_reported_and_a_rule_for_the_new_name_wins(cluster):
     assert cluster.export()["rules"]["down"] == [{"nodes": ["*1"]}, {"nodes": ["n2"], "for": "2m"}]
 
 
+@pytest.mark.parametrize("longer", ["n1", "n2"])
+def test_new_name_keeps_the_longer_of_two_silences(cluster, longer):
+    replace_n1(cluster)
+    for name in ("n1", "n2"):
+        seconds = 3600 if name == longer else 600
+        cluster.call("POST", "/v1/silences", {"nodes": name, "seconds": seconds, "reason": name})
+    rename(cluster)
+    agent = cluster.agents["n0"]
+    (silence,) = active_silences(agent.node, agent.now_ns())
+    assert silence[:3] == ("n2", pytest.approx(3600, abs=10), longer)
+
+
 def test_check_with_the_old_name_keeps_its_silences(cluster):
     window = {"cron": "@weekly", "for": "1h"}
     cluster.apply({"checks": {"n1": "ping:10.0.0.9"}, "silences": {"n1": window}})

@@ -3,12 +3,15 @@
 import csv
 import json
 import re
+from itertools import chain, repeat
 from pathlib import Path
+from unittest.mock import DEFAULT, Mock
 
 import pytest
 
 import priomon_sim as sim
-from priomon_monitor.recording import recorder, requests, routes
+from priomon_core.config import SECOND
+from priomon_monitor.recording import recorder, requests, round_trips, routes
 from priomon_node.network.tokens import Permission, derive_token, sign_ticket
 from priomon_sim.runner.build import plan_cluster
 from priomon_sim.scenario.document import load
@@ -173,6 +176,72 @@ def test_ctrl_c_writes_what_has_been_recorded(cluster):
     assert len(read_samples("a2")) >= 7
     cluster.wait(2)
     assert not any(host.agent.tracers for host in cluster.hosts.values())
+
+
+def test_short_recording_is_complete_but_called_rough_and_follows_a_warm_up(cluster):
+    cluster.start("a1", "a2")
+    result = export(cluster)
+    assert result["seconds"] == pytest.approx(10)
+    assert "shorter than a minute" in result["notes"][0]
+    scenario = load(SCENARIO)
+    assert (scenario.measure.after, scenario.duration) == (20 * SECOND, 30 * SECOND)
+
+
+def test_long_recording_prints_the_remaining_time_each_minute(cluster):
+    cluster.start("a1")
+    result = cluster.export("--scenario", "mine", "--for", "70s")
+    assert re.findall("(.*) left", result.stderr)[:2] == ["70 s", "10 s"]
+
+
+def test_probe_counts_although_later_ones_leave_before_its_answer(cluster):
+    cluster.latency = lambda *_: 0.4
+    cluster.start("a1", "a2")
+    export(cluster)
+    assert load(SCENARIO).dump()["network"]["latency"]["value"] == "400 ms"
+    assert load(SCENARIO).network.loss.share == 0
+
+
+def test_command_waits_for_a_machine_that_gets_the_request_late(cluster):
+    cluster.start("a1", "a2")
+    cluster.wait(5)
+    cluster.latency = lambda *_: 1.0
+    result = cluster.export("--scenario", "mine", "--for", "5s")
+    assert result.exit_code == 0
+    assert "is not recorded" not in result.stderr
+
+
+def test_probes_end_with_the_recording(cluster):
+    probe = Mock(wraps=round_trips.create_challenge)
+    cluster.replace(round_trips, "create_challenge", probe)
+    cluster.start("a1", "a2")
+    export(cluster, "5s")
+    sent = probe.call_count
+    cluster.wait(3)
+    assert probe.call_count == sent > 0
+
+
+def test_request_survives_a_burst_of_loss_and_its_recording_waits_to_be_fetched(cluster):
+    cluster.start("a1", "a2")
+    cluster.wait(5)
+    host, burst_ends = cluster["a1"], cluster.loop.now + 0.5
+    cluster.loss = lambda *_: float(cluster.loop.now < burst_ends)
+    _, plan = host.request("POST", "/v1/recordings", {"seconds": 5}, admin_token(host))
+    cluster.wait(30)
+    status, found = host.request("GET", f"/v1/recordings/{plan['id']}/a2", token=admin_token(host))
+    assert status == 200, found
+    assert found["recording"]["seconds"] == pytest.approx(5)
+
+
+@pytest.mark.parametrize(("failures", "is_warned"), [(1, False), (2, True)])
+def test_machine_that_does_not_answer_at_first_is_not_missing(cluster, failures, is_warned):
+    answers = chain([OSError("timed out")] * failures, repeat(DEFAULT))
+    cluster.start("a1", "a2")
+    cluster.wait(5)
+    client = cluster["a1"].program.peer_client
+    client.get = Mock(wraps=client.get, side_effect=answers)
+    result = cluster.export("--scenario", "mine", "--for", "5s", "--json")
+    assert ("a2 is not recorded" in result.stderr) == is_warned
+    assert json.loads(result.stdout)["missing"] == {}
 
 
 def test_large_cluster_is_sampled(cluster, monkeypatch):
