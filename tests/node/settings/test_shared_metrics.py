@@ -1,4 +1,4 @@
-"""How the cluster's settings for a metric combine with those of a machine."""
+"""Combining the cluster's settings for a metric with those of a machine."""
 
 import pytest
 
