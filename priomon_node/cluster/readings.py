@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from functools import lru_cache
 from math import ceil, isinf
-from sys import float_info
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
@@ -21,6 +20,7 @@ from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import BUILT_IN_RULES, is_watched
 
 FULL_PERCENT = 100.0
+MAX_VALUE = 1e308  # unlike the largest float, this stays finite when it is rounded
 RELEASES_WITHOUT_DELAYS = ("0.1.", "0.2.", "0.3.", "0.4.")
 RELEASE_WITH_PLAIN_DELAYS = "0.5."  # it delays after a refresh too, and ignores the scale
 
@@ -118,6 +118,6 @@ def error_interval(metric: Metric, level: int, limit: float = 1) -> tuple[float,
 def finite_value(metric: Metric, level: int) -> float:
     """Return `Metric.value`, clamped to finite numbers because JSON has no infinity."""
     try:
-        return max(-float_info.max, min(metric.value(level), float_info.max))
+        return max(-MAX_VALUE, min(metric.value(level), MAX_VALUE))
     except OverflowError:
-        return float_info.max
+        return MAX_VALUE
