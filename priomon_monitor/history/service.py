@@ -407,7 +407,7 @@ class History:
         style = style_for(kind, fields)
         if not style.history_kind:
             return
-        if not fields["name"]:  # an alert about a subject of the cluster
+        if "subject" in fields and not fields["name"]:  # an alert about a subject of the cluster
             key = subject_key(fields["subject_kind"], fields["subject"])
             self._record_event(key, CHECK, fields["summary"])
             return
