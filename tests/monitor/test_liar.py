@@ -20,6 +20,7 @@ from types import BuiltinFunctionType, FunctionType, ModuleType
 
 import pytest
 
+from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.metrics import MAX_METRICS
 from priomon_core.state.replica import AgentReplica
 from priomon_node.agent import Agent
@@ -27,20 +28,22 @@ from tests.support.liar_scenario import (
     LiarScenario,
     run_liar_scenario,
 )
+from tests.support.virtual_cluster import VirtualCluster
 
 pytestmark = pytest.mark.verify
 
+FIRST_SEEDS = 10
 PARTS = 20  # the many seeds are split into this many tests, to use all cores
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(FIRST_SEEDS))
 def test_agents_survive_false_data_from_a_peer_and_recover(seed: int) -> None:
     run_liar_scenario(seed)
 
 
 @pytest.mark.parametrize("part", range(PARTS))
 def test_agents_survive_false_data_from_a_peer_and_recover_for_many_random_seeds(part: int) -> None:
-    for seed in range(part, int(os.environ.get("SEEDS", "100")), PARTS):
+    for seed in range(FIRST_SEEDS + part, int(os.environ.get("SEEDS", "100")), PARTS):
         try:
             run_liar_scenario(seed)
         except BaseException as error:
@@ -90,7 +93,7 @@ SIZE_LIMITS = {
 }
 
 
-def test_memory_stays_bounded_when_a_peer_sends_false_data(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_memory_stays_bounded_when_a_peer_sends_false_data(virtual_loop, monkeypatch) -> None:
     """The size limits are lowered for this test, so that the false data reaches them quickly."""
     most = 10
     import_module("priomon_core.tree")  # strategies are loaded on first use
@@ -101,19 +104,14 @@ def test_memory_stays_bounded_when_a_peer_sends_false_data(monkeypatch: pytest.M
                 monkeypatch.setattr(module, name, most)
                 lowered.add(name)
     assert lowered == SIZE_LIMITS
-    scene = LiarScenario(1)
-    try:
-        scene.lie(600, scene.agents[:1])
-        sizes = [
-            (size, one) for size, one in containers(scene.agents[0], (scene.cluster, scene.loop))
-        ]
-        assert [
-            one
-            for size, one in sizes
-            if size > most * (MAX_METRICS if isinstance(one, array) else 4)
-        ] == []
-        assert (
-            len([size for size, _ in sizes if size >= most]) > 5
-        )  # the limits were reached; compiled objects show only some of their parts
-    finally:
-        scene.loop.close()
+    scene = LiarScenario(VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings()), 1)
+    scene.lie(600, scene.agents[:1])
+    sizes = [
+        (size, one) for size, one in containers(scene.agents[0], (scene.cluster, virtual_loop))
+    ]
+    assert [
+        one for size, one in sizes if size > most * (MAX_METRICS if isinstance(one, array) else 4)
+    ] == []
+    assert (
+        len([size for size, _ in sizes if size >= most]) > 5
+    )  # the limits were reached; compiled objects show only some of their parts

@@ -23,7 +23,6 @@ def test_machine_remembers_a_probe_that_is_too_ordinary_to_be_gossiped(cluster):
         each for each in cluster["n0"].expect("GET", path)["maxima"]["high"] if each is not None
     ]
     assert (highs[0], max(highs), highs[-1]) == pytest.approx((100, 140, 100), rel=0.05)
-    cluster.stop("n0")  # closes the database
 
 
 def test_maxima_come_from_the_machines_that_answer_in_time(virtual_loop):

@@ -33,6 +33,7 @@ class Host:
     """
 
     agent = property(attrgetter("program.agent"))
+    history = _part("history")
     evaluator = _part("alerting.evaluator")
     dispatcher = _part("alerting.dispatcher")
     shared = _part("alerting.shared_config")
@@ -196,6 +197,8 @@ class Host:
         self.program.transport.close()
         await self.program.supervisor.stop()
         await self._process
+        if self.history is not None:
+            self.history._archive.close()
 
 
 class HostCollectors(samples.Machine):
