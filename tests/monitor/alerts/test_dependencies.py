@@ -62,6 +62,7 @@ def test_causes_start_with_the_roots(depends, causes):
     assert [each.node or each.name for each in found] == causes
 
 
+@pytest.mark.verify
 def test_machine_with_sites_and_jobs_causes_one_message_each_way(cluster):
     webhook = add_channel(cluster, address="https://example.invalid/hook")
     chat = add_channel(cluster, address="https://example.invalid/services/T1/B2/x")
@@ -89,6 +90,7 @@ def test_machine_with_sites_and_jobs_causes_one_message_each_way(cluster):
     ]
 
 
+@pytest.mark.verify
 def test_what_outlasts_its_cause_is_sent_with_the_resolution(cluster):
     cluster.set_up(site_count=2)
     cluster.crash_host()
@@ -100,6 +102,7 @@ def test_what_outlasts_its_cause_is_sent_with_the_resolution(cluster):
     assert cluster.channel.messages[1]["title"] == "site1 is down (and 1 resolved)"
 
 
+@pytest.mark.verify
 def test_machine_that_comes_back_without_its_agent_stops_explaining_its_sites(cluster):
     cluster.set_up(site_count=2)
     cluster.crash_host()
@@ -110,6 +113,7 @@ def test_machine_that_comes_back_without_its_agent_stops_explaining_its_sites(cl
     assert received(cluster.channel) == [("firing", HOST), ("firing", "site1")]
 
 
+@pytest.mark.verify
 def test_flapping_cause_that_has_recovered_does_not_hide_a_new_failure(cluster):
     cluster.set_up(site_count=0)
     ledger, now = cluster["n0"].evaluator.ledger, cluster.agents["n0"].now_ns()
@@ -157,6 +161,7 @@ def test_failing_source_of_dependencies_stops_no_alert(cluster):
     assert any("Some dependencies cannot be read" in text for text in texts)
 
 
+@pytest.mark.verify
 def test_stopped_machine_is_reported_after_three_minutes_as_urgently_as_its_site(cluster):
     cluster.set_up(site_count=1)
     cluster.shut_down_host()
@@ -196,6 +201,7 @@ def test_check_that_is_rarely_probed_explains_its_dependant(cluster):
     assert "Affected: shop." in cluster.channel.messages[0]["text"]
 
 
+@pytest.mark.verify
 def test_maintenance_covers_dependants_and_their_uptime_only_during_its_window(cluster):
     cluster.set_up(site_count=1, job_count=1)
     cluster.plan(nodes=HOST, at="in 20s", **{"for": "200s"})

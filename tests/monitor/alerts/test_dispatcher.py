@@ -138,6 +138,7 @@ def test_isolation_alert_goes_only_to_channels_that_the_isolated_machine_can_rea
     assert "n3 cannot reach n0, n1 and n2" in siren.titles
 
 
+@pytest.mark.verify
 def test_channel_is_not_retried_before_retry_after_has_passed(start_cluster, phone):
     busy = FakeChannel("busy")
     busy.failing_senders = {"n0", "n1", "n2"}
@@ -255,6 +256,7 @@ def test_agent_whose_sending_crashes_leaves_the_message_to_the_others(cluster, p
     assert phone.titles == ["n2 is down"]
 
 
+@pytest.mark.verify
 def test_receipt_is_gossiped_as_soon_as_the_message_is_delivered(cluster, phone):
     class Messages(list):
         def append(self, message):

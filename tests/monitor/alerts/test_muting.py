@@ -26,6 +26,7 @@ def fail_until_silence_ends(cluster):
     cluster.silence("site0", 1)
 
 
+@pytest.mark.verify
 def test_site_that_was_repaired_in_the_last_second_causes_no_message_or_downtime(cluster):
     fail_until_silence_ends(cluster)
     cluster.set_sites(None)
@@ -45,6 +46,7 @@ def test_site_that_is_still_down_is_reported_at_once(cluster):
     assert availability_of(cluster.row("site0")) == 0
 
 
+@pytest.mark.verify
 def test_last_result_is_sent_with_its_age_if_no_new_one_comes(cluster, monkeypatch):
     fail_until_silence_ends(cluster)
     monkeypatch.setattr(Scheduler, "update", lambda *_: None)
@@ -68,6 +70,7 @@ def test_clean_reboot_sends_nothing(cluster, is_silenced, seconds_off):
     assert not cluster.channel.messages
 
 
+@pytest.mark.verify
 def test_earlier_failure_neither_hastens_nor_escalates_the_alert_about_a_shutdown(cluster):
     cluster.set_up(site_count=1)
     cluster.set_sites(Cause.TIMEOUT)

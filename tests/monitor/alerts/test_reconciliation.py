@@ -37,6 +37,7 @@ FULL, FREED = "memory on n1 is 99% full", "Resolved: memory on n1 is no longer f
 STRICT = {"memory_full": {"for": "5s", "above": "80"}}
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("forget_alerts", "seconds"), [(False, 90), (True, 330)])
 def test_incident_that_clears_during_a_full_restart_resolves_and_can_fire_again(
     site, forget_alerts, seconds
@@ -68,6 +69,7 @@ def test_restart_does_not_extend_the_resolve_delay_of_a_flapping_alert(site):
     assert site.titles[5:] == [FREED]
 
 
+@pytest.mark.verify
 def test_alert_is_not_resolved_using_data_from_before_a_system_suspend(site):
     site.set_disks(films=99)
     site.wait(20)
@@ -80,6 +82,7 @@ def test_alert_is_not_resolved_using_data_from_before_a_system_suspend(site):
     assert len(site.titles) == 1
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("percent_on_return", "expected"), [(99, [FULL]), (40, [FULL, FREED])])
 def test_brief_recovery_is_not_reported_while_its_machine_is_down(
     site, percent_on_return, expected
@@ -101,6 +104,7 @@ def test_brief_recovery_is_not_reported_while_its_machine_is_down(
     assert memory_titles() == expected
 
 
+@pytest.mark.verify
 def test_pending_and_firing_alerts_survive_a_restart(site):
     site.reload(alerts={"memory_full": {"for": "60s"}})
     site.set_memory(99)
@@ -114,6 +118,7 @@ def test_pending_and_firing_alerts_survive_a_restart(site):
     assert site.titles == [FULL]
 
 
+@pytest.mark.verify
 def test_alert_from_a_local_rule_stays_open_while_its_agent_restarts(site):
     site["n2"].settings["alerts"] = STRICT
     site.set_memory(85)
@@ -132,6 +137,7 @@ def test_switching_a_rule_off_resolves_its_incidents(site):
     assert site.titles == [FULL, "Resolved: n1 is no longer monitored by the rule memory_full"]
 
 
+@pytest.mark.verify
 def test_removing_a_machine_resolves_all_its_incidents(site):
     site.set_memory(99)
     site.wait(20)
@@ -147,6 +153,7 @@ def test_removing_a_machine_resolves_all_its_incidents(site):
     }
 
 
+@pytest.mark.verify
 def test_alert_stays_firing_while_its_metric_has_no_value_yet_after_a_restart(site):
     site.set_memory(99)
     site.wait(20)
@@ -254,6 +261,7 @@ def test_custom_rule_named_away_fires_like_any_other_rule(site):
     assert [(part["rule"], part["node"]) for part in site.channel.last_alerts] == [("away", "n1")]
 
 
+@pytest.mark.verify
 def test_failed_channel_still_retries_after_a_restart(site):
     second = FakeChannel("second")
     second.failing_senders = set(NAMES)
@@ -267,6 +275,7 @@ def test_failed_channel_still_retries_after_a_restart(site):
     assert site.titles == second.titles == [FULL]
 
 
+@pytest.mark.verify
 def test_agent_that_cannot_send_keeps_an_incident_until_its_resolution_is_due(site):
     site["n2"].reload(alerts=STRICT)
     site.set_memory(85)
@@ -280,6 +289,7 @@ def test_agent_that_cannot_send_keeps_an_incident_until_its_resolution_is_due(si
     assert site.titles[1:] == [FREED]
 
 
+@pytest.mark.verify
 def test_another_agent_repeats_alerts_to_alertmanager_if_the_first_cannot(site):
     site.channels[:] = [manager := FakeChannel(kind="alertmanager")]
     site.power_cycle()
@@ -310,6 +320,7 @@ def report_and_clear_through_n0_only(site):
     site.set_memory(40)
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("scope", "hours"), [(MACHINES, 7 * 24), (CLUSTER, 1)])
 def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site, scope, hours):
     def use_channel(is_used):
@@ -334,6 +345,7 @@ def test_incident_that_ended_without_any_channel_is_reported_when_it_recurs(site
     assert [title.removeprefix("Reminder: ") for title in site.titles] == [FULL, FULL]
 
 
+@pytest.mark.verify
 def test_resolution_waits_for_the_only_agent_that_has_a_channel(site):
     report_and_clear_through_n0_only(site)
     site.crash("n0")
@@ -359,6 +371,7 @@ def test_resolution_waits_for_a_channel_that_fails_for_days(site):
     assert site.titles == [FULL, FREED]
 
 
+@pytest.mark.verify
 def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_lack(site):
     site["n0"].reload(alerts=STRICT)
     remove_own_channels(site, "n1", "n2")
@@ -369,6 +382,7 @@ def test_agents_without_channels_do_not_close_an_incident_of_a_rule_that_they_la
     assert {message["state"] for message in site.channel.messages} == {"firing"}
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("restart_after", [5, 30])
 def test_slow_channel_gets_an_alert_once_although_the_sender_restarts(site, restart_after):
     slow = FakeChannel("slow")
@@ -390,6 +404,7 @@ def test_incident_can_be_parsed_from_its_key(mount):
     assert incident.key.isprintable() and len(incident.key.encode()) < 120
 
 
+@pytest.mark.verify
 def test_disk_full_fires_and_resolves_while_the_storage_metric_is_disabled(site):
     site["n3"].hardware.set_disks({"/": 10, "/srv": 10})  # storage_srv keeps the collector running
     site.start("n3", disable=["storage"])
@@ -409,6 +424,7 @@ def test_another_agent_sends_to_the_channel_that_the_first_one_cannot_reach(site
     assert (phone.titles, chat.titles, chat.senders) == ([FULL], [FULL], ["n2"])
 
 
+@pytest.mark.verify
 def test_incidents_that_a_channel_has_missed_are_sent_as_one_summary(site):
     (phone,) = site.channels
     phone.failing_senders = set(NAMES)
@@ -446,6 +462,7 @@ def test_incident_that_was_silenced_throughout_is_never_sent(site):
     assert site.titles == []
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("rule", "count"), [({}, 2), ({"for": "40h"}, 1), ("off", 0)])
 def test_one_reminder_lists_all_incidents_that_are_still_due(site, rule, count):
     site.reload(alerts=QUICK | {"reminder": rule})
@@ -458,6 +475,7 @@ def test_one_reminder_lists_all_incidents_that_are_still_due(site, rule, count):
     assert site.titles[2:] == count * ["Reminder: 2 alerts are still firing"]
 
 
+@pytest.mark.verify
 def test_incident_of_a_machines_own_rule_stays_open_while_that_machine_is_down(site):
     site["n2"].reload(alerts=STRICT)
     site.set_memory(85)
@@ -479,6 +497,7 @@ def test_backlog_that_release_0_3_saved_is_delivered(site):
     assert site.titles == [FREED]
 
 
+@pytest.mark.verify
 def test_isolated_agent_corrects_its_message_although_its_clock_is_behind(site):
     """The majority resolves an incident, and the isolated agent then reports it as firing."""
     (phone,) = site.channels

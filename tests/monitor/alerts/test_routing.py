@@ -96,6 +96,7 @@ def site():
         yield site
 
 
+@pytest.mark.verify
 def test_notifications_and_reminders_obey_the_filter(site):
     site.set_memory(99, "n2")
     site.set_disks(srv=99)
@@ -104,6 +105,7 @@ def test_notifications_and_reminders_obey_the_filter(site):
     assert ("memory_full", "is_reminder") in received(site.chat)
 
 
+@pytest.mark.verify
 def test_channel_gets_the_resolution_but_no_reminder_after_its_filter_was_narrowed(site):
     site.set_disks(srv=99)
     site.wait(20)
@@ -115,6 +117,7 @@ def test_channel_gets_the_resolution_but_no_reminder_after_its_filter_was_narrow
     assert received(site.pager) == [("disk_full", "firing"), ("disk_full", "resolved")]
 
 
+@pytest.mark.verify
 def test_wider_filter_brings_firing_alerts_but_no_history_even_after_a_restart(site):
     site.set_memory(99, "n0")
     site.set_memory(99, "n2")
@@ -129,6 +132,7 @@ def test_wider_filter_brings_firing_alerts_but_no_history_even_after_a_restart(s
     assert site.pager.last_alerts[0]["node"] == "n2"
 
 
+@pytest.mark.verify
 def test_summary_obeys_the_filter_and_survives_its_change(site):
     site.pager.failing_senders = set(NAMES)
     site.set_memory(99, "n2")
@@ -143,6 +147,7 @@ def test_summary_obeys_the_filter_and_survives_its_change(site):
     assert received(site.pager) == [("disk_full", "was_missed")]
 
 
+@pytest.mark.verify
 def test_alertmanager_is_kept_alive_after_its_filter_was_narrowed():
     with RoutedSite() as site:
         site.set_up("alertmanager")
@@ -153,6 +158,7 @@ def test_alertmanager_is_kept_alive_after_its_filter_was_narrowed():
         assert received(site.pager) == [("disk_full", "firing")] * 2
 
 
+@pytest.mark.verify
 def test_new_address_gets_what_the_old_one_has_missed(site):
     old, new = FakeChannel("old"), FakeChannel("new")
     old.failing_senders = set(NAMES)

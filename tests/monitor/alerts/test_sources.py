@@ -73,6 +73,7 @@ def titles_about(site, name):
     return [part["title"] for part in parts if part["subject"]["name"] == name]
 
 
+@pytest.mark.verify
 def test_cluster_wide_alert_is_sent_once_and_resolved_once_across_restarts(site):
     site.states[JOB] = "critical"
     site.wait(8)

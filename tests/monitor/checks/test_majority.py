@@ -42,6 +42,7 @@ def test_guests_that_stop_together_do_not_cost_the_majority(cluster):
     assert rules_sent(cluster, servers) == ["check_down"]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize(("server_count", "guest_count"), [(0, 3), (1, 2), (2, 3)])
 def test_guest_that_is_cut_off_reports_no_other_alerts(cluster, server_count, guest_count):
     site, servers, guests = start(cluster, server_count, guest_count)

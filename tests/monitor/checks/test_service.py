@@ -206,6 +206,7 @@ def test_unrelated_machines_that_are_down_do_not_keep_a_partial_failure_open(clu
     assert wait_for_alerts(cluster, 2, 200)[1:] == [SHOP_WORKS_EVERYWHERE]
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("ending", ["site_recovers", "machine_is_removed"])
 def test_outage_stays_open_while_a_machine_of_the_failing_majority_is_down(cluster, ending):
     site = start(cluster, 3)
@@ -233,6 +234,7 @@ def test_outage_ends_if_the_only_running_machine_sees_the_recovery(cluster):
     assert wait_for_alerts(cluster, 2, 200) == [SHOP_IS_DOWN, SHOP_IS_UP]
 
 
+@pytest.mark.verify
 def test_outage_ends_if_the_last_vote_of_a_stopped_machine_makes_no_majority(cluster):
     site = start(cluster, 4)
     site.failure = Cause.STATUS

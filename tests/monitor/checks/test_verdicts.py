@@ -1,5 +1,7 @@
 """Which votes count towards an agent's verdict on a check."""
 
+import pytest
+
 from priomon_core.alerting.freshness import SYNC_TIME_NS, Freshness
 from priomon_core.cluster.votes import Outcome
 from priomon_core.config import SECOND
@@ -7,6 +9,7 @@ from priomon_monitor.checks.verdicts import VerdictTable
 from priomon_node.probes.result import Cause
 
 
+@pytest.mark.verify
 def test_failing_votes_of_newly_reachable_peers_count_only_after_the_sync_time(cluster):
     cluster.start("n0", "n1", "n2")
     cluster.wait(5)

@@ -142,6 +142,7 @@ def test_job_is_not_late_while_the_agent_with_its_last_ping_may_be_booting(site)
     assert (site["n1"].heartbeats.rows()[0]["state"], site.job_titles) == ("up", [])
 
 
+@pytest.mark.verify
 def test_job_is_late_if_the_absent_agent_does_not_return(site):
     restart_without_the_agent_that_has_the_last_ping(site)
     site.wait(140)

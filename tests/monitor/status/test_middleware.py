@@ -69,6 +69,7 @@ def site():
         yield site
 
 
+@pytest.mark.verify
 def test_page_is_on_only_while_a_check_has_a_display_name(site):
     for public, status in [("", 404), ("Online shop", 200), ("", 404)]:
         site.add_check("shop", public=public or None)
@@ -76,6 +77,7 @@ def test_page_is_on_only_while_a_check_has_a_display_name(site):
         assert [site.get(path).status for path in ("/status", BADGE, UPTIME_BADGE)] == [status] * 3
 
 
+@pytest.mark.verify
 def test_outage_is_shown_and_then_listed_as_an_incident(site):
     shop = site.add_check("shop", public="Online shop")
     site.wait(60)
@@ -91,6 +93,7 @@ def test_outage_is_shown_and_then_listed_as_an_incident(site):
     assert site.badge() == "Online shop: operational"
 
 
+@pytest.mark.verify
 def test_maintenance_of_a_check_or_its_machine_is_announced_and_is_no_incident(site):
     shop = site.add_check("shop", public="Online shop", depends=["n2"])
     site.plan(nodes="n2", at="12:02")
@@ -138,6 +141,7 @@ def test_paused_check_is_unknown(site):
     )
 
 
+@pytest.mark.verify
 def test_agent_that_is_starting_or_cut_off_claims_nothing(site):
     def assert_unknown():
         page = site.get()
