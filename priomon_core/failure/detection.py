@@ -529,7 +529,7 @@ class FailureDetection(Receiver):
     def accuse(self, key: int, now: int, rule: str) -> None:
         """Suspect a node, and inform it at once so that it can refute."""
         self._timeouts.note_suspicion(now)
-        if self.membership.suspect(key, now, rule):
+        if self.membership.suspect(key, now, rule, is_doubtful=self.awareness.score > 0):
             self.ping(key)
 
     def condemn(self, key: int, now: int, rule: str) -> None:

@@ -323,14 +323,18 @@ class Membership:
 
     # Failures that this node detects itself
 
-    def suspect(self, key: int, now: int, rule: str) -> bool:
-        """Suspect a node, or confirm an existing suspicion. Return whether anything changed."""
+    def suspect(self, key: int, now: int, rule: str, is_doubtful: bool = False) -> bool:
+        """Suspect a node, or confirm an existing suspicion. Return whether anything changed.
+
+        Set `is_doubtful` if the cause may be at this node, or on a line that it shares with others.
+        """
         claim = self._accusation(key, State.SUSPECT)
         if claim is None:
             return False
         state = self.state(key)
         if state == State.ALIVE:
             self._adopt(claim, now, rule)
+            self._suspects[key].is_convincing = not is_doubtful
             return True
         if state == State.SUSPECT and self._confirm(key, claim.accuser, now):
             self._broadcast(claim)

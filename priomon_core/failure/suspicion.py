@@ -19,9 +19,20 @@ class Suspicion:
     accuser's key to the time at which its accusation arrived. `needed` confirmations reduce the
     timeout to its minimum. `needed` is at most `possible`, the number of nodes that could confirm,
     so in a cluster of two the timeout starts at its minimum.
+
+    A suspicion `is_convincing` if it has two accusers, or if this node began it while healthy.
     """
 
-    __slots__ = ("accusers", "began", "deadline", "factor", "max_timeout", "min_timeout", "needed")
+    __slots__ = (
+        "accusers",
+        "began",
+        "deadline",
+        "factor",
+        "is_convincing",
+        "max_timeout",
+        "min_timeout",
+        "needed",
+    )
 
     def __init__(
         self, accuser: int, began: int, min_timeout: int, max_timeout: int, possible: int
@@ -31,6 +42,7 @@ class Suspicion:
         self.min_timeout = min_timeout
         self.max_timeout = max(min_timeout, max_timeout)
         self.factor = 1.0
+        self.is_convincing = False
         self.needed = max(0, min(MAX_CONFIRMATIONS, possible))
         self.deadline = began + self._timeout()
 
@@ -48,6 +60,7 @@ class Suspicion:
         if not self.needs(accuser):
             return False
         self.accusers[accuser] = now
+        self.is_convincing = True
         # With a deadline in the past, the node would conclude that it had stalled.
         self.deadline = max(self.began + self._timeout(), now)
         return True

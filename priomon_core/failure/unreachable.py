@@ -9,6 +9,7 @@ class Unreachable:
     """A live view of the keys of departed nodes, and of the suspects that have probably failed.
 
     Another node's word alone is not enough, because a node that cannot receive accuses all others.
+    Neither is this node's own if its helpers were silent too: every route may cross one slow line.
     A suspect that gets extra time for a slow path is left out too: new links add to the queue.
     """
 
@@ -24,4 +25,4 @@ class Unreachable:
         peer = membership.peer_state(key)
         if peer is None or peer.suspicion is None or peer.suspicion.factor > 1:
             return False
-        return peer.suspicion.confirmations > 0 or peer.accuser == membership.replica.key
+        return peer.suspicion.is_convincing

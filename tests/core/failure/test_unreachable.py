@@ -16,11 +16,27 @@ def test_suspect_is_avoided_on_good_evidence_until_it_refutes(accusers, factor, 
     key, membership = node.keys[1], node.membership
     unreachable = Unreachable(membership)
     for accuser in accusers:
-        accuser_key = node.replica.key if accuser == "self" else node.keys[accuser]
-        membership.apply_claim(Claim(key, State.SUSPECT, 0, accuser_key), node.now)
+        if accuser == "self":
+            node.detection.accuse(key, node.now, "no answer")
+        else:
+            membership.apply_claim(Claim(key, State.SUSPECT, 0, node.keys[accuser]), node.now)
     membership.extend_suspicions(lambda key, now: factor, 0)
     assert (key in unreachable) is is_avoided
     membership.apply_claim(Claim(key, State.ALIVE, 1), node.now)
     assert key not in unreachable
     membership.declare_dead(key, node.now, "its port is closed")
     assert key in unreachable
+
+
+@pytest.mark.parametrize("helpers_answer", [True, False])
+def test_failed_probe_is_enough_only_if_the_helpers_answered(helpers_answer):
+    node = Prober()
+    key = node.keys[1]
+    node.detection.probe(key, node.now)
+    while node.membership.state(key) == State.ALIVE:
+        node.now = node.detection.next_deadline()
+        node.detection.wake(node.now)
+        for peer, _ in node.sent():
+            if helpers_answer and peer != 1:
+                node.receive(peer)
+    assert (key in Unreachable(node.membership)) is helpers_answer
