@@ -20,6 +20,7 @@ datagram is reserved for ordinary updates, so critical traffic cannot starve the
 from __future__ import annotations
 
 from collections.abc import Container
+from math import ceil
 from typing import NamedTuple
 
 from priomon_core.config import NEVER, SECOND, GossipSettings
@@ -27,14 +28,16 @@ from priomon_core.congestion import Congestion
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
 from priomon_core.metrics import Priority
 from priomon_core.state import update_log
+from priomon_core.state.dense import make_dense
 from priomon_core.state.identity import KEY_BYTES
 from priomon_core.state.messages import Pulse, Push
 from priomon_core.state.replica import Replica
-from priomon_core.state.table import varint_size
+from priomon_core.state.table import Values, varint_size
 from priomon_core.state.update_log import Entries, PeerGroup, new_entries
 
 PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the wire for a push without entries
 MIN_BATCH = PUSH_OVERHEAD + 120  # bytes; smaller pushes of ordinary updates would be mostly headers
+ORIGIN_BITS = 4  # about this many name an origin in a dense push, depending on its other entries
 MAX_CRITICAL_PAYLOAD = 400  # bytes per push, unless the bucket holds more
 # Every push has room for RESERVED_BYTES of ordinary updates, within these transmission times.
 RESERVED_BYTES = 64
@@ -143,10 +146,13 @@ class Throttle:
         self.lost = (acked, acked + missing.bit_length()) if missing else None
         return acked
 
-    def select(self, group: PeerGroup, keyed: bool, is_due: bool, now: int) -> Entries | None:
+    def select(
+        self, group: PeerGroup, keyed: bool, is_due: bool, now: int, slack: int = 0
+    ) -> Entries | None:
         """Return the updates for the next push, or None if they should wait.
 
-        Set `is_due` if a push is being sent anyway. The updates then do not wait.
+        Set `is_due` if a push is being sent anyway. The updates then do not wait. A nonzero `slack`
+        means that the link uses the dense format.
         """
         sends_critical = self.critical_since != NEVER and now >= self._peer_busy_until
         if not (is_due or sends_critical or self._tokens >= self._batch):
@@ -159,7 +165,7 @@ class Throttle:
             return None
 
         updates = group.pending(self._replica.withheld, Priority.LOW, now, NEVER, keyed)
-        critical, ordinary = self._classify(updates, noticed_at, now)
+        critical, ordinary = self._classify(updates, slack, noticed_at, now)
         budget = int(self._tokens) - PUSH_OVERHEAD
         critical_bytes, critical = _take_in_order(critical, max(budget, MAX_CRITICAL_PAYLOAD))
         ordinary_budget = self._reserved_bytes()
@@ -185,25 +191,26 @@ class Throttle:
         return max(at_least, min(RESERVED_BYTES, at_most))
 
     def _classify(
-        self, updates: Entries, noticed_at: int, now: int
+        self, updates: Entries, slack: int, noticed_at: int, now: int
     ) -> tuple[list[_Candidate], list[_Candidate]]:
         """Split the pending updates into critical and ordinary ones."""
         values = self._replica.values
         classes = update_log.classify_entries(updates, values, now, NEVER)
+        sizes = _estimate_sizes(updates, values, slack)
         critical = []
         ordinary = []
-        for position, (slot, _, _, base, size, source) in enumerate(updates):
+        for position, (slot, _, _, base, _, source) in enumerate(updates):
             if source == self._link:
                 continue  # the peer sent this itself, and `Flow.build_pushes` leaves it out
             key = values.keys[slot]
             # New origins have no base version. They are large, and may contain nothing urgent.
             if classes[position] == Priority.CRITICAL and base > 0:
                 since = self._critical_since.setdefault(key, noticed_at)
-                critical.append(_Candidate(since, position, key, size))
+                critical.append(_Candidate(since, position, key, sizes[position]))
             else:
                 since = self._waiting_since.get(key, now)
                 order = max(classes[position], Priority.HIGH) + since / self._ageing
-                ordinary.append(_Candidate(order, position, key, size))
+                ordinary.append(_Candidate(order, position, key, sizes[position]))
         return critical, ordinary
 
     def _pace_critical(self, size: int, now: int) -> None:
@@ -253,7 +260,16 @@ class _Candidate(NamedTuple):
     order: float
     position: int  # in the list of pending updates
     key: int  # of the origin
-    size: int
+    size: float  # bytes
+
+
+def _estimate_sizes(updates: Entries, values: Values, slack: int) -> list[float]:
+    """Return the bytes that each update adds to a push, in the format that the link uses."""
+    if not slack or updates.keyed or not updates.count:
+        return [size for *_, size, _ in updates]
+    dense = updates.part(0, updates.count)
+    make_dense(dense, values, slack)
+    return [(bits + ORIGIN_BITS) / 8 for *_, bits, _ in dense]
 
 
 def _take_in_order(updates: list[_Candidate], budget: int) -> tuple[int, list[_Candidate]]:
@@ -262,9 +278,9 @@ def _take_in_order(updates: list[_Candidate], budget: int) -> tuple[int, list[_C
     Returns the number of bytes used, and the remaining updates.
     """
     updates.sort()
-    used = 0
+    used = 0.0
     for taken, update in enumerate(updates):
         if used and used + update.size > budget:
-            return used, updates[taken:]
+            return ceil(used), updates[taken:]
         used += update.size
-    return used, []
+    return ceil(used), []

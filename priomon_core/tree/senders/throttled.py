@@ -159,10 +159,10 @@ class ThrottledSender(Sender):
             is_due = is_overdue or (has_pulse and throttle.has_spare())
             if not is_due and throttle.has_tokens():
                 is_due = throttle.owes_ack or (link.has_gap and throttle.try_again("gap", now))
-            updates = throttle.select(group, not neighbours.shares_roster(link), is_due, now)
+            slack = neighbours.choose_slack(link, False)
+            updates = throttle.select(group, not neighbours.shares_roster(link), is_due, now, slack)
             if updates is None and not is_due:
                 return
-            slack = neighbours.choose_slack(link, False)
             parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0, slack)
             self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
             self._flow.mark_sent(parts, group)

@@ -5,6 +5,7 @@ import pytest
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.congestion import Congestion
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD
+from priomon_core.state.dense import WIDE_SLACK
 from priomon_core.tree.links import Flow
 from priomon_core.tree.scheduler import MIN_BATCH, PUSH_OVERHEAD, Throttle
 from tests.support.lone_node import METRICS, MS, replica_with_peers, report_of
@@ -125,3 +126,12 @@ def test_no_origin_starves_when_critical_updates_exceed_the_rate():
         link.update(range(100), CRITICAL)
         sent |= link.select(after=1000)
     assert len(sent) == 100
+
+
+def test_batch_is_filled_in_the_dense_format_too():
+    link = SlowLink(rate=300)
+    link.update(range(100), LOW)
+    link.throttle.poll(link.group, SECOND)
+    updates = link.throttle.select(link.group, False, False, SECOND, WIDE_SLACK)
+    (part,) = link.flow.split_into_pushes(updates, SECOND, 0, WIDE_SLACK)
+    assert 300 - 12 < PUSH_OVERHEAD + part.size <= 300
