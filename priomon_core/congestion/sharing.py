@@ -168,7 +168,8 @@ class RateSharing:
         shares = []
         if self.rate:
             shares.append(self.rate / _share_count(len(self.neighbours)))
-        if (report := self.reports.confirmed(key)) is not None:
+        # Hearsay counts too, because a node's own report may wait long in its full queue.
+        if (report := self.reports.limited.get(key)) is not None:
             shares.append(report.rate / _share_count(report.links))
         return max(int(LINK_SHARE * min(shares)), 1) if shares else NO_LIMIT
 

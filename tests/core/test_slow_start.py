@@ -21,7 +21,7 @@ KNOWS_ONLY_ITS_SEED = pytest.mark.xfail(
 )
 
 
-@pytest.mark.parametrize("seed", [pytest.param(2, marks=KNOWS_ONLY_ITS_SEED), 3, 19])
+@pytest.mark.parametrize("seed", [2, 3, 19, pytest.param(6, marks=KNOWS_ONLY_ITS_SEED)])
 def test_joining_node_does_not_declare_its_overloaded_seed_dead(seed):
     network = SlowNetwork(size=20, rate=1000, seed=seed)
     network.run_until(20)

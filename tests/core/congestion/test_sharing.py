@@ -21,7 +21,7 @@ def node():
         (1000, 3, None, 0, 320, 1000, 0),  # the link to the parent counts half
         (0, 3, {"rate": 1000}, 0, 800, 1000, 800),
         (0, 1, {"rate": 7000, "links": 4}, 0, 1600, 7000, 2800),
-        (0, 1, {"rate": 1000, "number": HEARSAY}, 0, 0, 1000, 0),
+        (0, 1, {"rate": 1000, "number": HEARSAY}, 0, 800, 1000, 0),
         (500, 1, {"rate": 1000}, 0, 400, 500, 800),
         (5000, 1, {"rate": 1000}, 0, 800, 1000, 800),
         (0, 1, {"rate": 1, "links": 9}, 0, 1, 1, 1),  # 0 would mean no limit
