@@ -87,6 +87,7 @@ GROUPS: dict[str, dict[str, Part]] = {
     "costs": {
         "large-runs": table_from("large_runs"),
         "plain-python": table_from("plain_python"),
+        "against-simpy": table_from("against_simpy"),
         "agent-size": table_from("agent_size"),
         "large-agent": table_from("large_agent"),
         "open-alerts": table_from("open_alerts"),
