@@ -122,8 +122,8 @@ class GossipSettings:
     fanout: int = setting(
         1,
         "peers",
-        "Peers contacted per round. Two peers cost twice the bytes of one and save a third of "
-        "the rounds.",
+        "Peers contacted per round. More peers shorten the lag and add traffic, except with tree, "
+        "whose updates follow fixed links.",
     )
     datagram_limit: int = setting(
         1200,

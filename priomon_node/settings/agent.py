@@ -197,8 +197,8 @@ class AgentSettings:
         "1",
         "peers",
         values.small_count("peers"),
-        "Number of peers contacted per round. Two peers cost twice the traffic of one, and need a "
-        "third fewer rounds.",
+        "Peers contacted per round. More peers shorten the delay and add traffic, except with the "
+        "default strategy, whose updates follow fixed links.",
     )
     strategy: str = _from_core(GossipSettings, "strategy", "", values.parse_strategy)
     flushes: int = _from_core(
