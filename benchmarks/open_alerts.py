@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory, mkdtemp
 from unittest.mock import patch
 
 from benchmarks.tables import format_table
-from tests.histories import harness
+from tests.histories.cluster import HistoryCluster
 from tests.histories.truth import Truth
 
 FILESYSTEMS = 50
@@ -30,8 +30,8 @@ def measure(count: int, mount_points: list[str]) -> list[str]:
     rule = {"metric": "storage", "subjects": "*", "above": "30", "for": "1s"}
     rules = {f"rule{number}": rule for number in range(count // len(mount_points))}
     with (
-        patch.object(harness, "MOUNT_POINTS", mount_points),
-        harness.simulated_cluster(truth, lambda *_: None, print, lambda _: None) as cluster,
+        patch("tests.histories.cluster.MOUNT_POINTS", mount_points),
+        HistoryCluster(truth, lambda *_: None, lambda _: None) as cluster,
     ):
         cluster.set_up()
         host = cluster.hosts["a1"]

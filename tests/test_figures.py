@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from benchmarks import open_alerts
 from benchmarks.figures import __main__ as figures
 from benchmarks.figures import pages
 
@@ -51,3 +52,9 @@ def test_failed_part_keeps_its_text_and_the_next_one_runs(
     assert capsys.readouterr().err.endswith("failed: demo\n")
     assert page.read_text().startswith(FIRST)
     assert "fresh" in page.read_text()
+
+
+@pytest.mark.verify
+def test_benchmark_of_open_alerts_opens_the_requested_number(tmp_path: Path) -> None:
+    firing, *_ = open_alerts.measure(4, ["/", str(tmp_path)])
+    assert firing == "4"
