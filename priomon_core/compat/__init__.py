@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from functools import partial
 from importlib import import_module
 from importlib.machinery import ExtensionFileLoader, ModuleSpec, PathFinder, SourceFileLoader
+from pathlib import Path
 from types import CodeType, FrameType, ModuleType
 
 PACKAGES = (
@@ -94,7 +95,8 @@ class FallbackFinder:
         spec = PathFinder.find_spec(fullname, path, target)
         if spec is None:
             return None
-        if spec.origin is None:  # the folder of a package that moved, kept by its __pycache__
+        # A package that has moved leaves its __pycache__ behind, and a module its compiled form.
+        if spec.origin is None or _has_lost_source(spec.origin):
             return MovedModuleFinder().find_spec(fullname, path)
         if type(spec.loader) is SourceFileLoader:
             spec.loader = _SourceLoader(fullname, spec.origin)
@@ -190,6 +192,14 @@ def _forward(old_module: ModuleType, new_module: ModuleType, name: str) -> objec
 
 def _is_ours(module_name: str) -> bool:
     return module_name.partition(".")[0] in PACKAGES
+
+
+def _has_lost_source(file: str) -> bool:
+    """Return whether `file` is a compiled module whose source is gone. `_cython` never has one."""
+    if not file.endswith(".so"):
+        return False
+    name = Path(file).name.partition(".")[0]
+    return name != "_cython" and not Path(file).with_name(f"{name}.py").exists()
 
 
 def _has_submodule(module: ModuleType, name: str) -> bool:

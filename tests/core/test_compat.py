@@ -1,12 +1,15 @@
 """Imports by the paths of earlier releases."""
 
+import shutil
 import subprocess
 import sys
 import warnings
 from importlib import import_module
+from importlib.machinery import EXTENSION_SUFFIXES
 
 import pytest
 
+from priomon_core import ROOT
 from priomon_core.compat import aliases
 
 
@@ -87,6 +90,17 @@ def test_importing_an_old_submodule_does_not_shadow_a_function_of_the_same_name(
         "import priomon_node.cli.main; from priomon_node.cli import main; print(callable(main))"
     )
     assert done.stdout == "True\n"
+
+
+@pytest.mark.verify
+def test_compiled_module_left_at_an_old_path_does_not_hide_the_alias(tmp_path, monkeypatch):
+    for package in ("priomon_core", "priomon_sim"):
+        ignored = shutil.ignore_patterns("*.so", "__pycache__")
+        shutil.copytree(ROOT / package, tmp_path / package, ignore=ignored)
+    (tmp_path / f"priomon_sim/strategies/rumor{EXTENSION_SUFFIXES[0]}").touch()
+    monkeypatch.chdir(tmp_path)
+    done = run_python("from priomon_sim.strategies import rumor; print(rumor.__file__)")
+    assert done.stdout == f"{tmp_path / 'priomon_core/baselines/rumor.py'}\n", done.stderr
 
 
 def test_alias_table_is_not_loaded_by_imports_of_current_paths():
