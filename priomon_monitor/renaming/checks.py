@@ -67,9 +67,8 @@ class CheckRenamer:
         agent, uptime = self._agent, self._checks.uptime
         recorded = renames.list_renames(agent.node.stores.config, agent.now_ns())
         for kind, name in self._list_checks() if recorded else ():
-            for former_key, _, until in renames.find_periods(recorded, subject_key(kind, name))[
-                :-1
-            ]:
+            periods = renames.find_periods(recorded, subject_key(kind, name))
+            for former_key, _, until in periods[:-1]:
                 for old in uptime.list_shared(observed_before=until):
                     is_former = subject_key(kind, old) == former_key
                     if is_former and not self.exists(old):
