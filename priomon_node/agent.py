@@ -105,7 +105,7 @@ class Agent(asyncio.DatagramProtocol):
 
     `sample` returns the values of `metrics` in their declared order. All times are in nanoseconds,
     as measured by `clock`, which must never run backwards. `started` is the node's start time and
-    defaults to now. `random` is the random number generator for gossip, and `detection_random` is
+    defaults to now. `random` is the random number generator for gossip, and `watching` is
     the generator for failure detection.
     """
 
@@ -122,7 +122,7 @@ class Agent(asyncio.DatagramProtocol):
         seal: Seal | None,
         report: Report,
         random: Random,
-        detection_random: Random,
+        watching: Random,
         clock: Callable[[], int] = now_ns,
         started: int | None = None,
         tracer: Tracer | None = None,
@@ -191,7 +191,7 @@ class Agent(asyncio.DatagramProtocol):
         self._other_strategies = OtherStrategies(settings.strategy, self.counters, report)
         self._queries: dict[int, asyncio.Future[Outcome]] = {}
         # Quorum reads need not be reproducible, so their generator is not seeded.
-        streams = {"gossip": random, "watch": detection_random, "reads": Random()}
+        streams = {"gossip": random, "watch": watching, "reads": Random()}
         self.node = GossipNode(
             self.replica,
             self.replica,

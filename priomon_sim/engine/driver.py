@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.config import UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.events import Event
 from priomon_core.metrics import Metric
@@ -31,11 +32,11 @@ from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog, Traffic
 from priomon_sim.engine.transport import Packet
 from priomon_sim.network.links import Links
-from priomon_sim.planning.node_plan import NodePlan
 from priomon_sim.protocol import ReliableMessage, attach
 
 # The simulation time (ns), the observer's slot, and the event.
 MembershipEvent = tuple[int, int, Event]
+NO_DETECTION = DetectionSettings(detector="none")
 MAX_WAKES_AT_ONCE = 10_000  # of one node, while no time passes
 
 
@@ -229,9 +230,17 @@ class Driver(EventDriver):
 
     Arguments:
 
+    - `peers[i]`: the nodes that node i gossips with.
     - `series[i]`: the true values of node i, float64 [samples, metrics]. A sample is due every
-      `plan.sample_every` ns, and the series repeats if the run is longer.
+      `sample_every` ns, and the series repeats if the run is longer.
+    - `together`: synchronize all gossip rounds, as in the synchronous models of the literature. By
+      default each node has a random phase.
+    - `overhead`: the bytes that each datagram adds to its message on the wire.
     - `generations[i]`: how many times node i starts during the run; see generations.py.
+    - `reads`: whether nodes can query each other.
+    - `nat_groups[i]`: the NAT router that node i is behind; see `Links`.
+    - `legacy_nodes`: the nodes that run a release that speaks only wire format 1.
+    - `budgets[i]`: the data budget of node i; see `Traffic`.
 
     Attributes:
 
@@ -245,29 +254,41 @@ class Driver(EventDriver):
     def __init__(
         self,
         clock: Clock,
-        plan: NodePlan,
+        metrics: Sequence[Metric],
+        settings: GossipSettings,
         strategy: StrategyFactory,
+        peers: Sequence[Sequence[int]],
         links: Links,
         series: Sequence[NDArray[np.float64]],
+        sample_every: int,
+        seed: int,
+        together: bool = False,
+        overhead: int = UDP_IPV4_HEADERS,
+        detection: DetectionSettings = NO_DETECTION,
         generations: Sequence[int] | None = None,
+        reads: bool = False,
+        nat_groups: Sequence[int] | None = None,
+        legacy_nodes: Collection[int] = (),
+        budgets: Sequence[int] = (),
+        names: Sequence[str] = (),
+        tcp: bool = False,
     ) -> None:
-        count, metrics = len(plan.peers), plan.metrics
-        super().__init__(clock, links, count, plan.overhead, plan.tcp)
-        self.settings = plan.gossip
-        self.detection = plan.detection
-        self.sample_every = plan.sample_every
+        count = len(peers)
+        super().__init__(clock, links, count, overhead, tcp)
+        self.settings = settings
+        self.detection = detection
+        self.sample_every = sample_every
         self.on_send: Callable[[int, Message, int], None] | None = None
         self.delivery_logs: list[DeliveryLog] = []
         self.sample_logs: dict[int, list[tuple[int, int, int, Sequence[float]]]] = {}
-        self.traffic = Traffic(plan.budgets or [0] * count)
-        # The plan itself is not kept, because it may hold a second copy of the series.
+        self.traffic = Traffic(budgets or [0] * count)
         self._metrics = metrics
-        self._reads = plan.reads
-        self._peers = plan.peers
-        self._seed = plan.seed
         self._strategy = strategy
-        self.nat_groups = plan.nat_groups
-        self.legacy_nodes = plan.legacy_nodes
+        self._reads = reads
+        self._peers = peers
+        self._seed = seed
+        self.nat_groups = nat_groups
+        self.legacy_nodes = legacy_nodes
         # Keep one int object per node index, so that dict lookups match by identity, which is fast.
         self.indexes = list(range(count))
 
@@ -280,15 +301,15 @@ class Driver(EventDriver):
         )
         self.samples = [0] * count
 
-        descriptions = _describe_nodes(metrics, self.traffic.budgets, plan.legacy_nodes)
-        self.generations = Generations.of(generations or [1] * count, descriptions, plan.names)
+        descriptions = _describe_nodes(metrics, self.traffic.budgets, legacy_nodes)
+        self.generations = Generations.of(generations or [1] * count, descriptions, names)
         origins = self.generations.origins
         younger = self.generations.younger if self.generations.has_restarts else None
         self.publications = PublicationLog(origins, metrics, younger, clock)
         self.versions: Any = np.zeros((len(origins), len(origins)), np.int32)
 
         self.slots = [slots[0] for slots in self.generations.slots]
-        phase = plan.gossip.period if plan.together else None
+        phase = settings.period if together else None
         self.nodes: list[GossipNode] = [
             self._create_node(index, self.slots[index], phase) for index in range(count)
         ]

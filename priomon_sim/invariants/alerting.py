@@ -39,7 +39,6 @@ from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 
 Change = tuple[str, bool]  # an incident's key, and whether it fires
 
@@ -545,20 +544,18 @@ class ChaosRun:
 
 def _build_cluster(seed: int) -> Driver:
     """Build a fully connected cluster with constant metrics, whose nodes know each other."""
-    plan = NodePlan(
-        metrics=BUILT_IN,
-        gossip=GossipSettings(),
-        peers=[[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
-        seed=seed,
-        detection=DetectionSettings(),
-    )
     driver = Driver(
         Clock(),
-        plan,
+        BUILT_IN,
+        GossipSettings(),
         create_strategy,
+        [[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
         Links(NODES, seed, LinkModel(LATENCY, Loss(LOSS))),
         [np.array([(20.0, 20.0, 200_000.0, 10.0)])] * NODES,
-        [GENERATIONS_PER_NODE] * NODES,
+        SECOND,
+        seed,
+        detection=DetectionSettings(),
+        generations=[GENERATIONS_PER_NODE] * NODES,
     )
     driver.introduce_all()
     return driver

@@ -28,7 +28,6 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.topology import OtherNodes
-from priomon_sim.planning.node_plan import NodePlan
 from priomon_sim.runner.host import peak_memory_bytes
 
 DEGREE = 16
@@ -153,5 +152,4 @@ def _build_cluster(nodes: int, loss: float, seed: int) -> Driver:
     metrics = [replace(metric, filter="none") for metric in BUILT_IN]
     settings = GossipSettings(datagram_limit=NO_LIMIT, burst=1)
     series = [np.array([VALUES])] * nodes
-    plan = NodePlan(metrics=tuple(metrics), gossip=settings, peers=peers, seed=seed)
-    return Driver(Clock(), plan, Scuttlebutt, links, series)
+    return Driver(Clock(), metrics, settings, Scuttlebutt, peers, links, series, SECOND, seed)

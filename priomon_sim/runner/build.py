@@ -13,7 +13,7 @@ import numpy as np
 import psutil
 from numpy.typing import NDArray
 
-from priomon_core.config import UDP_IPV4_HEADERS
+from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.metrics import Metric
 from priomon_core.strategy import create_strategy
@@ -29,7 +29,6 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.spikes import SpikedSamples
 from priomon_sim.network import links
-from priomon_sim.planning.node_plan import NodePlan
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
@@ -53,15 +52,21 @@ MAX_HISTORY_BYTES = 10**12  # a scenario whose samples need more is refused on a
 
 
 @dataclass(frozen=True, kw_only=True)
-class ClusterPlan(Plan, NodePlan):
+class ClusterPlan(Plan):
     """The plan of a cluster with replicas, for simulated or real nodes."""
 
+    metrics: tuple[Metric, ...]
+    gossip: GossipSettings
+    sample_every: int  # ns
     # By node: its true values, float64 [samples, metrics]. None if agents measure their machines.
     series: Series | None
     link: links.LinkModel  # the default model
     lines: dict[int, links.LinkModel]  # see `Links`
     links: LinkOverrides
     hops: Callable[[int, int], int] | None  # see `Links`
+    nat_groups: list[int] | None  # see `Links`
+    legacy_nodes: frozenset[int]  # see `Driver`
+    budgets: list[int]  # by node: its data budget in bytes per month, or 0
     history_bytes: int = 0  # the memory that grows with the duration of the run
 
     @property
@@ -134,12 +139,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         **vars(plan),
         metrics=metrics,
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
-        seed=scenario.seed,
-        detection=scenario.detection.settings(),
         sample_every=sample_every,
-        together=scenario.together,
-        reads=scenario.queries is not None,
-        tcp=scenario.network.tcp,
         series=series,
         link=network.default,
         links=network.overrides,
@@ -173,11 +173,24 @@ def build_simulation(
 
     driver = Driver(
         Clock(),
-        plan,
+        plan.metrics,
+        plan.gossip,
         partial(create_strategy, cls=scenario.gossip.load_class()),
+        plan.peers,
         plan.create_links(),
         _with_spikes(series, plan_spikes(plan)),
-        plan.timeline.generations,
+        plan.sample_every,
+        scenario.seed,
+        scenario.together,
+        overhead=plan.overhead,
+        detection=scenario.detection.settings(),
+        generations=plan.timeline.generations,
+        reads=scenario.queries is not None,
+        nat_groups=plan.nat_groups,
+        tcp=scenario.network.tcp,
+        legacy_nodes=plan.legacy_nodes,
+        budgets=plan.budgets,
+        names=plan.names,
     )
     schedule_faults(driver, plan.timeline)
     if scenario.start == "known":
@@ -204,7 +217,7 @@ def create_dispatcher(
     scenario: Scenario, plan: ClusterPlan, generations: Generations
 ) -> EventDispatcher:
     """Create the dispatcher that feeds a run's faults and membership events to its measurements."""
-    grace = max_suspicion_time(plan.detection, scenario.nodes, plan.gossip.period)
+    grace = max_suspicion_time(scenario.detection.settings(), scenario.nodes, plan.gossip.period)
     return EventDispatcher(plan.timeline.actions, generations, grace)
 
 

@@ -15,7 +15,6 @@ from priomon_core.repair import Scuttlebutt
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 from tests.support.delays import uniform
 
 NODES = 5
@@ -50,18 +49,16 @@ def worst_error(
     metrics: list[Metric], series: list[NDArray[np.float64]], loss: float, seed: int
 ) -> float:
     """Return the largest error, in bounds, of any observer without lag."""
-    plan = NodePlan(
-        metrics=tuple(metrics),
-        gossip=GossipSettings(period=SECOND),
-        peers=[[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
-        seed=seed,
-    )
     driver = Driver(
         Clock(),
-        plan,
+        metrics,
+        GossipSettings(period=SECOND),
         Scuttlebutt,
+        [[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
         Links(NODES, seed, LinkModel(uniform(10_000_000, 300_000_000), Loss(loss))),
         series,
+        SECOND,
+        seed,
     )
     worst = 0.0
     pairs = 0

@@ -33,7 +33,6 @@ from priomon_core.tree import Tree
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 from tests.support.delays import constant
 
 PERIOD = SECOND
@@ -64,21 +63,18 @@ def members(
     **detection: Any,
 ) -> Driver:
     """Return a cluster whose nodes all know each other. Values change only if it `is_busy`."""
-    plan = NodePlan(
-        metrics=(Metric("load", "", 1.0),),
-        gossip=GossipSettings(period=PERIOD),
-        peers=[[peer for peer in range(count) if peer != node] for node in range(count)],
-        sample_every=PERIOD if is_busy else 1_000_000 * SECOND,
-        seed=seed,
-        together=together,
-        detection=DetectionSettings(**{"detector": "swim"} | detection),
-    )
     driver = Driver(
         Clock(),
-        plan,
+        [Metric("load", "", 1.0)],
+        GossipSettings(period=PERIOD),
         strategy,
+        [[peer for peer in range(count) if peer != node] for node in range(count)],
         Links(count, seed, LinkModel(constant(delay), Loss(loss))),
         [2.0 * np.arange(100).reshape(-1, 1) if is_busy else np.zeros((1, 1))] * count,
+        PERIOD if is_busy else 1_000_000 * SECOND,
+        seed,
+        together,
+        detection=DetectionSettings(**{"detector": "swim"} | detection),
     )
     driver.introduce_all()
     return driver

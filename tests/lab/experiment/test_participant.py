@@ -36,7 +36,6 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.build import schedule_faults
 from priomon_sim.scenario.faults import Faults
@@ -190,14 +189,17 @@ def simulated(assigned: Sequence[Assignment]) -> Driver:
     series = [np.array(item.samples) for item in assigned]
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     links = Links(count, first.seed, first.link)
-    plan = NodePlan(
-        metrics=first.metrics,
-        gossip=first.gossip,
-        peers=peers,
-        sample_every=first.sample_every,
-        seed=1,
+    driver = Driver(
+        Clock(),
+        first.metrics,
+        first.gossip,
+        create_strategy,
+        peers,
+        links,
+        series,
+        first.sample_every,
+        1,
     )
-    driver = Driver(Clock(), plan, create_strategy, links, series)
     driver.clock.run_to(first.duration)
     return driver
 
@@ -528,21 +530,18 @@ def test_faults_match_the_simulator(virtual_loop: Any) -> None:
         replace(item, actions=actions_for(item.node, timeline.actions)) for item in plain
     ]
     peers = [[peer for peer in range(NODES) if peer != node] for node in range(NODES)]
-    plan = NodePlan(
-        metrics=METRICS,
-        gossip=plain[0].gossip,
-        peers=peers,
-        sample_every=PERIOD,
-        seed=1,
-        detection=DETECTION,
-    )
     driver = Driver(
         Clock(),
-        plan,
+        METRICS,
+        plain[0].gossip,
         create_strategy,
+        peers,
         Links(NODES, 1, plain[0].link),
         [np.array(item.samples) for item in plain],
-        timeline.generations,
+        PERIOD,
+        1,
+        detection=DETECTION,
+        generations=timeline.generations,
     )
     schedule_faults(driver, timeline)
     driver.clock.run_to(duration)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -22,7 +21,6 @@ from priomon_sim.engine.driver import Driver, StrategyFactory
 from priomon_sim.engine.traffic import Traffic
 from priomon_sim.network.identities import node_identities
 from priomon_sim.network.links import MAX_NODES, LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 from priomon_sim.strategies.demon import Demon
 from tests.support.delays import constant, uniform
 
@@ -99,13 +97,18 @@ def make_driver(
     strategy: StrategyFactory = Pinger,
     nodes: int = 4,
     model: LinkModel | None = None,
-    links: Links | None = None,
     **changes: Any,
 ) -> Driver:
-    peers = [[peer for peer in range(nodes) if peer != node] for node in range(nodes)]
-    plan = NodePlan(peers=peers, metrics=(CPU, MEMORY), gossip=GossipSettings(), seed=1)
-    links = links or Links(nodes, 1, model or LinkModel(constant(MILLISECOND)))
-    return Driver(Clock(), replace(plan, **changes), strategy, links, [SERIES] * nodes)
+    arguments: dict[str, Any] = {
+        "metrics": (CPU, MEMORY),
+        "settings": GossipSettings(),
+        "peers": [[peer for peer in range(nodes) if peer != node] for node in range(nodes)],
+        "links": Links(nodes, 1, model or LinkModel(constant(MILLISECOND))),
+        "series": [SERIES] * nodes,
+        "sample_every": SECOND,
+        "seed": 1,
+    }
+    return Driver(Clock(), strategy=strategy, **arguments | changes)
 
 
 def pingers(cluster: Driver) -> list[Any]:
@@ -152,7 +155,7 @@ def test_together_setting_synchronises_the_rounds_of_all_nodes() -> None:
 
 
 def test_round_contacts_fanout_peers_and_receivers_see_the_sender() -> None:
-    driver = make_driver(gossip=GossipSettings(fanout=3), together=True)
+    driver = make_driver(settings=GossipSettings(fanout=3), together=True)
     driver.clock.run_to(SECOND + MILLISECOND)
     for index, pinger in enumerate(pingers(driver)):
         assert sorted(pinger.received) == [
@@ -265,7 +268,9 @@ def test_traffic_counters_match_the_bytes_on_the_links(
     links = CountingLinks(
         6, seed, LinkModel(uniform(MILLISECOND, SECOND), Loss(loss), duplicate=duplicate)
     )
-    driver = make_driver(strategy, nodes=6, links=links, seed=seed, gossip=GossipSettings(fanout=2))
+    driver = make_driver(
+        strategy, nodes=6, links=links, seed=seed, settings=GossipSettings(fanout=2)
+    )
     links.clock = driver.clock
     driver.clock.run_to(8 * SECOND)
     assert sum(driver.traffic.bytes_sent) == links.given

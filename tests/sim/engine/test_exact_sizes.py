@@ -14,7 +14,6 @@ from priomon_core.state.messages import Delta, Digest
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 from tests.support.delays import constant
 from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
@@ -44,9 +43,16 @@ def make_driver(count: int, gossip: GossipSettings, filter_name: Any, links: Lin
         [int(peer) for peer in random.choice(count, 8, replace=False) if peer != i]
         for i in range(count)
     ]
-    plan = NodePlan(metrics=tuple(metrics), gossip=gossip, peers=peers, seed=1)
     return Driver(
-        Clock(), plan, with_encoding_checks(Scuttlebutt, message_kind), links, list(values)
+        Clock(),
+        metrics,
+        gossip,
+        with_encoding_checks(Scuttlebutt, message_kind),
+        peers,
+        links,
+        list(values),
+        SECOND,
+        seed=1,
     )
 
 

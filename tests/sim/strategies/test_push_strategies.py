@@ -19,7 +19,6 @@ from priomon_results.store import Store
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
-from priomon_sim.planning.node_plan import NodePlan
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 from tests.support.delays import uniform
@@ -44,8 +43,7 @@ def make_driver(
     samples = list(values[..., : len(metrics)])
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     links = Links(count, 1, link)
-    plan = NodePlan(metrics=metrics, gossip=gossip, peers=peers, seed=1)
-    return Driver(Clock(), plan, strategy, links, samples)
+    return Driver(Clock(), metrics, gossip, strategy, peers, links, samples, SECOND, 1)
 
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
@@ -106,8 +104,17 @@ def test_idle_tree_batches_periodic_refreshes() -> None:
     count = 20
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     constant = [np.full((1, len(BUILT_IN)), 20.0)] * count
-    plan = NodePlan(metrics=BUILT_IN, gossip=GossipSettings(), peers=peers, seed=1)
-    cluster = Driver(Clock(), plan, Tree, Links(count, 1, LinkModel(uniform(1, 2))), constant)
+    cluster = Driver(
+        Clock(),
+        BUILT_IN,
+        GossipSettings(),
+        Tree,
+        peers,
+        Links(count, 1, LinkModel(uniform(1, 2))),
+        constant,
+        SECOND,
+        1,
+    )
     cluster.clock.run_to(200 * SECOND)
     log = cluster.publications
     times = np.concatenate([log.times[node, 1 : log.newest[node] + 1] for node in range(count)])
@@ -120,8 +127,7 @@ def test_alarm_on_a_low_priority_metric_is_sent_at_once() -> None:
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     values = [np.repeat([20.0, 95.0], [30 + 2 * node, 70])[:, None] for node in range(count)]
     links = Links(count, 1, LinkModel(uniform(SECOND // 100, SECOND // 50)))
-    plan = NodePlan(metrics=(metric,), gossip=GossipSettings(), peers=peers, seed=1)
-    cluster = Driver(Clock(), plan, Tree, links, values)
+    cluster = Driver(Clock(), (metric,), GossipSettings(), Tree, peers, links, values, SECOND, 1)
     for node in range(count):
         cluster.clock.run_to((29 + 2 * node) * SECOND)
         before = cluster.publications.newest[node]
