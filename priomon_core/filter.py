@@ -42,7 +42,7 @@ if not cython.compiled:
     from priomon_core.arrays import logarithm, round_nearest
 
 MISSING_GRACE_NS = 5 * SECOND  # a metric is published as absent after this long without a value
-_SMALLEST_CHANGE = 1 - 0.5 / STEPS_PER_BOUND  # one bound, with a margin for rounding
+_MIN_CHANGE = 1 - 0.5 / STEPS_PER_BOUND  # one bound, with a margin for rounding
 _NO_LEVEL = NEVER  # greater than all quantized values and absence markers
 
 Change = tuple[int, int]  # metric index, quantized value
@@ -86,7 +86,7 @@ class Weighted(Filter):
         """Return whether the change is large enough for the age of the published value."""
         if held != self._held:  # the previous sample was published
             # Neither a refresh nor a first value is a sign that the metric fluctuates.
-            if _SMALLEST_CHANGE < abs(held - self._held) < inf:
+            if _MIN_CHANGE < abs(held - self._held) < inf:
                 self._published_at = self._sampled_at
             self._held = held
         self._sampled_at = now

@@ -12,7 +12,7 @@ Three rules protect live nodes and heal partitions:
   claims reach nearly all nodes, but not all.
 - Departed nodes are still pinged now and then (reconnect.py).
 
-A node behind a long queue is as silent as a dead one. Congestion control tells them apart: this
+A node behind a long queue is as silent as a dead one. Congestion control distinguishes them: this
 module reports events to it, and gets back timeouts (congestion/symptoms.py) and room to send.
 """
 

@@ -24,15 +24,15 @@ def create_assignment(
     name: str,
     run: str,
     start: int,
-    patience: int,
+    timeout: int,
 ) -> Assignment:
-    """Return the assignment of a node. The keyword arguments are fields of `Assignment`."""
+    """Return the assignment of a node. The keyword arguments go into the `Assignment`."""
     network = members[node].network
     assignment = Assignment(
         run=run,
         start=start,
         duration=scenario.duration,
-        patience=patience,
+        patience=timeout,
         seed=scenario.seed,
         name=name,
         node=node,

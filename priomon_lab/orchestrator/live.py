@@ -370,7 +370,7 @@ class LiveRun:
             name=self._generations.identity_names[node],
             run=self._id,
             start=self._start,
-            patience=round(self._timeout * SECOND),
+            timeout=round(self._timeout * SECOND),
         )
 
     def _collect_traces(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:

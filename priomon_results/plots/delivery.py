@@ -29,7 +29,7 @@ from priomon_results.stats.quantiles import median
 
 SHOWN_SHARE = 0.999  # the time axis ends where every curve has reached this share
 LOG_AXIS_FACTOR = 4  # a time axis that is longer than this many deadlines is logarithmic
-SHORTEST_LATENCY_SECONDS = 0.001  # the time axis of priorities starts no earlier
+MIN_LATENCY_SECONDS = 0.001  # the time axis of priorities starts no earlier
 MARKED_SHARES = np.array([0.2, 0.5, 0.8])  # where the curves of priorities have markers
 TIME_LABEL = "time since the update was published (s)"
 NO_DATA = "No delivery of an update was stored."
@@ -96,7 +96,7 @@ def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
     if not end:
         return make_chart(timing.title, groups, reason=NO_DATA)
     first = min(times[1] for found in curves.values() for times, _ in found)
-    start = min(max(first, SHORTEST_LATENCY_SECONDS), end / 10)
+    start = min(max(first, MIN_LATENCY_SECONDS), end / 10)
     panel = Panel(
         Axis(timing.axis, low=start, high=end, log=True),
         Axis("updates delivered", high=1.02, formatter=format_percent_tick),
