@@ -11,7 +11,7 @@ import shlex
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from types import ModuleType, SimpleNamespace
+from types import ModuleType
 from typing import Any
 
 import click
@@ -29,7 +29,7 @@ from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
 from tests.support.doc_examples import command_lines, examples, write_example_files
-from tests.support.fake_agent import fake_app
+from tests.support.fake_agent import FakeAgent, fake_app, fake_program
 from tools import generate_reference as generator
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
@@ -158,10 +158,9 @@ def test_reference_lists_every_agent_setting() -> None:
 
 def test_docs_list_every_route_and_every_metric_key() -> None:
     page = reference("http-api") + reference("metric-definitions")
-    agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))
-        for route in fake_app(SimpleNamespace(agent=agent)).routes
+        for route in fake_app(fake_program(FakeAgent())).routes
     } - {*deprecated.PATHS}
     assert "/v1/nodes" in paths
     assert {

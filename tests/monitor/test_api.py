@@ -48,7 +48,6 @@ def test_live_stream_sends_overview_then_changes(
 ) -> None:
     monkeypatch.setattr(streams, "UPDATE_INTERVAL_SECONDS", 0.001)
     program = fake_program(agent)
-    program.stop = asyncio.Event()
 
     async def scenario(
         address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
@@ -94,7 +93,7 @@ def test_malformed_body_gives_400(agent: Any, path: str) -> None:
 
 def test_overview_shows_the_machines_if_listing_the_checks_fails(agent: Any) -> None:
     program, failed_parts = fake_program(agent), []
-    program.checks.row_sources.append(lambda: 1 / 0)
+    program.monitor.checks.row_sources.append(lambda: 1 / 0)
     program.supervisor.record_failure = lambda part, error: failed_parts.append(part)
     app = fake_app(program)
     status, overview = asyncio.run(call_app(app, "GET", "/v1/overview"))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from dataclasses import replace
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -24,7 +23,7 @@ from priomon_node.cluster.views import describe_agent, describe_nodes, explain_s
 from priomon_node.measure.samples import this_machine
 from priomon_node.network.udp import BROADCAST_HOST
 from priomon_node.web import prometheus
-from tests.support.fake_agent import fake_app
+from tests.support.fake_agent import FakeProgram, fake_app
 from tests.support.virtual_cluster import (
     DETECTION,
     PERIOD_SECONDS,
@@ -131,7 +130,7 @@ def test_state_explanation_from_the_http_api_matches_the_core(cluster: VirtualCl
     cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     agent = cluster.agents["n1"]
     assert agent.detection is not None
-    app = fake_app(SimpleNamespace(agent=agent))
+    app = fake_app(FakeProgram(agent=agent))
     status, answer = cluster.ask(app, "/v1/why/n3")
     known = reasons(agent.detection, "n3", agent.now_ns())
     assert (status, answer) == (

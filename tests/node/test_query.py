@@ -9,7 +9,6 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager
 from random import Random
-from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner, Result
@@ -24,7 +23,7 @@ from priomon_node.cli import main as group
 from priomon_node.client.http_client import Client, ClientError
 from priomon_node.network.peers import Peers
 from priomon_node.web.server import serve
-from tests.support.fake_agent import fake_app
+from tests.support.fake_agent import FakeProgram, fake_app
 from tests.support.waiting import WAIT_SECONDS
 
 PERIOD = SECOND // 50
@@ -166,7 +165,7 @@ class Service:
         self._stop, self._loop = asyncio.Event(), asyncio.get_running_loop()
         async with cluster(3) as agents:
             agents[2].connection_lost(None)
-            app = fake_app(SimpleNamespace(agent=agents[0]))
+            app = fake_app(FakeProgram(agent=agents[0]))
             await serve(app, "127.0.0.1", 0, self._stop, self._tell)
 
     def _tell(self, address: Address) -> None:

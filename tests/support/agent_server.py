@@ -55,12 +55,12 @@ class Service:
         self.left = threading.Event()
         self.url = ""
         self._bound = threading.Event()
-        self._agent = agent
         self._token = token
         self._certificate = certificate
-        self._channels = channels
-        self._checks = checks
-        self._parts = parts or {}
+        self._program = fake_program(agent, *channels)
+        vars(self._program).update(parts or {})
+        if checks:
+            self._program.monitor.checks.rows = lambda: checks
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()))
 
     async def _serve(self) -> None:
@@ -68,12 +68,8 @@ class Service:
         tokens = Tokens()
         if self._token is not None:
             tokens.permissions, tokens.trusts_localhost = {self._token: Permission.COMMAND}, False
-        program = fake_program(self._agent, *self._channels)
-        vars(program).update(self._parts)
-        if self._checks:
-            program.checks.rows = lambda: self._checks
         await serve(
-            fake_app(program, tokens, BriefEvents(), self.left.set),
+            fake_app(self._program, tokens, BriefEvents(), self.left.set),
             "127.0.0.1",
             0,
             self._stop,

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 from random import Random
 from types import SimpleNamespace
-from typing import Any, ClassVar, cast
+from typing import Any, ClassVar
 from unittest.mock import Mock
 
 from priomon_core.cluster.members import MemberRegistry
@@ -23,16 +25,20 @@ from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Update
 from priomon_core.state.replica import AgentReplica
 from priomon_node.agent import Agent
+from priomon_node.client.peers import PeerClient
 from priomon_node.cluster.shared_state import SharedState
 from priomon_node.cluster.slow_lines import SlowLineNotices
 from priomon_node.features import installed_features
+from priomon_node.lifecycle import Lifecycle
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.errors import DatagramErrors
+from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
 from priomon_node.network.tokens import Tokens
 from priomon_node.run import Program
-from priomon_node.runtime.logs import Log
+from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.channels import Channel
 from priomon_node.state.directory import StateDirectory
 from priomon_node.web.streams import EventSource
 
@@ -117,57 +123,68 @@ class FakeNode:
         return getattr(self._agent, name)
 
 
-MACHINE: Any = SimpleNamespace(memory=MemoryUsage(3, 8), disks=[FileSystem("/", 20, 100, 20.0)])
+MACHINE: Any = SimpleNamespace(
+    memory=MemoryUsage(3, 8), disks=[FileSystem("/", 20, 100, 20.0)], root=Path("/nonexistent")
+)
+
+
+class FakeProgram(Program):
+    """A node that consists of `parts`, and of mocks for all others."""
+
+    keyring = monitor = None
+
+    def __init__(self, **parts):
+        vars(self).update(parts)
+
+    def __getattr__(self, name):
+        return Mock(name=name)
 
 
 def fake_program(agent: Any, *channels: str) -> Any:
-    """Return the parts for a `fake_app` that sends notifications to `channels`."""
-    log = SimpleNamespace(info=_ignore, warning=_ignore, report=_ignore)
+    """Return a program for tests of views, with the real monitor if that is installed.
+
+    The monitor notifies `channels`. It evaluates its rules once, and runs no background tasks.
+    """
+    log: Any = SimpleNamespace(info=_ignore, warning=_ignore, report=_ignore)
     spent = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
     spending = SimpleNamespace(
         spent_bytes=spent["spent_bytes"], budget=spent["budget_bytes"], status=lambda: spent
     )
-    program = SimpleNamespace(
+    state, keyring = StateDirectory(None, log), Keyring((Key(b"k" * 32),))
+    program = FakeProgram(
         agent=agent,
+        settings=AgentSettings(notify=tuple(map(Channel.parse, channels)), disable_health=("all",)),
+        environment={},
+        log=log,
+        stop=asyncio.Event(),
+        lifecycle=Lifecycle(),
         samples=SimpleNamespace(machine=MACHINE, missing={}, checks={}),
         slow_line_notices=SlowLineNotices(lambda: agent),
-        state=SimpleNamespace(failure=None),
-        shared_state=SharedState(agent, StateDirectory(None, cast(Log, log))),
+        state=state,
+        saved_members=None,
+        shared_state=SharedState(agent, state),
+        data_keys=SimpleNamespace(keyring=lambda: keyring),
         data_usage=spending,
+        peer_client=PeerClient(agent, Tokens(), lambda: None, False),  # it calls no peer
         problem_sources=[],
         invitations=None,
         http=None,
         supervisor=SimpleNamespace(status=list, counters=dict),
     )
     if installed_features():
-        from tests.support.fake_monitor import add_monitor
+        from priomon_monitor.assembly import Monitor
 
-        add_monitor(program, channels, log)
+        program.monitor = Monitor(program)
+        asyncio.run(program.monitor.start(features=None))
+        program.monitor.alerting.evaluator.evaluate()
     return program
 
 
-class FakeProgram(Program):
-    """A program that consists of the attributes of `parts`, and of mocks for all others."""
-
-    keyring = monitor = None
-
-    def __init__(self, parts):
-        vars(self).update(vars(parts))
-
-    def __getattr__(self, name):
-        return Mock(name=name)
-
-
-def fake_app(parts, tokens=None, events=None, leave=None, extra_routes=()):
+def fake_app(program, tokens=None, events=None, leave=None, extra_routes=()):
     """Return the HTTP application of a `FakeProgram`. A request to leave calls `leave`."""
-    program = FakeProgram(parts)
     program.tokens = tokens or Tokens()
     if leave is not None:
         program.stop = SimpleNamespace(set=leave)
-    if installed_features():
-        from tests.support.fake_monitor import fake_monitor
-
-        program.monitor = fake_monitor(program)
     return program.create_app(extra_routes, events or EventSource())
 
 

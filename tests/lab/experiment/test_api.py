@@ -27,7 +27,7 @@ from priomon_node.network.tokens import Permission, Tokens
 from priomon_sim.faults.actions import PauseNode, ResumeNode
 from priomon_sim.network.links import LinkModel
 from tests.support.delays import constant
-from tests.support.fake_agent import fake_app
+from tests.support.fake_agent import FakeProgram, fake_app
 
 TOKEN = "s3cret"
 OWN, OTHER = Address("127.0.0.1", 7946), Address("127.0.0.1", 7956)
@@ -120,7 +120,7 @@ class Node:
         )
         self.regular.node.peers = [OTHER]
         self.socket.protocol = self.regular
-        self.program: Any = SimpleNamespace(
+        self.program: Any = FakeProgram(
             agent=self.regular,
             transport=self.socket,
             samples=lambda now: (7.0, 8.0),

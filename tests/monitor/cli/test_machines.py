@@ -154,3 +154,10 @@ def test_table_without_an_overview_agrees_with_the_overview(agent, monkeypatch) 
         derived = json.loads(run("nodes", "--url", service.url, "--json").stdout)
     assert derived["headline"] == "Machines known: 4; failure detection is off"
     assert table(derived) == pytest.approx(table(build_overview(agent, [])), rel=1e-4)
+
+
+@pytest.mark.parametrize(
+    ("name", "reason"), [("me", "does not share its processes"), ("a/b c", "cannot be queried")]
+)
+def test_show_command_says_why_it_lists_no_processes(service: Service, name, reason) -> None:
+    assert reason in " ".join(run("show", name, "--url", service.url).stdout.split())

@@ -37,6 +37,7 @@ from priomon_node.client.peers import PeerClient
 from priomon_node.network.tokens import Tokens
 from priomon_node.runtime.concurrency import Worker
 from tests.support.app_client import AppClient
+from tests.support.fake_agent import fake_program
 from tests.support.programs.edges import submit_inline
 from tests.support.waiting import WAIT_SECONDS
 
@@ -146,9 +147,9 @@ def test_backfill_fills_the_gap_from_a_peer_after_retries(
         )
         node_history = History(tmp_path / name, 10, quiet_log, lambda: (NOW - behind()) * SECOND)
         node_history.start(agent)
-        return SimpleNamespace(
-            agent=agent, tokens=Tokens(), log=quiet_log, history=node_history
-        ), node_history
+        program = fake_program(agent)
+        program.monitor.history = node_history
+        return program, node_history
 
     (program, ours), (theirs, their_history) = history("ours", lambda: behind), history("theirs")
     peer_client = PeerClient(program.agent, Tokens(), lambda: Address("10.0.0.1", 7947), False)

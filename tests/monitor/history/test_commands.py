@@ -32,6 +32,7 @@ from priomon_node.client import http_client
 from priomon_sim.inputs.trace import read_trace
 from priomon_sim.scenario.workload import Columns
 from tests.support.app_client import AppClient
+from tests.support.fake_agent import fake_program
 
 NOW = datetime(2026, 12, 17, 14, 30, 20)
 BEGIN = 1_734_393_600  # 2024-12-17 00:00 UTC
@@ -102,13 +103,8 @@ def run_history(
         track.put(0, channel, CHECK_METRICS[channel].level(value))
     check = Block(EXACT, BEGIN, "check:shop", encode_metrics(CHECK_METRICS), bytes(track.data))
     asyncio.run(history.add([check], []))
-    program = SimpleNamespace(
-        agent=agent,
-        history=history,
-        checks=SimpleNamespace(rows=list, catalog=SimpleNamespace(definitions={})),
-        slow_line_notices=SimpleNamespace(notices=list),
-        alerts=SimpleNamespace(notices=list, freshness=None, exempt=frozenset()),
-    )
+    program = fake_program(agent)
+    program.monitor.history = history
     monkeypatch.setattr(http_client, "Client", lambda url, *_, **__: AppClient(program, url))
     request = AppClient.request
 

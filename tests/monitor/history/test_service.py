@@ -42,7 +42,7 @@ from priomon_monitor.history.timeline import (
 )
 from priomon_node.state.last_run import LastRun, LastRunFile
 from tests.support.app_client import get
-from tests.support.fake_agent import fake_app
+from tests.support.fake_agent import fake_app, fake_program
 
 START = 300 * 5_000_000
 OTHER = Identity("b", 1, Address("10.0.0.2", 7946))
@@ -552,7 +552,8 @@ def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
     def ask(query: str, name: str = "b") -> tuple[int, Any]:
         return get(fake_app(program), f"/v1/history/{name}", query)
 
-    program: Any = SimpleNamespace(agent=harness.agent, history=harness.history)
+    program = fake_program(harness.agent)
+    program.monitor.history = harness.history
     harness.publish(100)
     status, answer = ask(f"seconds=100&until={START + 100}&points=2")
     assert (status, answer["times"], answer["metrics"]["cpu"]["low"]) == (
@@ -566,7 +567,7 @@ def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
         {"error": "points: expected more than 0 and up to 2000, found '0'"},
     )
     assert ask("", "c")[0] == 404
-    program.history = None
+    program.monitor.history = None
     assert ask("") == (
         409,
         {"error": "this agent keeps no history; set `state_dir`, and set `history` to a size"},
@@ -622,7 +623,8 @@ def test_own_probes_count_towards_the_maxima_that_peers_fetch(harness: Harness) 
     for _ in range(4):
         recorder.poll()
         harness.wait(5)
-    program: Any = SimpleNamespace(agent=harness.agent, history=harness.history)
+    program = fake_program(harness.agent)
+    program.monitor.history = harness.history
     app = fake_app(program)
     _, answer = get(app, "/v1/checks/shop/maxima", f"seconds=20&until={START + 80}&points=2")
     maxima = {"high": pytest.approx([140, 100], rel=0.05)}

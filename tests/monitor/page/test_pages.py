@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Callable, MutableMapping
-from types import SimpleNamespace
 from typing import Any
 from urllib.parse import unquote, urlencode
 
@@ -15,7 +14,7 @@ from priomon_core.state.identity import Address, Identity
 from priomon_node.network.keys import Key
 from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
 from priomon_node.web.server import App
-from tests.support.fake_agent import fake_app
+from tests.support.fake_agent import fake_app, fake_program
 
 New = Callable[..., Any]
 BROWSER = {"accept": "text/html,*/*;q=0.8", "host": "web-1:7947"}
@@ -32,14 +31,8 @@ def site(still_agent: New) -> Callable[[Tokens], App]:
     """Return a factory for the application of an agent that knows one other machine."""
     agent = still_agent()
     agent.add_node(Identity("web", 1, Address("10.0.0.9", 7946)), 1, ((0, 10),))
-    program = SimpleNamespace(
-        agent=agent,
-        http=Address("0.0.0.0", 7947),
-        stop=asyncio.Event(),
-        slow_line_notices=SimpleNamespace(notices=list),
-        checks=SimpleNamespace(rows=list),
-        alerts=SimpleNamespace(notices=list, freshness=None, exempt=()),
-    )
+    program = fake_program(agent)
+    program.http = Address("0.0.0.0", 7947)
     return lambda tokens: fake_app(program, tokens)
 
 

@@ -63,20 +63,21 @@ def test_nodes_command_shows_release_versions_if_they_differ(agent: Any) -> None
 
 
 @pytest.mark.parametrize("arguments", [["a/b c"], []])
-def test_show_command_prints_table_and_json(service: Service, arguments: list[str]) -> None:
-    lines = run("state", *arguments, "--url", service.url).stdout.splitlines()
+def test_show_command_prints_table_and_json(agent: Any, arguments: list[str]) -> None:
+    with Service(agent, None, parts={"monitor": None}).running() as service:
+        lines = run("state", *arguments, "--url", service.url).stdout.splitlines()
+        output = json.loads(run("state", *arguments, "--url", f"{service.url}/", "--json").stdout)
     assert [line.split() for line in lines] == [
         ["node", "metric", "value", "between", "age"],
         ["a/b", "c", "cpu", "50%", "45%", "to", "55%", "2.0", "s"],
         ["a/b", "c", "network", "20", "kB/s", "10", "kB/s", "to", "40", "kB/s", "2.0", "s"],
     ]
-    output = json.loads(run("state", *arguments, "--url", f"{service.url}/", "--json").stdout)
     assert output[0]["metrics"]["cpu"]["high"] == 55
 
 
 def test_show_command_reports_how_long_a_metric_has_been_missing(agent: Any) -> None:
     agent.replica.publish(((0, ABSENT + 60),), 0)
-    with Service(agent, None).running() as service:
+    with Service(agent, None, parts={"monitor": None}).running() as service:
         (_, line) = run("state", "me", "--url", service.url).stdout.splitlines()
     assert line.split() == ["me", "cpu", "-", "not", "measured", "for", "62", "s", "2.0", "s"]
 

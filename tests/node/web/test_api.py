@@ -8,7 +8,6 @@ import json
 import signal
 import zlib
 from collections.abc import Awaitable, Callable, MutableMapping
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -131,7 +130,8 @@ def test_service_discovery_omits_machines_behind_other_routers(
 
 def test_service_discovery_lists_live_nodes(agent: Any) -> None:
     agent.add_node(Identity("six", 2, Address("fd00::6", 7946)), 3, ((0, 10),))
-    program = SimpleNamespace(agent=agent, history=None, http=Address("0.0.0.0", 7950))
+    program = fake_program(agent)
+    program.http = Address("0.0.0.0", 7950)
     app = fake_app(program)
     found = {each["labels"]["instance"]: each["targets"] for each in ask(app, "/v1/http_sd")[2]}
     assert found == {"a/b": ["10.0.0.1:7950"], "me": ["10.0.0.1:7950"], "six": ["[fd00::6]:7950"]}
@@ -156,7 +156,7 @@ def test_metrics_endpoint_serves_prometheus_format(app: App) -> None:
 def test_health_and_readiness_need_no_token(agent: Any) -> None:
     left: list[bool] = []
     app = fake_app(
-        SimpleNamespace(agent=agent),
+        fake_program(agent),
         admin_tokens("s3cret"),
         leave=lambda: left.append(True),
     )
@@ -189,7 +189,7 @@ def test_health_and_readiness_need_no_token(agent: Any) -> None:
     "path", ["/v1/nodes", "/v1/nodes/me", "/v1/status", "/v1/events", "/metrics", "/x"]
 )
 def test_other_endpoints_need_a_token(agent: Any, path: str) -> None:
-    app = fake_app(SimpleNamespace(agent=agent), admin_tokens("s3cret"))
+    app = fake_app(fake_program(agent), admin_tokens("s3cret"))
     status, headers, body = ask(app, path)
     assert (status, headers["www-authenticate"]) == (401, "Bearer")
     assert body == {"error": "a valid token is required: send it as `Authorization: Bearer TOKEN`"}
@@ -197,7 +197,7 @@ def test_other_endpoints_need_a_token(agent: Any, path: str) -> None:
 
 def test_leave_is_rejected_without_an_admin_token(agent: Any) -> None:
     left: list[bool] = []
-    app = fake_app(SimpleNamespace(agent=agent), Tokens(), leave=lambda: left.append(True))
+    app = fake_app(fake_program(agent), Tokens(), leave=lambda: left.append(True))
     assert ask(app, "/v1/leave", "POST", origin="http://evil.example")[0] == 403
     assert ask(app, "/v1/nodes", host="evil.example")[0] == 403
     assert ask(app, "/v1/leave", "POST")[0] == 403
@@ -287,7 +287,7 @@ def test_event_stream_ends_when_the_server_stops(agent: Any) -> None:
         assert (await reader.read()).endswith(b"0\r\n\r\n")  # the final chunk
         writer.close()
 
-    with_server(fake_app(SimpleNamespace(agent=agent), Tokens(), events), scenario)
+    with_server(fake_app(fake_program(agent), Tokens(), events), scenario)
 
 
 def test_new_stream_replaces_the_oldest_at_the_limit(
@@ -315,7 +315,7 @@ def test_new_stream_replaces_the_oldest_at_the_limit(
             writer.close()
 
     events = EventSource()
-    with_server(fake_app(SimpleNamespace(agent=agent), Tokens(), events), scenario)
+    with_server(fake_app(fake_program(agent), Tokens(), events), scenario)
 
 
 def test_stream_ends_before_its_ticket_expires(virtual_loop: Any) -> None:
@@ -385,12 +385,13 @@ def test_disconnected_client_is_unsubscribed(agent: Any) -> None:
         events.publish("joined")
         assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 0}
 
-    with_server(fake_app(SimpleNamespace(agent=agent), Tokens(), events), scenario)
+    with_server(fake_app(fake_program(agent), Tokens(), events), scenario)
 
 
 def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(streams, "SHUTDOWN_GRACE_SECONDS", 0.001)
     events = EventSource(limit=3)
+    app = fake_app(fake_program(agent), Tokens(), events)
 
     async def run() -> None:
         stalled = asyncio.Event()
@@ -404,7 +405,6 @@ def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) 
             await asyncio.Event().wait()
             return {"type": "http.disconnect"}
 
-        app = fake_app(SimpleNamespace(agent=agent), Tokens(), events)
         streaming = asyncio.ensure_future(
             app(scope("/v1/events", "GET", {"host": "localhost"}), receive, send)
         )
@@ -448,7 +448,7 @@ def test_idle_stream_sends_heartbeats(agent: Any, monkeypatch: pytest.MonkeyPatc
         await reader.readuntil(b": alive\n\n")
         writer.close()
 
-    with_server(fake_app(SimpleNamespace(agent=agent)), scenario)
+    with_server(fake_app(fake_program(agent)), scenario)
 
 
 def test_server_installs_no_signal_handlers(app: App) -> None:
