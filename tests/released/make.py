@@ -25,12 +25,11 @@ import json
 import os
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import time
 from collections.abc import Collection, Iterable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
@@ -43,10 +42,12 @@ from priomon_core import __version__
 from tests.released import offer
 from tests.released.alerting import save_alerting_cluster
 from tests.released.configured import save_configured_agent
+from tests.support.ports import free_ports
 from tests.support.waiting import until
 
 ROOT = Path(__file__).parents[2]
 HERE = Path(__file__).parent
+SNAPSHOT_PORTS = range(22_000, 23_000)  # a snapshot stores its ports, so no other test may get them
 DAY = 86_400
 EVENTS = "GET /v1/events"  # this stream is silent until something happens
 DATAGRAMS = 30  # how many are kept per agent
@@ -145,14 +146,14 @@ def make(commit: str, folder: Path) -> None:
         names = json.loads(release.run(HERE / "offer.py", release.source))
         _save_inputs(release, names["settings"])
         _save_results(release)
-        port = free_ports(6)
+        port = free_ports(6, SNAPSHOT_PORTS)
         _create_history(release, port, names["verbs"])
         names |= observe_agents(release, port, names["verbs"], names["paths"])
         shutil.copytree(release.place / "db-1", folder / "state")
         if "priomon_node heartbeat add" in names["verbs"]:
-            save_alerting_cluster(release, free_ports(8))
+            save_alerting_cluster(release, free_ports(8, SNAPSHOT_PORTS))
         if "priomon_node export" in names["verbs"]:
-            save_configured_agent(release, free_ports(2))
+            save_configured_agent(release, free_ports(2, SNAPSHOT_PORTS))
         _trim_datagrams(folder / "datagrams.txt")
         (folder / "names.yaml").write_text(
             yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140)
@@ -392,25 +393,6 @@ def observe_agents(
             series = offer.series_of(answer.read().decode())
     listener.join()
     return {"answers": answers, "events": sorted(happened), "series": series}
-
-
-def free_ports(count: int) -> int:
-    """Return the first of `count` consecutive free ports below the ephemeral range."""
-
-    def is_free(port: int) -> bool:
-        with socket.socket() as channel, suppress(OSError):
-            channel.bind(("127.0.0.1", port))
-            return True
-        return False
-
-    candidates = range(20_000, 32_000, count)
-    # Concurrent test processes start their search at different ports.
-    begin = os.getpid() % len(candidates)
-    return next(
-        first
-        for first in (*candidates[begin:], *candidates[:begin])
-        if all(map(is_free, range(first, first + count)))
-    )
 
 
 def _wait_for_states(http: int, states: dict[str, str]) -> None:

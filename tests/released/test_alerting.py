@@ -13,8 +13,9 @@ from priomon_monitor.health.inspection.runner import READINGS
 from priomon_node.cli.saved_options import load_options
 from priomon_node.settings.default_paths import AgentPaths
 from tests.released.alerting import CHANNEL_HOST, OPEN_INCIDENTS, reported
-from tests.released.make import facts, free_ports
+from tests.released.make import facts
 from tests.released.test_files import RELEASES, AgentClient, Here
+from tests.support.ports import free_ports, reserve_port
 from tests.support.waiting import until
 from tests.support.webhook_server import WebhookServer, serving
 
@@ -33,11 +34,14 @@ def test_saved_options_and_the_root_services_counters_can_be_read(release):
 def test_cluster_keeps_its_configuration_and_resolves_its_open_incidents(release, tmp_path):
     saved = yaml.safe_load((release / "alerting/facts.yaml").read_text())
     shutil.copytree(release / "alerting", tmp_path, dirs_exist_ok=True)
-    webhook = WebhookServer(CHANNEL_HOST, saved["channel_port"])
     here, port = Here(release, tmp_path), free_ports(6)
     late = int(time.time()) - facts(release)["made"] - 60
     get = AgentClient(port + 1)
-    with serving(webhook), ExitStack() as agents:
+    with (
+        reserve_port(saved["channel_port"]) as channel_port,
+        serving(webhook := WebhookServer(CHANNEL_HOST, channel_port)),
+        ExitStack() as agents,
+    ):
         for index, name in enumerate(("db-1", "db-2", "web-1")):
             (tmp_path / name / "peers.json").unlink()  # it has the ports of the old agents
             agents.enter_context(here.agent(name, port + 2 * index, port, late=late))

@@ -9,8 +9,9 @@ import yaml
 
 from tests.released.alerting import Cluster
 from tests.released.configured import HOST, JOB_OUTPUT, container_history
-from tests.released.make import facts, free_ports
+from tests.released.make import facts
 from tests.released.test_files import RELEASES, AgentClient, Here
+from tests.support.ports import free_ports, reserve_port
 from tests.support.waiting import until
 from tests.support.webhook_server import WebhookServer, serving
 
@@ -46,7 +47,7 @@ def test_state_is_kept_and_the_export_restores_it(release, tmp_path):
     saved = yaml.safe_load((release / "configured/answers.yaml").read_text())
     shutil.copytree(release / "configured", upgraded := tmp_path / "upgraded")
     (empty := tmp_path / "empty").mkdir()
-    with serving(WebhookServer(HOST, saved["port"])):
+    with reserve_port(saved["port"]) as port, serving(WebhookServer(HOST, port)):
         with current_agent(release, upgraded) as cluster:
             assert_exports(cluster, export)
             url = f"127.0.0.1:{cluster.port + 1}"

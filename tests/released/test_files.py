@@ -22,8 +22,9 @@ from priomon_results.schema import TABLES
 from priomon_results.store import Store
 from priomon_sim.cli.main import main
 from tests.released import offer
-from tests.released.make import DAY, HERE, ROOT, Release, facts, free_ports, released
+from tests.released.make import DAY, HERE, ROOT, Release, facts, released
 from tests.support.agent_process import NO_INSPECTION
+from tests.support.ports import free_ports
 from tests.support.waiting import until
 
 RELEASES = released()

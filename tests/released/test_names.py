@@ -25,8 +25,9 @@ from priomon_core.compat.aliases import REPLACED_NAMES
 from priomon_node.settings import deprecated
 from priomon_results.measure.catalog import resolve_measure_name
 from tests.released import offer
-from tests.released.make import HERE, ROOT, facts, fingerprint, free_ports, observe_agents
+from tests.released.make import HERE, ROOT, facts, fingerprint, observe_agents
 from tests.released.test_files import RELEASES, Here
+from tests.support.ports import free_ports
 
 SETUP = ConfigParser()
 SETUP.read(ROOT / "setup.cfg")

@@ -4,21 +4,54 @@ from __future__ import annotations
 
 import atexit
 import socket
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 
-# Below the ephemeral range, which Linux uses for port 0 and for outgoing connections.
-PORTS = range(26_000, 32_000)
+from tests.support.waiting import until
+
+# Below the ephemeral range, which Linux uses for port 0 and for outgoing connections, and without
+# the ports that are stored in the snapshots of tests/released.
+PORTS = range(27_000, 31_000)
 
 
 def free_port() -> int:
     """Return a port that is free for TCP and UDP. This process never returns it again."""
-    for port in PORTS:
+    return free_ports(1)
+
+
+def free_ports(count: int, among: range = PORTS) -> int:
+    """Return the first of `count` consecutive ports, each as from `free_port`."""
+    for first in range(among.start, among.stop - count + 1):
         with suppress(OSError), ExitStack() as unless_free:
-            claim = unless_free.enter_context(socket.socket(socket.AF_UNIX))
-            claim.bind(f"\0priomon tests {port}")
-            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
-                with socket.socket(type=kind) as probe:
-                    probe.bind(("0.0.0.0", port))
+            for port in range(first, first + count):
+                unless_free.enter_context(_lock_port(port))
+                for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+                    with socket.socket(type=kind) as probe:
+                        probe.bind(("0.0.0.0", port))
             atexit.register(unless_free.pop_all().close)
-            return port
-    raise AssertionError(f"no port of {PORTS} is free")
+            return first
+    raise AssertionError(f"{among} has no {count} consecutive free ports")
+
+
+@contextmanager
+def reserve_port(port: int) -> Iterator[int]:
+    """Reserve a fixed port. If a test in another process has reserved it, wait for that test."""
+    assert port not in PORTS, f"`free_port` may give port {port} to another test"
+    with ExitStack() as stack:
+
+        def try_lock() -> bool:
+            with suppress(OSError):
+                stack.enter_context(_lock_port(port))
+                return True
+            return False
+
+        until(try_lock)
+        yield port
+
+
+@contextmanager
+def _lock_port(port: int) -> Iterator[None]:
+    """Hold a lock that all test processes share. Raises `OSError` if it is taken."""
+    with socket.socket(socket.AF_UNIX) as lock:
+        lock.bind(f"\0priomon tests {port}")
+        yield
