@@ -38,17 +38,23 @@ class Code:
 
     def encode(self, number: int) -> str:
         """Return the bits of a number, as a text of zeros and ones."""
-        for index, (first, width) in enumerate(self.ranges):
-            if 0 <= number - first < 1 << width:
-                return "0" * index + f"{1 << width | number - first:b}"
-        raise ValueError(f"{self.name}: {number} is out of range")
+        index = self._find_range(number)
+        first, width = self.ranges[index]
+        return "0" * index + f"{1 << width | number - first:b}"
 
     def size(self, number: int) -> int:
         """Return the length of `encode(number)`."""
         if 0 <= number < _TABLE_LENGTH:
             size: int = self._sizes.cells[number]
             return size
-        return len(self.encode(number))
+        index = self._find_range(number)
+        return index + 1 + self.ranges[index][1]
+
+    def _find_range(self, number: int) -> int:
+        for index, (first, width) in enumerate(self.ranges):
+            if 0 <= number - first < 1 << width:
+                return index
+        raise ValueError(f"{self.name}: {number} is out of range")
 
 
 # The number of origins between two entries. In a busy cluster, 10 to 40% of them have an entry.
@@ -65,13 +71,39 @@ OLDER = Code("older", 1 << 24, [(0, 2), (4, 2), (8, 5), (40, 11), (2088, 24)])
 CHANGED = Code(
     "changed",
     (1 << MAX_METRICS) - 1,
-    [(4, 1), (1, 0), (6, 4), (2, 1), (22, 10), (1046, 16), (66582, 28), (268502038, 56), (0, 0)],
+    [
+        (4, 1),
+        (1, 0),
+        (6, 4),
+        (2, 1),
+        (22, 10),
+        (1_046, 16),
+        (66_582, 24),
+        (16_843_798, 32),
+        (4_311_811_094, 44),
+        (17_596_497_855_510, 56),
+        (0, 0),
+    ],
 )
 # A quantized value. CPU and network have about 200 levels, and other percentages up to 1,000.
+# Users' metrics may be negative or much finer, and should take about as many bits as a varint.
 LEVEL = Code(
     "level",
     (1 << 54) - 1,
-    [(1, 8), (0, 0), (257, 10), (1281, 16), (66817, 28), (268502273, 54), (-(1 << 54), 54)],
+    [
+        (1, 8),
+        (0, 0),
+        (257, 10),
+        (1_281, 13),
+        (9_473, 20),
+        (-1_024, 10),
+        (-1_049_600, 20),
+        (1_058_049, 27),
+        (-135_267_328, 27),
+        (135_275_777, 40),
+        (1_099_646_903_553, 54),
+        (-18_014_398_644_749_312, 54),
+    ],
 )
 
 

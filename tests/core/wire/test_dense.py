@@ -19,7 +19,7 @@ from priomon_core.state.description import THIS_RELEASE, Release, format_descrip
 from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import Buckets, Claim, Delta, Digest, Push, State, decode_age
 from priomon_core.state.replica import AgentReplica
-from priomon_core.state.table import MAX_VERSION, Row
+from priomon_core.state.table import MAX_VERSION, Row, varint_size
 from priomon_core.tree.links import Flow
 from priomon_core.wire.bits import BitReader, pack_bits
 from tests.support.datagrams import CODEC
@@ -84,6 +84,18 @@ def test_ranges_are_as_documented_and_hold_each_number_once(code):
     ranges = [(first, first + 2**width) for first, width in sorted(code.ranges)]
     assert all(end == first for (_, end), (first, _) in pairwise(ranges))
     assert ranges[0][0] <= 0 < code.limit < ranges[-1][1]
+
+
+@pytest.mark.parametrize("bits", [10, 13, 20, 27])
+def test_fine_and_negative_values_take_about_as_much_space_as_a_varint(bits):
+    level = 2**bits - 1
+    assert codes.LEVEL.size(level) <= 8 * varint_size(level) + 3
+    assert codes.LEVEL.size(-level) <= 8 * varint_size(level) + 11
+
+
+@pytest.mark.parametrize("metrics", range(1, MAX_METRICS + 1))
+def test_bitmap_of_many_metrics_takes_about_as_much_space_as_a_varint(metrics):
+    assert codes.CHANGED.size(2**metrics - 1) < 8 * (varint_size(2**metrics - 1) + 2)
 
 
 @every_code
