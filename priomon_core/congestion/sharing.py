@@ -21,7 +21,7 @@ from typing import Any
 
 from priomon_core.config import NO_LIMIT, SECOND
 from priomon_core.congestion.budget import ControlBudget
-from priomon_core.congestion.line_reports import LineReports
+from priomon_core.congestion.line_reports import LineReport, LineReports
 from priomon_core.congestion.meter import DATAGRAM_OVERHEAD, IDLE, Meter
 from priomon_core.congestion.path_limits import PathLimits, rate_at
 from priomon_core.congestion.paths import BURST_DELAY_NS, LONG_DELAY_NS
@@ -163,19 +163,19 @@ class RateSharing:
         delay = self._budget.delay_to(key)
         return rate_at(delay) if delay > BURST_DELAY_NS else 0
 
-    def _link_share(self, key: int) -> int:
+    def _link_share(self, report: LineReport | None) -> int:
         """Return a tree link's share of the rate limit at its slower end, or `NO_LIMIT`."""
         shares = []
         if self.rate:
             shares.append(self.rate / _share_count(len(self.neighbours)))
-        # Hearsay counts too, because a node's own report may wait long in its full queue.
-        if (report := self.reports.limited.get(key)) is not None:
+        if report is not None:
             shares.append(report.rate / _share_count(report.links))
         return max(int(LINK_SHARE * min(shares)), 1) if shares else NO_LIMIT
 
     def may_fill_path(self, key: int) -> bool:
         """Return whether a tree link may need a limit besides those of its two ends."""
-        return self._link_share(key) > rate_at(LONG_DELAY_NS)
+        # A peer that is only guessed to be slow may instead be behind a slow path.
+        return self._link_share(self.reports.confirmed(key)) > rate_at(LONG_DELAY_NS)
 
     def link_rate(self, key: int) -> int:
         """Return the bytes per second allowed to a broadcast tree neighbour, or 0 for no limit.
@@ -184,7 +184,10 @@ class RateSharing:
         unless the path between them has a lower limit.
         """
         path_rate = self.path_limits.rates.get(key, NO_LIMIT)
-        rate = min(self._link_share(key), path_rate, self._budget.drain_rate(key) or NO_LIMIT)
+        # Hearsay counts until the path is measured: a node's own report may wait in its full queue.
+        is_measured = path_rate < NO_LIMIT
+        report = self.reports.confirmed(key) if is_measured else self.reports.limited.get(key)
+        rate = min(self._link_share(report), path_rate, self._budget.drain_rate(key) or NO_LIMIT)
         return rate if rate < NO_LIMIT else 0
 
     def line_rate(self, key: int | None) -> int:

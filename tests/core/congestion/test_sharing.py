@@ -43,6 +43,15 @@ def test_lowest_limit_applies(node, own, neighbours, report, path, link, line, c
     assert sharing.max_bulk_bytes(node.peer(key)) == (line // 2 if line else NO_LIMIT)
 
 
+def test_measured_path_limit_overrides_a_guess_about_the_neighbour(node):
+    sharing, key = node.sharing, node.keys[0]
+    sharing.neighbours = [key]
+    sharing.reports.add(report_of(key, rate=300, number=HEARSAY), node.now)
+    sharing.path_limits.rates[key] = 1500
+    sharing.expire(node.now)
+    assert sharing.link_rate(key) == 1500
+
+
 @pytest.mark.parametrize(("own_rate", "link_rate"), [(500, 400), (10_000, 250)])
 def test_path_limit_also_applies_to_a_node_whose_own_limit_is_high(node, own_rate, link_rate):
     node.sharing.rate = own_rate
