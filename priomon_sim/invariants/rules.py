@@ -183,6 +183,7 @@ class NobodyBuriedAlive(Checker):
         pairs = (cluster.nodes, cluster.nodes)
         self._fault_began_at: NDArray[np.int64] = np.full(pairs, -1, np.int64)  # -1: no fault
         self._paused_until = 0
+        self._adjacent = _adjacency(cluster)
         self._dead: NDArray[np.bool_] | None = None  # the verdicts in the previous snapshot
 
     def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
@@ -196,13 +197,20 @@ class NobodyBuriedAlive(Checker):
             return
         node = self.cluster.generations.node
         name = self.cluster.name
-        healthy_since = snapshot.healthy_since[np.ix_(node, node)]
         falsely_dead = self._dead & snapshot.running[:, None] & snapshot.running
         if previously_dead is not None:
             falsely_dead &= ~previously_dead  # `DeathsRefuted` checks the older verdicts
-        falsely_dead &= (healthy_since == 0) | (now - healthy_since > self._settle_time)
+        falsely_dead &= self._unaffected_pairs(snapshot)[np.ix_(node, node)]
         for observer, origin in np.argwhere(falsely_dead).tolist():
             yield f"{name(observer)} declared {name(origin)} dead, although no fault affected them"
+
+    def _unaffected_pairs(self, snapshot: Snapshot) -> NDArray[np.bool_]:
+        """Return the pairs of nodes that no recent fault has separated, directly or in between."""
+        since = snapshot.healthy_since
+        healthy = (since == 0) | (snapshot.now - since > self._settle_time)
+        component = _components(self._adjacent & healthy, healthy.diagonal())
+        connected: NDArray[np.bool_] = component[:, None] == component
+        return healthy & connected
 
     def _pause_after_short_faults(self, snapshot: Snapshot) -> None:
         now = snapshot.now
@@ -246,9 +254,7 @@ class Converges(Checker):
             cluster.nodes, cluster.gossip, cluster.detection, cluster.loss
         )
         self._node = np.array(cluster.generations.node)
-        self._adjacent: NDArray[np.bool_] = np.zeros((cluster.nodes, cluster.nodes), np.bool_)
-        for node, peers in enumerate(cluster.peers):
-            self._adjacent[node, list(peers)] = True
+        self._adjacent = _adjacency(cluster)
         self._fault_free_since: int | None = None
         self._published: NDArray[np.int64] = np.zeros(len(cluster.generations.origins), np.int64)
         self.converged_at: int | None = None
@@ -316,6 +322,14 @@ class Converges(Checker):
             wrong |= ~running & can_notice & ((states == State.ALIVE) | (states == State.SUSPECT))
         wrong[~running] = False
         return wrong
+
+
+def _adjacency(cluster: ClusterInfo) -> NDArray[np.bool_]:
+    """Return a matrix in which [i, j] is true if node i gossips directly with node j."""
+    adjacent = np.zeros((cluster.nodes, cluster.nodes), np.bool_)
+    for node, peers in enumerate(cluster.peers):
+        adjacent[node, list(peers)] = True
+    return adjacent
 
 
 def _components(adjacent: NDArray[np.bool_], running: NDArray[np.bool_]) -> NDArray[np.int64]:

@@ -118,16 +118,25 @@ def test_running_node_marked_as_left_is_reported(
     assert "has left, but it has not" in found
 
 
-@pytest.mark.parametrize(("lasts", "loss", "count"), [(600, 0.0, 1), (5, 0.0, 0), (600, 0.1, 0)])
+@pytest.mark.parametrize(
+    ("lasts", "changes", "count"),
+    [
+        (600, {}, 1),
+        (5, {}, 0),
+        (600, {"loss": 0.1}, 0),
+        pytest.param(600, {"peers": [[1], [0, 2], [1]]}, 1, id="a leaf was cut off"),
+        pytest.param(600, {"peers": [[2], [2], [0, 1]]}, 0, id="the hub was cut off"),
+    ],
+)
 def test_false_death_after_a_long_partition_is_reported(
     cluster: ClusterInfo,
     snapshot: SnapshotFactory,
     first_slots: list[int],
     lasts: int,
-    loss: float,
+    changes: dict,
     count: int,
 ) -> None:
-    checker = NobodyBuriedAlive(replace(cluster, loss=loss))
+    checker = NobodyBuriedAlive(replace(cluster, **{"loss": 0.0, **changes}))
     a, b, _ = first_slots
 
     def cut(since: float) -> dict[str, object]:
