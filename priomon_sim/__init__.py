@@ -7,7 +7,7 @@ Scenarios are written in YAML or passed as keyword arguments. The main entry poi
 from typing import TYPE_CHECKING, Any
 
 import priomon_core as priomon_core  # importing it selects compiled or plain modules, here too
-from priomon_sim import hooks
+from priomon_sim import listeners
 from priomon_sim.compat import placeholders
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ __all__ = [
     "sweep",
 ]
 
-hooks.join_listeners.append(placeholders.fill_placeholders)
+listeners.join_listeners.append(placeholders.fill_placeholders)
 
 
 def __getattr__(name: str) -> Any:

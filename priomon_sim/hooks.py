@@ -26,9 +26,6 @@ MARK = "is_priomon_hook"
 
 Method = TypeVar("Method", bound=Callable[..., Any])
 
-join_listeners: list[Callable[[object, type], None]] = []
-"""Functions that get each new protocol and its built-in base class, before the hook `setup`."""
-
 
 def hook(method: Method) -> Method:
     """Mark a method of a `Protocol` as a hook. Overrides in subclasses inherit the mark.

@@ -46,7 +46,8 @@ from priomon_core.strategy import Peer
 from priomon_core.subclassing import call_override, shadowable
 from priomon_results.measure.custom import CustomMeasures, Headline, RunEvent
 from priomon_sim.adapter import Adapted, Adapter, adapter_of, takes_deltas
-from priomon_sim.hooks import find_hook, find_method, join_listeners
+from priomon_sim.hooks import find_hook, find_method
+from priomon_sim.listeners import join_listeners
 from priomon_sim.message_checks import check_size
 from priomon_sim.outgoing import OutgoingMessage
 
