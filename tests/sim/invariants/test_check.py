@@ -95,7 +95,7 @@ BUGS: dict[str, tuple[Any, str, Any]] = {
     "HeldWasPublished": (PublicationLog, "publish", publish_without_recording),
     "NoResurrection": (Replica, "_drop_obsolete", lambda self: None),
     "DeathsRefuted": (Membership, "_refute", lambda self, claim, now: None),
-    "Converges": (Membership, "suspect", lambda self, key, now, rule: False),
+    "Converges": (Membership, "suspect", lambda *_, **__: False),
     "MemoryBounded": (Membership, "_drop", lambda self, key: None),
     "BytesCounted": (Driver, "stop", stop_and_count_an_extra_byte),
     "DatagramsFit": (Call, "__init__", init_with_wrong_size),

@@ -197,7 +197,7 @@ class Host:
         self.program.transport.close()
         await self.program.supervisor.stop()
         await self._process
-        if self.history is not None:
+        if self.program.monitor is not None and self.history is not None:
             self.history._archive.close()
 
 
