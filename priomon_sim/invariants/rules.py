@@ -209,8 +209,8 @@ class NobodyBuriedAlive(Checker):
         since = snapshot.healthy_since
         healthy = (since == 0) | (snapshot.now - since > self._settle_time)
         component = _components(self._adjacent & healthy, healthy.diagonal())
-        connected: NDArray[np.bool_] = component[:, None] == component
-        return healthy & connected
+        unaffected: NDArray[np.bool_] = healthy & (component[:, None] == component)
+        return unaffected
 
     def _pause_after_short_faults(self, snapshot: Snapshot) -> None:
         now = snapshot.now
