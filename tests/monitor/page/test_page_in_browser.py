@@ -542,3 +542,20 @@ def test_updates_of_a_thousand_machines_need_few_function_calls(
     visitor.until("#headline", "web-4")
     visitor.strike(Keys.ESCAPE)
     visitor.until_focused("tbody tr:last-child a[href='#machine=web-4']")
+
+
+def test_update_during_a_navigation_keeps_the_way_back(visitor: Visitor, start: Start) -> None:
+    port = free_port()
+    start("-m", "tests.support.demo_cluster", "20", "--http", f"127.0.0.1:{port}", "--restless")
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: is_listening("127.0.0.1", port))
+    visitor.open("/#sort=name")
+    visitor.until("#machines tbody a", "backup")
+
+    # The browser changes the URL at once, and reports that later. An update arrives in between.
+    visitor.driver.execute_script("history.pushState(null, '', '#machine=backup')")
+    values = visitor.read("#machines")
+    until(lambda: visitor.read("#machines") != values)
+    visitor.driver.execute_script("dispatchEvent(new Event('hashchange'))")
+    visitor.until("#headline", "backup")
+    assert visitor.evaluate("return document.getElementById('back').hash") == "#sort=name"

@@ -54,7 +54,8 @@ export function useNavigation(view) {
 
   useLayoutEffect(() => {
     const previous = current;
-    current = { key: viewKey, hash: location.hash, backHash };
+    const hash = `#${routeStore.value}`; // `location.hash` changes before the view does
+    current = { key: viewKey, hash, backHash };
     if (previous.key && previous.key !== viewKey) {
       if (isList && previous.backHash && list.page === view?.page) {
         returnToRow(previous.hash);
@@ -63,7 +64,7 @@ export function useNavigation(view) {
         document.getElementById("headline")?.focus({ preventScroll: true });
       }
     }
-    if (view && isList) list = { ...list, page: view.page, hash: location.hash || "#" };
+    if (view && isList) list = { ...list, page: view.page, hash };
   });
   return { viewKey, backHash };
 }
