@@ -11,6 +11,7 @@ libraries, and writes tests/released/v0.2.0. That takes a few minutes, and needs
     state/          the state directory of an agent that was started three times in 40 days
     alerting/       the state of a cluster with open incidents; see alerting.py
     configured/     the state of a machine with containers, and its export; see configured.py
+    exported/       the scenario that `priomon export --scenario` made of three agents
     agent.yaml      that agent's settings; cluster.key is its key
     *.rules.yml     the alerting rules for Prometheus
     recording.csv   a few seconds of recorded metrics
@@ -40,7 +41,7 @@ import yaml
 
 from priomon_core import __version__
 from tests.released import offer
-from tests.released.alerting import save_alerting_cluster
+from tests.released.alerting import Cluster, save_alerting_cluster
 from tests.released.configured import save_configured_agent
 from tests.support.ports import free_ports
 from tests.support.waiting import until
@@ -154,6 +155,8 @@ def make(commit: str, folder: Path) -> None:
             save_alerting_cluster(release, free_ports(8, SNAPSHOT_PORTS))
         if "priomon_node export" in names["verbs"]:
             save_configured_agent(release, free_ports(2, SNAPSHOT_PORTS))
+        if "POST /v1/recordings" in names["paths"]:
+            _export_scenario(release, free_ports(6, SNAPSHOT_PORTS))
         _trim_datagrams(folder / "datagrams.txt")
         (folder / "names.yaml").write_text(
             yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140)
@@ -350,6 +353,19 @@ def _create_history(release: Release, port: int, commands: Collection[str]) -> N
                 "--url",
                 f"http://127.0.0.1:{port + 1}",
             )
+
+
+def _export_scenario(release: Release, port: int) -> None:
+    """Run three agents on the six ports from `port`, and export them as a scenario."""
+    names = ("app-1", "app-2", "app-3")
+    with ExitStack() as agents:
+        for index, name in enumerate(names):
+            # Machines with a data budget do not record.
+            agents.enter_context(release.agent(name, port + 2 * index, port, "--data", "off"))
+        _wait_for_states(port + 1, dict.fromkeys(names, "alive"))
+        time.sleep(5)  # until they know each other's HTTP addresses
+        folder = release.folder / "exported"
+        Cluster(release, port).run("export", "--scenario", str(folder), "--for", "1m")
 
 
 def observe_agents(
