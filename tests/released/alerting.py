@@ -143,7 +143,7 @@ def _configure(cluster: Cluster, webhook: WebhookServer) -> dict[str, str]:
         cluster.run("alerts", "rule", rule, "off")
     cluster.run("alerts", "silence", "db-2", "--rule", "down", "--for", "365d", "--reason", "move")
     cluster.run("check", "add", webhook.address, "--name", "port", "--every", "10s")
-    # This check fails, because the server answers only POST requests.
+    # This check fails, because the server's home page is broken.
     cluster.run("check", "add", f"http://{webhook.address}/", "--name", "shop", "--every", "10s")
     return {
         "backup": cluster.add_heartbeat("backup", "/fail", "--every", "300d"),

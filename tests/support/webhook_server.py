@@ -24,8 +24,8 @@ class WebhookHandler(BaseHTTPRequestHandler):
         self.wfile.write(b"thanks")
 
     def do_GET(self):
-        """Answer as Healthchecks does if its only check is /known."""
-        self.send_response(200)
+        """Answer as Healthchecks does if its only check is /known. The home page is broken."""
+        self.send_response(501 if self.path == "/" else 200)
         self.end_headers()
         self.wfile.write(b"OK" if self.path == "/known" else b"OK (not found)")
 
