@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from priomon_core.formatting import format_names
-from priomon_monitor.alerts.commands.routing import RELEASES_WITHOUT_FILTERS
 from priomon_node.client.http_client import Client
+from priomon_node.cluster import releases
 from priomon_node.runtime.types import Json
 
 
@@ -26,7 +26,7 @@ def findings(agent: Client, status: Json, overview: Json) -> Iterator[tuple[bool
     if not status["channels"]:
         yield None, "Alerts go nowhere", "add a channel with `priomon alerts notify`"
         return
-    if status["version"].startswith(RELEASES_WITHOUT_FILTERS):
+    if not releases.CHANNEL_FILTERS.is_in(status["version"]):
         return
     response = agent.request("GET", "/v1/alerts/unrouted", "unrouted")
     for warning in response["warnings"]:

@@ -18,11 +18,10 @@ from priomon_core.config import SECOND
 from priomon_core.state.nat_addresses import local_address_of
 from priomon_monitor.checks.definitions import CheckDefinition
 from priomon_node.agent import Agent
+from priomon_node.cluster import releases
 from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import matches
 
-OLDER_RELEASES = ("0.1.", "0.2.")  # these have no shared checks
-RELEASE_WITHOUT_API_CHECKS = "0.3."
 DEPARTURE_GRACE_NS = 30 * SECOND  # long enough to restart an agent; see `Tier.DEPARTED`
 
 
@@ -123,14 +122,14 @@ class Shortlists:
             tier = Tier.AVOIDED
         hosts = machine.name.lower(), local_address_of(machine.address).host
         candidate = Candidate(machine.name, location_of(machine), tier)
-        supports_api_checks = not (machine.release or "").startswith(RELEASE_WITHOUT_API_CHECKS)
+        supports_api_checks = machine.release is None or releases.API_CHECKS.is_in(machine.release)
         return _Member(candidate, machine.labels, hosts, supports_api_checks)
 
 
 def _supports_checks(machine: Machine) -> bool:
     if machine.release is None:  # nothing was heard from it, or it runs release 0.1
         return bool(machine.filesystems)  # older releases publish no status
-    return not machine.release.startswith(OLDER_RELEASES)
+    return releases.SHARED_CHECKS.is_in(machine.release)
 
 
 def _candidates_for(check: CheckDefinition, members: Iterable[_Member]) -> Iterator[Candidate]:

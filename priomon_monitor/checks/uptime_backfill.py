@@ -14,6 +14,7 @@ from priomon_monitor.checks.uptime import CheckKey, UptimeLog, parse_records
 from priomon_monitor.checks.uptime_record import Record
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
+from priomon_node.cluster import releases
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import Worker, sleep_until_tick
 from priomon_node.runtime.logs import Log
@@ -21,7 +22,6 @@ from priomon_node.runtime.logs import Log
 POLL_SECONDS = 5.0
 INTERVALS_SECONDS = (30, 30, 60, 600, 3600, 6 * 3600)  # the last one repeats
 MAX_CLOCK_SKEW_SECONDS = 30.0
-RELEASES_WITHOUT_EXPORT = ("0.1.", "0.2.", "0.3.")
 
 
 class UptimeBackfill:
@@ -76,7 +76,6 @@ class UptimeBackfill:
             url
             for peer in sorted(live_peers(self._agent), key=lambda peer: peer.generation)
             if not peer.budget
-            and peer.release.version
-            and not peer.release.version.startswith(RELEASES_WITHOUT_EXPORT)
+            and releases.UPTIME_EXPORT.is_in(peer.release.version)
             and (url := self._client.url_of(peer))
         ]

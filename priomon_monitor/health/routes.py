@@ -18,6 +18,7 @@ from priomon_monitor.health import accepting
 from priomon_monitor.health.container_history import DAY_SECONDS, RETENTION_SECONDS
 from priomon_monitor.health.prometheus import container_families
 from priomon_monitor.health.required import describe_missing_support, parse_requirement
+from priomon_node.cluster import releases
 from priomon_node.cluster.views import describe_nodes
 from priomon_node.network.tokens import Permission
 from priomon_node.runtime.types import Json
@@ -172,4 +173,4 @@ def _ignores_requirements(node: Json) -> bool:
     """Return whether a machine is known to run a release before 0.4.0."""
     if node["release"] is None:
         return node["age_seconds"] is not None  # it has sent data, but no version
-    return bool(node["release"].startswith(("0.1.", "0.2.", "0.3.")))
+    return not releases.REQUIRED_ITEMS.is_in(node["release"])

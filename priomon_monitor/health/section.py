@@ -12,9 +12,9 @@ from priomon_core.cluster.requirements import (
     remove_requirements,
 )
 from priomon_core.errors import SettingError
-from priomon_monitor.alerts.evaluation.rulebook import runs_older_release
 from priomon_monitor.configuration.section import Fields, Section
 from priomon_monitor.health.required import describe_missing_support, parse_requirement
+from priomon_node.cluster import releases
 from priomon_node.settings.fields import (
     TEXT,
     Field,
@@ -67,7 +67,7 @@ class RequiredSection(Section[Requirement]):
 
     def find_warnings(self, item: Requirement) -> Iterator[str]:
         machine = self._evaluator.machines.get(item.machine)
-        if machine is not None and runs_older_release(machine):
+        if machine is not None and machine.lacks(releases.REQUIRED_ITEMS):
             yield f"agents before 0.4.0 ignore required items; upgrade {item.machine}"
         elif machine is not None and (problem := describe_missing_support(item, machine.release)):
             yield problem

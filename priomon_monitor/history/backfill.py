@@ -29,6 +29,7 @@ from priomon_monitor.history.timeline import find_missing
 from priomon_monitor.history.transfer import decode_span
 from priomon_node.agent import Agent
 from priomon_node.client.peers import PeerClient
+from priomon_node.cluster import releases
 from priomon_node.network.peers import live_peers
 from priomon_node.runtime.concurrency import Worker, sleep_until_tick
 from priomon_node.runtime.logs import Log
@@ -40,7 +41,6 @@ MAX_BACKFILL_SECONDS = 30 * 86_400
 REQUEST_PAUSE_SECONDS = 0.5
 RETRY_SECONDS = (60.0, 600.0, 3600.0)  # after failed attempts; the last delay repeats
 CANDIDATES = 5  # the number of peers sampled; the two with the longest uptime are asked
-RELEASES_WITHOUT_TICKETS = ("", "0.1.0")
 
 
 class Backfill:
@@ -207,4 +207,4 @@ class Backfill:
 
 
 def _accepts_tickets(peer: Identity) -> bool:
-    return peer.release.version not in RELEASES_WITHOUT_TICKETS
+    return releases.TICKETS.is_in(peer.release.version)

@@ -22,6 +22,7 @@ from priomon_monitor.recording.requests import (
     hash_name,
 )
 from priomon_node.agent import Agent
+from priomon_node.cluster import releases
 from priomon_node.cluster.machines import list_machines
 from priomon_node.runtime.concurrency import Worker
 from priomon_node.runtime.types import Json
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
     from priomon_monitor.recording.service import Recordings
     from priomon_node.client.peers import PeerClient
 
-RELEASES_WITHOUT_RECORDING = ("0.1.", "0.2.", "0.3.", "0.4.", "0.5.")
 REQUEST_COPIES = 3  # nothing repairs a lost lease
 COPY_INTERVAL_SECONDS = 0.3
 NOT_RUNNING = "its agent is not running"
@@ -148,8 +148,8 @@ def _explain_skipping(machine: Identity | None) -> str:
     if machine is None:
         return NOT_RUNNING
     version = machine.release.version
-    if not version or version.startswith(RELEASES_WITHOUT_RECORDING):
-        return f"it runs an older release ({version or '0.1.0'})"
+    if not releases.RECORDING.is_in(version):
+        return f"it runs an older release ({version or releases.FIRST_RELEASE})"
     return "recording would use up its data budget" if machine.budget else ""
 
 

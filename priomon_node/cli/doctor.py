@@ -26,7 +26,7 @@ from priomon_node.cli.services import local_service
 from priomon_node.client.http_client import Client, UnreachableError
 from priomon_node.client.nodes import host_of
 from priomon_node.client.overview import fetch_overview
-from priomon_node.cluster import slow_lines
+from priomon_node.cluster import releases, slow_lines
 from priomon_node.features import features_in_output_order, load
 from priomon_node.network.tokens import load_local_keys, sign_ticket
 from priomon_node.platform import IS_MACOS, IS_WINDOWS
@@ -282,7 +282,7 @@ def _advice_without_responders(alive: Sequence[Json]) -> str:
         if not is_root() and not IS_WINDOWS:
             return "run this again as root"
         return "set PRIOMON_KEY_FILE to the cluster's key file"
-    if any(node["release"] in (None, "0.1.0") for node in alive):
+    if not all(releases.TICKETS.is_in(node["release"]) for node in alive):
         return "PrioMon 0.1.0 does not accept this request from newer releases; upgrade it"
     return ""
 

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 from priomon_core.formatting import format_names
 from priomon_core.shared.store import StoreFullError
 from priomon_node.agent import Agent
+from priomon_node.cluster import releases
 from priomon_node.network.keys import DataKey, Keyring, key_names_in
 from priomon_node.network.peers import live_peers
 from priomon_node.state.directory import Backup, SavedFile, Stored, unchanged
@@ -30,7 +31,6 @@ from priomon_node.state.directory import Backup, SavedFile, Stored, unchanged
 # wrapping key follow.
 WRAPPED_PREFIX = "data key "
 ENCRYPTED_PREFIXES = ("alerting ", "check ", "heartbeat ", "secret ")
-RELEASES_WITHOUT_DATA_KEYS = ("0.2.", "0.3.")
 
 
 class SavedKeys(NamedTuple):
@@ -121,7 +121,8 @@ class DataKeys:
         if names := [
             peer.name
             for peer in peers
-            if peer.release.version.startswith(RELEASES_WITHOUT_DATA_KEYS)
+            if releases.SHARED_CONFIGURATION.is_in(peer.release.version)
+            and not releases.DATA_KEYS.is_in(peer.release.version)
         ]:
             yield (
                 "Agents older than 0.4.0 cannot read the channels, rules and checks that were "

@@ -24,6 +24,7 @@ from priomon_node.cluster.readings import Reading
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
+    from priomon_node.cluster.releases import Capability
 
 MAX_JITTER_NS = 5 * SECOND
 
@@ -62,6 +63,10 @@ class Machine(NamedTuple):
     def labels(self) -> tuple[str, ...]:
         """The strings that patterns are matched against: the name, and tags such as role=db."""
         return (self.name, *(f"{tag}={value}" for tag, value in self.tags.items()))
+
+    def lacks(self, capability: Capability) -> bool:
+        """Return whether the machine is known to run a release without the capability."""
+        return bool(self.version) and not capability.is_in(self.release)
 
 
 # A node's key, or the name of a member that has not been heard from since this agent started.

@@ -25,6 +25,7 @@ from priomon_core.state.description import (
     default_metric,
     parse_description,
 )
+from priomon_node.cluster import releases
 from priomon_node.cluster.readings import Reading, may_delay
 from priomon_node.runtime.types import Json
 from priomon_node.settings.shared_metrics import (
@@ -43,7 +44,6 @@ KEY_PREFIX = "metric "  # in the configuration store
 TOPIC = "own_metrics"  # for each key, the metrics for which the machine sets it
 IMPORTANCE = 90
 PUBLISHED_KEYS = (*SHARED_FIELDS, "unit")  # a custom metric always has its own unit
-OLDER_RELEASES = ("0.1.", "0.2.", "0.3.", "0.4.", "0.5.")
 
 
 def read_shared_metrics(config: Store, now: int) -> dict[str, SharedMetric]:
@@ -105,8 +105,7 @@ class MetricUpdater:
 
 def ignores_shared_metrics(description: Description) -> bool:
     """Return whether a machine runs a release before 0.6.0."""
-    version = description.release.version
-    return not version or version.startswith(OLDER_RELEASES)
+    return not releases.SHARED_METRICS.is_in(description.release.version)
 
 
 def read_own_keys(status: StatusStore, machine: str) -> OwnKeys:

@@ -16,13 +16,12 @@ from priomon_core.config import SECOND
 from priomon_core.filter import weighted_threshold
 from priomon_core.metrics import ABSENT, MAX_DELAY_NS, STEPS_PER_BOUND, Metric, Priority
 from priomon_core.state.description import parse_description
+from priomon_node.cluster import releases
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import BUILT_IN_RULES, is_watched
 
 FULL_PERCENT = 100.0
 MAX_VALUE = 1e308  # unlike the largest float, this stays finite when it is rounded
-RELEASES_WITHOUT_DELAYS = ("0.1.", "0.2.", "0.3.", "0.4.")
-RELEASE_WITH_PLAIN_DELAYS = "0.5."  # it delays after a refresh too, and ignores the scale
 
 
 class Reading(NamedTuple):
@@ -85,9 +84,9 @@ def error_limit(reading: Reading, last_sample_ns: int) -> float:
     if not may_delay(metric):
         return 1
     release = parse_description(reading.about).release.version
-    if not release or release.startswith(RELEASES_WITHOUT_DELAYS):
+    if not releases.DELAYED_UPDATES.is_in(release):
         return 1
-    if release.startswith(RELEASE_WITH_PLAIN_DELAYS):
+    if not releases.LIMITED_DELAYS.is_in(release):
         return weighted_threshold(reading.sampled_at_ns + MAX_DELAY_NS - last_sample_ns)
     if metric.scale == "log" and reading.level == 0:
         return 1

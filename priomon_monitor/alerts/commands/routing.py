@@ -9,18 +9,17 @@ from urllib.parse import urlencode
 import click
 
 from priomon_node.cli.common import format_columns, print_result, print_warnings
+from priomon_node.cluster import releases
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
     from priomon_node.runtime.types import Json
 
-RELEASES_WITHOUT_FILTERS = ("0.1.", "0.2.", "0.3.")
-
 
 def require_filters(agent: Client) -> None:
     """Fail if the agent is too old to filter alerts or to edit a channel."""
     status = agent.request("GET", "/v1/status", "version")
-    if status["version"].startswith(RELEASES_WITHOUT_FILTERS):
+    if not releases.CHANNEL_FILTERS.is_in(status["version"]):
         raise click.ClickException(
             "this agent can only add and remove channels, and sends every alert to all of them; "
             "upgrade it to PrioMon 0.4 or later"

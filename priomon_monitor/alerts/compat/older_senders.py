@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from priomon_core.formatting import format_names
-from priomon_monitor.alerts.evaluation.rulebook import runs_older_release
+from priomon_node.cluster import releases
 from priomon_node.cluster.machines import Machine
 from priomon_node.settings.channels import Channel
 
@@ -15,15 +15,15 @@ def describe_older_senders(
 ) -> Iterator[str]:
     """Yield the warnings for these shared channels, which are given by their labels."""
     live = [each for each in machines if each.is_live] if channels else []
-    older = sorted(each.name for each in live if runs_older_release(each))
+    older = sorted(each.name for each in live if each.lacks(releases.EPISODES))
     if older:
         effect = "keep their own record of notifications, so each one is sent twice"
         if filtered := [label for label, each in channels.items() if not each.filter.is_empty]:
             effect = f"ignore filters, and may send any alert to {format_names(filtered)}"
         yield f"Agents older than 0.4.0 {effect}. Upgrade {format_names(older)}."
-    older += [each.name for each in live if (each.release or "").startswith("0.4.")]
+    older = sorted(each.name for each in live if each.lacks(releases.QUIET_HOURS))
     if older and (quiet := [label for label, each in channels.items() if each.quiet_hours]):
         yield (
             f"Agents older than 0.5.0 ignore the quiet hours of {format_names(quiet)}. "
-            f"Upgrade {format_names(sorted(older))}."
+            f"Upgrade {format_names(older)}."
         )

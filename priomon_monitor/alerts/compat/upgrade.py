@@ -15,10 +15,10 @@ from priomon_core.alerting.incidents import CUT_OFF
 from priomon_core.alerting.receipts import UNCONFIRMED, Receipt
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
-from priomon_monitor.alerts.evaluation.rulebook import runs_older_release
 from priomon_monitor.alerts.service import Backlogs
 from priomon_monitor.alerts.wording import Reason
 from priomon_node.agent import Agent
+from priomon_node.cluster import releases
 from priomon_node.settings.channels import Channel
 
 
@@ -63,7 +63,7 @@ class Upgrade:
         inputs = ledger.store.changes, self._agent.replica.roster
         if inputs != self._checked and self._evaluator.freshness.standing(now) == Standing.CURRENT:
             self._checked = inputs
-            if not any(map(runs_older_release, self._evaluator.machines.values())):
+            if not any(each.lacks(releases.EPISODES) for each in self._evaluator.machines.values()):
                 ledger.refresh(now)
                 expire_records(ledger.store, ledger.firing, now)
 

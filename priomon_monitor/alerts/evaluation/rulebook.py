@@ -20,6 +20,7 @@ from priomon_core.metrics import CHECK_UNIT, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
 from priomon_core.state.description import STORAGE_PREFIX
 from priomon_monitor.alerts.evaluation.threshold import Threshold
+from priomon_node.cluster import releases
 from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import (
     ALARM,
@@ -37,7 +38,6 @@ from priomon_node.settings.rules import (
 
 TOPIC = "rules"
 IMPORTANCE = 100
-OLDER_RELEASES = ("0.1.", "0.2.", "0.3.")
 MAX_CACHED_MACHINES = 4096  # in the cache of rules by machine
 
 
@@ -137,7 +137,7 @@ class Rulebook:
 
         If a member has a rule that this machine does not know, that rule may watch any metric.
         """
-        knows_all_rules = not any(map(runs_older_release, members.values())) and all(
+        knows_all_rules = not _has_unversioned_rules(members) and all(
             self._status.get(name, TOPIC).items() <= self._versions.items()
             for name in self._status.machines_with(TOPIC)
             if name in members
@@ -202,7 +202,7 @@ class Rulebook:
         if self._is_shared(episode.rule or incident.rule, machine, incident.subject.name):
             return False
         if episode.rule_version == OLDER_RULE_VERSION:
-            return any(map(runs_older_release, members.values()))
+            return _has_unversioned_rules(members)
         versions = (_version_of(incident.rule, self._status.get(name, TOPIC)) for name in members)
         return episode.rule_version in versions
 
@@ -213,9 +213,9 @@ class Rulebook:
         return rule_for(machine, rules, part) is not None
 
 
-def runs_older_release(machine: Machine) -> bool:
-    """Return whether a machine is known to run a release before 0.4.0."""
-    return bool(machine.version) and (machine.release or "0.1.").startswith(OLDER_RELEASES)
+def _has_unversioned_rules(members: Mapping[str, Machine]) -> bool:
+    """Return whether any member is too old to publish the versions of its rules."""
+    return any(each.lacks(releases.EPISODES) for each in members.values())
 
 
 def _add_inherited_rules(rules: Sequence[Rule]) -> Iterator[Rule]:

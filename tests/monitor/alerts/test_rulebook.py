@@ -8,7 +8,9 @@ import pytest
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import Incident
 from priomon_core.metrics import BUILT_IN, CHECK_UNIT, Metric
-from priomon_monitor.alerts.evaluation.rulebook import Rulebook, runs_older_release
+from priomon_core.state.identity import Address
+from priomon_monitor.alerts.evaluation.rulebook import Rulebook
+from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import BUILT_IN_RULES, Rule
 
 METRICS = (*BUILT_IN, Metric("blog", CHECK_UNIT, 0.5), Metric("queue", "jobs", 1.0, alarm=90.0))
@@ -87,20 +89,6 @@ def test_version_covers_every_rule_that_opens_the_incident(rule, key):
 
 
 @pytest.mark.parametrize(
-    ("version", "release", "is_older"),
-    [
-        (1, None, True),
-        (1, "0.3.0", True),
-        (1, "0.4.0", False),
-        (1, "0.30.0", False),
-        (0, "", False),
-    ],
-)
-def test_release_is_older_only_if_the_machine_has_been_heard_from(version, release, is_older):
-    assert runs_older_release(SimpleNamespace(version=version, release=release)) == is_older
-
-
-@pytest.mark.parametrize(
     ("limits", "recorded", "applied", "takes_over", "may_end"),
     [
         ({"above": 80}, "queue above 90", {}, True, True),
@@ -136,6 +124,7 @@ def test_metric_may_wait_only_if_no_member_can_have_a_rule_for_it(release, their
     status = SimpleNamespace(get=lambda name, topic: their_rules, machines_with=lambda _: ["other"])
     rulebook = make_rulebook(Rule("too_hot", metric="temperature", above=80), status=status)
     rulebook.set_shared([Rule("flat", metric="battery", below=10)])
-    may_wait = rulebook.unwatched({"other": SimpleNamespace(version=1, release=release)})
+    other = Machine("other", 1, Address("127.0.0.1", 1), release=release, version=1)
+    may_wait = rulebook.unwatched({"other": other})
     names = ["load", "temperature", "battery", "storage", "storage_home"]
     assert [name for name in names if may_wait(Metric(name, "", 1.0))] == expected

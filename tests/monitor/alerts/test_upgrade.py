@@ -26,8 +26,7 @@ def test_records_are_checked_after_each_change_once_all_machines_are_upgraded(
     monkeypatch, standing, has_older_machine, counts
 ):
     monkeypatch.setattr(upgrade, "expire_records", expire := Mock())
-    monkeypatch.setattr(upgrade, "runs_older_release", lambda machine: has_older_machine)
-    evaluator = Mock(machines={"a": Mock()})
+    evaluator = Mock(machines={"a": Mock(lacks=lambda capability: has_older_machine)})
     evaluator.freshness.standing.return_value = standing
     converter = upgrade.Upgrade(Mock(), evaluator, Mock())
     for changes, count in zip((1, 1, 2), counts, strict=True):

@@ -5,11 +5,11 @@ import pytest
 from priomon_core.shared.kinds import ConfigStore
 from priomon_core.state.description import Release, format_description
 from priomon_monitor.alerts import maintenance
-from priomon_monitor.alerts.sections import silences
 from priomon_monitor.checks import section as checks
 from priomon_monitor.configuration import ENCRYPTION_PURPOSE
 from priomon_monitor.configuration.plan import MAX_PROBLEMS
-from priomon_monitor.health import section as required
+from priomon_node.cluster import releases
+from priomon_node.cluster.machines import Machine
 
 TOKEN = "ab" * 16
 
@@ -268,8 +268,8 @@ def test_machines_that_have_not_joined_cause_only_a_warning(cluster):
 
 
 def test_older_agents_are_named_if_they_would_ignore_an_item(cluster, everything, monkeypatch):
-    for module in (required, silences):
-        monkeypatch.setattr(module, "runs_older_release", lambda machine: machine.name == "n1")
+    missing = releases.REQUIRED_ITEMS, releases.PLANNED_SILENCES
+    monkeypatch.setattr(Machine, "lacks", lambda self, each: self.name == "n1" and each in missing)
     assert cluster.apply(everything)["warnings"][1:] == [
         "agents before 0.4.0 ignore planned silences; upgrade n1",
         "agents before 0.4.0 ignore required items; upgrade n1",
