@@ -8,6 +8,9 @@ The writer holds an SQLite lock on the empty file `NAME-lock` while the store is
 releases the lock when the process dies, so the next writer knows that any run still marked
 `running` belongs to a dead process.
 
+A reader never writes, not even to tidy up the log. Locks do not cross the border of a virtual
+machine or of some network file systems, so a log that seems abandoned may still have a writer.
+
 Tables are read and written through sqlite-utils (`Store.db`). The bulk paths, `RunWriter.flush` and
 `Store.rows`, use plain cursors, which are faster and need no dict per row
 (benchmarks/store_paths.py). The schema is plain SQL, because a released migration must never
@@ -17,7 +20,6 @@ change.
 from __future__ import annotations
 
 import json
-import os
 import sqlite3
 import time
 import weakref
@@ -29,7 +31,7 @@ from functools import cache, partial
 from itertools import chain
 from pathlib import Path
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 from sqlite_utils import Database
@@ -100,6 +102,21 @@ def column_types(table: str) -> dict[str, str]:
         return dict(connection.execute(query, [table]))
 
 
+class _FileState(NamedTuple):
+    version: tuple[int, int]  # the size and the modification time, without the log
+    has_log: bool
+
+
+def _read_file_state(path: Path) -> _FileState:
+    """Return the state of a database without opening it, which would release SQLite's locks."""
+    version, has_log = (0, 0), False
+    with suppress(OSError):
+        status = path.stat()
+        version = status.st_size, status.st_mtime_ns
+        has_log = Path(f"{path.resolve()}-wal").stat().st_size > 0
+    return _FileState(version, has_log)
+
+
 class Store:
     """The SQLite results database at `path`, created if missing. Use it as a context manager.
 
@@ -124,10 +141,16 @@ class Store:
                 f"{self.path}: there is no such file; run a scenario first, "
                 "or give the path of a store"
             )
+        self._opened = ExitStack()
+        self._open()
+
+    def _open(self) -> None:
+        state = _read_file_state(self.path)
+        self._idle_state: _FileState | None = None  # set while the file is read without locks
         with self._translate_errors(), ExitStack() as opened:
-            self._attach(opened.enter_context(closing(self._connect())))
+            self._attach(opened.enter_context(closing(self._connect(state))))
             self._check_format()
-            if readonly:
+            if self.readonly:
                 if self._pragma("user_version") < len(MIGRATIONS):
                     # Upgrade a copy. An empty name gives a temporary database, which SQLite moves
                     # to disk if it grows large.
@@ -135,8 +158,7 @@ class Store:
                     self.connection.backup(copy)
                     self._attach(copy)
                     self._migrate()
-                # SQLite's own read-only mode would leave its -wal and -shm files behind.
-                self.connection.execute("PRAGMA query_only=ON")
+                    self.connection.execute("PRAGMA query_only=ON")
             else:
                 lock = sqlite3.connect(
                     f"{self.path}-lock", timeout=LOCK_TIMEOUT_SECONDS, isolation_level=None
@@ -144,25 +166,41 @@ class Store:
                 opened.callback(lock.close)
                 lock.execute("BEGIN EXCLUSIVE")
                 self._prepare_for_writing()
-            self._opened = opened.pop_all()
+            self._opened.push(opened.pop_all())
+        if self.readonly and not state.has_log:
+            self._idle_state = state
 
     def _attach(self, connection: sqlite3.Connection) -> None:
         self.connection = connection
         self.db = Database(connection, recursive_triggers=False, execute_plugins=False)
         self._schemas: dict[str, list[Column]] = {}
 
-    def _connect(self) -> sqlite3.Connection:
-        mode = "rw" if self.readonly else "rwc"
-        # A WAL database needs -wal and -shm files, which cannot be created in a read-only folder.
-        # There can be no writer in such a folder, so treat the file as immutable.
-        if (
-            self.readonly
-            and not os.access(self.path.parent, os.W_OK)
-            and not Path(f"{self.path}-wal").exists()
-        ):
-            mode = "ro&immutable=1"
-        uri = f"{self.path.resolve().as_uri()}?mode={mode}"
+    def _connect(self, state: _FileState) -> sqlite3.Connection:
+        path = self.path.resolve()
+        if not self.readonly:
+            mode = "rwc"
+        elif not state.has_log:
+            mode = "ro&immutable=1"  # otherwise, SQLite would create a log and its index
+        elif Path(f"{path}-shm").exists():
+            mode = "ro&readonly_shm=1"
+        else:
+            mode = "ro"  # the log was copied without its index, so it has no writer
+        uri = f"{path.as_uri()}?mode={mode}"
         return sqlite3.connect(uri, uri=True, timeout=BUSY_TIMEOUT_SECONDS, isolation_level=None)
+
+    @contextmanager
+    def _reading(self) -> Iterator[None]:
+        """Run a block that reads, and notice a writer that started after an idle file was opened.
+
+        Raises `StoreError`.
+        """
+        if self._idle_state and self._idle_state != _read_file_state(self.path):
+            self._open()
+        before = self._idle_state
+        with self._translate_errors():
+            yield
+        if before and before.version != _read_file_state(self.path).version:
+            raise StoreError(f"{self.path}: a run changed it while it was being read; try again")
 
     def _check_format(self) -> None:
         version = self._pragma("user_version")
@@ -222,7 +260,7 @@ class Store:
 
     def each(self, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """Yield the rows of a SELECT statement one at a time. Raises `StoreError`."""
-        with self._translate_errors():
+        with self._reading():
             yield from self.db.execute(sql, values)
 
     def begin(self, header: RunHeader, *, clock: Callable[[], float] = time.monotonic) -> RunWriter:
@@ -243,7 +281,7 @@ class Store:
         self, table: str, where: str | None = None, *values: Any, order_by: str | None = None
     ) -> list[dict[str, Any]]:
         """Return the rows of a table or view as dicts. Raises `StoreError`."""
-        with self._translate_errors():
+        with self._reading():
             return list(self.db[table].rows_where(where, values, order_by=order_by))
 
     def runs(self) -> list[Run]:
@@ -304,7 +342,7 @@ class Store:
             name: kind for name, kind in self.columns(table).items() if name in only or not only
         }
         order = ", ".join(column.name for column in self._schema(table) if column.is_pk)
-        with self._translate_errors():
+        with self._reading():
             cursor = self.db.execute(
                 f"SELECT {', '.join(columns)} FROM {table} WHERE run = ? ORDER BY {order}", (run,)
             )
@@ -318,7 +356,7 @@ class Store:
     def _schema(self, table: str) -> list[Column]:
         """Return the columns of a table."""
         if table not in self._schemas:
-            with self._translate_errors():
+            with self._reading():
                 self._schemas[table] = self.db.table(table).columns
         return self._schemas[table]
 
@@ -334,7 +372,7 @@ class Store:
                 f"{path}: the file exists already, and a snapshot never overwrites; "
                 "choose another name"
             )
-        with self._translate_errors():
+        with self._reading():
             self.connection.execute("VACUUM INTO ?", (str(path),))
 
     def close(self) -> None:
@@ -367,10 +405,11 @@ class MemoryStore(Store):
     def __init__(self, store: Store, run: int | None = None) -> None:
         self.path = store.path
         self.readonly = True
+        self._idle_state = None
         self._opened = ExitStack()
         self._attach(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
         weakref.finalize(self.db, self.connection.close)
-        with self._translate_errors():
+        with store._reading():
             if run is None:
                 store.connection.backup(self.connection)
             else:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import gzip
-import os
+import shutil
 import signal
 import sqlite3
 import subprocess
@@ -358,10 +358,46 @@ def test_a_file_that_cannot_be_written_is_refused_but_can_be_read(
         StoreError, match="it cannot be written; check the permissions of the file and its folder"
     ):
         Store(path)
-    monkeypatch.setattr(os, "access", lambda *_: False)
     with Store(path, readonly=True) as store:
         assert store.run().seed == 1
-    assert not path.with_name("runs.sqlite-wal").exists()
+
+
+@pytest.mark.parametrize("has_writer", [True, False])
+def test_reader_changes_no_file(path, make_header, tmp_path_factory, has_writer):
+    # A copy of the files has no locks, just as when the writer is in a virtual machine.
+    seen = tmp_path_factory.mktemp("host")
+    with Store(path) as store:
+        complete(store, make_header())
+        if has_writer:  # another process copies, because closing a file here would unlock it
+            subprocess.run(["cp", *path.parent.iterdir(), seen], check=True)
+    if not has_writer:
+        shutil.copy(path, seen)
+    before = {file.name: file.read_bytes() for file in seen.iterdir()}
+    with Store(seen / path.name, readonly=True) as reader:
+        assert statuses(reader) == [(1, "complete")]
+        assert {file.name for file in seen.iterdir()} == before.keys()
+    assert {file.name: file.read_bytes() for file in seen.iterdir()} == before
+
+
+def test_reader_follows_writers_that_start_later(path, make_header):
+    Store(path).close()
+    with Store(path, readonly=True) as reader:
+        for count in (1, 2):
+            with Store(path) as store:
+                complete(store, make_header(seed=count))
+                assert len(reader.runs()) == count
+            assert len(reader.runs()) == count
+
+
+def test_query_fails_if_an_idle_file_changes_under_it(path, make_header):
+    with Store(path) as store:
+        complete(store, make_header(), edges=3)
+    with Store(path, readonly=True) as reader:
+        next(rows := reader.each("SELECT * FROM edge"))
+        with Store(path) as store:
+            complete(store, make_header(), edges=5000)
+        with pytest.raises(StoreError, match="changed it while it was being read"):
+            list(rows)
 
 
 def test_a_missing_file_is_not_created_for_reading(path: Path) -> None:
