@@ -14,6 +14,7 @@ from typing import NamedTuple
 from priomon_core.shared.health import HealthItem, State, decode_causes
 from priomon_core.shared.status import DECODE_ERRORS, decode_text, encode_json
 from priomon_core.shared.store import Store
+from priomon_core.state.identity import strip_address
 
 PREFIX = "accepted "  # of the keys; machine, kind and name follow, separated by tabs
 
@@ -53,6 +54,7 @@ def is_accepted(config: Store, machine: str, item: HealthItem, now: int) -> bool
     The result is False if the item's health may have become worse since the acknowledgement.
     """
     entry = config.get(_key(machine, item), now)
+    entry = entry or config.get(_key(strip_address(machine), item), now)  # in a name conflict
     acceptance = None if entry is None else _decode(entry.key, entry.text)
     return acceptance is not None and not item.may_be_worse_than(acceptance.item)
 

@@ -10,7 +10,8 @@ The member deletes that entry when it returns.
 
 *Removals* are entries too. A removal names the last generation that it applies to and lasts for a
 year. An outdated member list therefore cannot add the machine again, but restarting its agent does.
-A live node that finds its own removal deletes it.
+A live node that finds its own removal deletes it. A copy of a machine cannot remove the name that
+it has taken from the original (namesakes.py).
 
 *Guests* are ephemeral members, with the tag `guest=yes`. Their membership ends when they leave or
 have been absent for an hour. Every node applies this rule by itself. A guest that leaves also
@@ -32,13 +33,14 @@ from ipaddress import ip_address
 from math import inf
 from typing import NamedTuple
 
+from priomon_core.cluster.namesakes import Namesakes, find_wanted_name
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.kinds import MISSING, REMOVED
 from priomon_core.shared.store import PIECE_BYTES, Change, StoreFullError
-from priomon_core.state.identity import Address, Identity
+from priomon_core.state.identity import Address, Identity, append_address
 from priomon_core.state.messages import State
 
 GUEST_TAG = "guest=yes"
@@ -46,6 +48,7 @@ GUEST_TIMEOUT_SECONDS = 3600
 MAX_MEMBERS = 20_000  # beyond this, the members that have been missing longest are dropped
 RETURN_TIMEOUT_SECONDS = 180  # how long a member may take to come back after a power cut
 MAX_DETECTION_LAG_NS = 180 * SECOND  # how much later than other nodes a node may notice a death
+OBJECTION_SECONDS = 60  # for an original to notice that a copy has taken and removed its name
 SHARE_DELAY_SECONDS = 60  # a missing member gets an entry after at least this long
 SHARE_JITTER_SECONDS = 60  # each node adds up to this much, so that usually only one writes it
 
@@ -111,6 +114,7 @@ class MemberRegistry:
         self.members = {member.name: member for member in members}
         self.reported_down_age: Callable[[str, int], int | None] = lambda name, now: None
         """Returns how long ago (ns) a member was reported as down, or None. `Outages` sets it."""
+        self.namesakes = Namesakes(node.stores.members)
         self._node = node
         self._states: dict[str, State] = {}  # each known node's state, by name
         self._inputs: object = None  # `_current_inputs` at the last `_refresh`
@@ -137,6 +141,8 @@ class MemberRegistry:
         if inputs != self._inputs:
             self._inputs = inputs
             self._refresh(now, clock)
+        elif self.namesakes.originals:  # claims age
+            self._update_namesakes(now)
         with stores.replicator.batch():  # one message after a mass failure, not one per member
             self._handle_missing(now, clock, may_share)
         stores.status.table.retain({*self.members, stores.status.own_name()})
@@ -166,6 +172,9 @@ class MemberRegistry:
         for identity in identities:
             self._register(identity, states[identity.name], clock)
         self._states = states
+        live = (each for each in identities if self.is_present(each.name))
+        self.namesakes.set_live_nodes(live, self.members)
+        self._update_namesakes(now)
         self._apply_store(now)
 
         missing = [name for name in self.members if not self.is_present(name)]
@@ -174,6 +183,14 @@ class MemberRegistry:
             del self.members[missing.pop(0)]
         due = now + (SHARE_DELAY_SECONDS + replica.key % SHARE_JITTER_SECONDS) * SECOND
         self._share_at = {name: self._share_at.get(name, due) for name in missing}
+
+    def _update_namesakes(self, now: int) -> None:
+        own = self._own_identity()
+        self.namesakes.update(self.wanted_name(own), str(own.address), now)
+
+    def _own_identity(self) -> Identity:
+        replica = self._node.replica
+        return replica.values.identity(replica.own)
 
     def _register(self, identity: Identity, state: State, clock: int) -> None:
         """Add or update the member for a known node."""
@@ -212,7 +229,9 @@ class MemberRegistry:
         }
         for name, generation in removed.items():
             member = self.members.get(name)
-            if member is not None and member.generation <= generation and not self.is_present(name):
+            if member is None or self.is_present(name) or self.is_held_by_copy(name):
+                continue
+            if member.generation <= generation:
                 del self.members[name]
 
         for entry in store.find(MISSING, now):
@@ -275,6 +294,12 @@ class MemberRegistry:
                 f"{name} is still running and would rejoin at once; "
                 f"first stop its agent with `priomon down` on {name}"
             )
+        own = self._own_identity()
+        is_former_name = name != own.name and name == own.full_name
+        if not is_former_name:
+            self.namesakes.withdraw(self.wanted_name(member), member.address, now)
+        if self.is_held_by_copy(name) and self.is_present(self.find_original(name)):
+            return  # the original is about to take the name back
         store = self._node.stores.members
         seconds = GUEST_TIMEOUT_SECONDS if GUEST_TAG in member.tags else MAX_LIFE_SECONDS
         removal = Change(REMOVED + name, str(member.generation), seconds)
@@ -293,6 +318,27 @@ class MemberRegistry:
     def is_present(self, name: str) -> bool:
         """Return whether the protocol considers a node alive or suspect."""
         return self._states.get(name, State.DEAD) < State.DEAD
+
+    def wanted_name(self, machine: Identity | Member) -> str:
+        """Return the name that a machine would have without a name conflict."""
+        return find_wanted_name(machine.name, machine.address, self.members)
+
+    def is_wanted(self, name: str) -> bool:
+        """Return whether a machine, running or not, has had to give up `name` and wants it back."""
+        others = (member for member in self.members.values() if member.name != name)
+        return name in self.namesakes.originals or name in map(self.wanted_name, others)
+
+    def is_held_by_copy(self, name: str) -> bool:
+        """Return whether the member called `name` has taken that name from another machine."""
+        member = self.members.get(name)
+        return member is not None and self.namesakes.is_copy(name, member.address)
+
+    def find_original(self, name: str) -> str:
+        """Return the present name of the machine to which `name` belongs."""
+        address, holder = self.namesakes.originals.get(name), self.members.get(name)
+        if address is None or (holder is not None and holder.address == address):
+            return name
+        return append_address(name, address)
 
     def is_suspected(self, name: str) -> bool:
         """Return whether the protocol suspects a node of having failed."""
@@ -356,6 +402,13 @@ class MemberRegistry:
         if name in self._states:
             return True
         return self._node.stores.members.get(REMOVED + name, now) is not None
+
+    def is_abandoned(self, name: str, now: int) -> bool:
+        """Return whether a machine was removed, and no other one has turned out to own its name."""
+        removal = self._node.stores.members.get(REMOVED + name, now)
+        if removal is not None and removal.age < OBJECTION_SECONDS:
+            return False
+        return self.is_removed(name, now) and not self.is_wanted(name)
 
     def snapshot(self, clock: int) -> list[Member]:
         """Return all members for saving, with the present ones marked as seen at `clock`."""

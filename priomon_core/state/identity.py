@@ -105,15 +105,22 @@ class Identity:
         A node takes this name while another machine uses NAME. Identities with the same
         full name are generations of one node.
         """
-        return _full_name(self.name, self.address)
+        return append_address(self.name, self.address)
 
 
 @lru_cache(maxsize=1024)  # a node looks up its own full name every second
-def _full_name(name: str, address: Address) -> str:
+def append_address(name: str, address: Address | str) -> str:
+    """Return the `Identity.full_name` of the node with this name and address."""
     suffix = f"@{address}"
     if name.endswith(suffix):
         return name
     return truncate_utf8(name, MAX_NAME_BYTES - len(suffix)) + suffix
+
+
+def strip_address(name: str) -> str:
+    """Return NAME for NAME@HOST:PORT, and any other name unchanged."""
+    stem, _, address = name.rpartition("@")
+    return stem if stem and ":" in address else name
 
 
 def origin_key(name: str, generation: int) -> int:

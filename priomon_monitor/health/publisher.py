@@ -13,7 +13,7 @@ from priomon_core.cluster.renames import is_being_renamed
 from priomon_core.cluster.requirements import list_requirements, remove_requirements
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
-from priomon_core.shared.health import Health, HealthItem, ItemKey, publish_health, read_health
+from priomon_core.shared.health import Health, ItemKey, publish_health, read_health
 from priomon_monitor.health.inspection import systemd
 from priomon_monitor.health.inspection.host import Host
 from priomon_monitor.health.inspection.inspector import Inspector
@@ -170,7 +170,18 @@ class HealthPublisher:
     def _read_required(self) -> list[ItemKey]:
         agent = self._agent
         requirements = list_requirements(agent.node.stores.config, agent.now_ns())
-        return [(kind, name) for node, kind, name in requirements if node == agent.identity.name]
+        names = self._own_names()
+        return [(kind, name) for node, kind, name in requirements if node in names]
+
+    def _own_names(self) -> set[str]:
+        """Return the names whose configuration applies here: two during a name conflict."""
+        own = self._agent.identity
+        return {own.name, self._agent.registry.wanted_name(own)}
+
+    def _owns(self, name: str) -> bool:
+        """Return whether this machine may change what is stored under a name."""
+        is_copy = self._agent.registry.namesakes.is_copy(name, self._agent.identity.address)
+        return name in self._own_names() and not is_copy
 
     def _prune_requirements(self) -> None:
         """Delete the requirements of machines that have been removed from the cluster."""
@@ -187,7 +198,7 @@ class HealthPublisher:
         stores = agent.node.stores
         now = agent.now_ns()
         acceptances = list_acceptances(stores.config, now)
-        accepted = {item.key: item for node, item in acceptances if node == agent.identity.name}
+        accepted = {item.key: item for node, item in acceptances if node in self._own_names()}
         read_kinds = set(self.kinds).difference(unread_kinds)
         items = self._required_items.apply(found, self._read_required(), read_kinds, now)
         published = self._read_published()
@@ -197,21 +208,21 @@ class HealthPublisher:
             self._published_generation = generation
             self._last_change = now, health
             publish_health(stores.status, health.counts, health.items.values(), now, generation)
-        self._record_causes(accepted.values(), health, now)
+        self._record_causes([each for each in acceptances if self._owns(each.machine)], health, now)
         if ended := [each for each in acceptances if self._has_ended(each, now)]:
             revoke(stores.config, ended, now)
             agent.flush()
         return items
 
-    def _record_causes(self, accepted: Iterable[HealthItem], health: Health, now: int) -> None:
+    def _record_causes(self, accepted: Iterable[Acceptance], health: Health, now: int) -> None:
         """Add the current causes to acceptances without any, which agents before 0.4.0 write."""
-        for item in accepted:
+        for machine, item in accepted:
             current = health.items.get(item.key)
             if item.causes or not (current and current.causes) or current.may_be_worse_than(item):
                 continue
             with suppress(PriomonError):  # the store is full; the next run tries again
                 completed = item._replace(causes=current.causes)
-                accept(self._agent.node.stores.config, self._agent.identity.name, completed, now)
+                accept(self._agent.node.stores.config, machine, completed, now)
 
     def _is_due(self, health: Health, now: int) -> bool:
         if self._last_change is None:
@@ -223,7 +234,7 @@ class HealthPublisher:
 
     def _has_ended(self, acceptance: Acceptance, now: int) -> bool:
         """Return whether a problem that a user accepted is over, so that its acceptance can end."""
-        if acceptance.machine == self._agent.identity.name:
+        if self._owns(acceptance.machine):
             health = self._read_published()
             current = None if health is None else health.items.get(acceptance.item.key)
             # An unknown item can count as clear, but may be the very thing that was accepted.
@@ -234,8 +245,9 @@ class HealthPublisher:
     def _is_gone(self, machine: str, now: int) -> bool:
         """Return whether a machine has been removed, rather than renamed."""
         config = self._agent.node.stores.config
-        is_removed = self._agent.registry.is_removed(machine, now)
-        return is_removed and not is_being_renamed(config, machine, now)
+        return self._agent.registry.is_abandoned(machine, now) and not is_being_renamed(
+            config, machine, now
+        )
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning if some problems do not fit in this machine's status."""

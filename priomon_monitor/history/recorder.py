@@ -11,12 +11,15 @@ corrected, the open tracks are shifted to the correct time.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
+from priomon_core.cluster.members import Member
 from priomon_core.config import SECOND
 from priomon_core.filter import Change
 from priomon_core.metrics import ABSENT, Metric
 from priomon_core.state.identity import Identity
+from priomon_monitor.history.attribution import Attribution
 from priomon_monitor.history.blocks import (
     EXACT,
     TICK_NS,
@@ -41,14 +44,18 @@ SPAN_NS = EXACT.span * SECOND
 class Recorder:
     """The in-memory history of all nodes that `agent` knows, including itself.
 
-    `clock` returns Unix time in ns.
+    `clock` returns Unix time in ns. `saved` are the members of the agent's previous run.
     """
 
-    def __init__(self, agent: Agent, clock: Callable[[], int]) -> None:
+    def __init__(
+        self, agent: Agent, clock: Callable[[], int], saved: Iterable[Member] = ()
+    ) -> None:
         self._agent = agent
         self._clock = clock
         # The tracks of the current span, by node. Only a node's last track is still written.
         self._tracks: dict[str, list[NodeTrack]] = {}
+        self._attribution = Attribution(agent, saved)
+        self._sources: dict[str, Identity] = {}  # the node that last wrote to each track
         self._subjects: set[str] = set()  # the keys in `_tracks` of current checks and heartbeats
         self._start = clock() // SPAN_NS * SPAN_NS
         self._clock_offset = clock() - agent.now_ns()
@@ -78,8 +85,16 @@ class Recorder:
 
     def end(self, node: str) -> None:
         """Mark a node's values as unknown from now on."""
-        if node in self._tracks:
-            self._tracks[node][-1].end(self._current_tick())
+        end = partial(self._end_track, self._agent.now_ns())
+        if (identity := self._agent.replica.latest.current(node)) is None:
+            end(node)
+        else:
+            self._attribution.submit(identity, end)
+
+    def _end_track(self, ended_at: int, name: str) -> None:
+        self._attribution.vacate(name)
+        if name in self._tracks:
+            self._tracks[name][-1].end(self._tick_at(ended_at))
 
     def record_subjects(
         self,
@@ -118,13 +133,15 @@ class Recorder:
         self._clock_offset = offset
         if abs(jump) > MAX_CLOCK_SKEW_SECONDS * SECOND:
             self._shift_tracks(jump)
+        self._attribution.release()
         if not 0 <= now - self._start < SPAN_NS:
             self._begin_span(now // SPAN_NS * SPAN_NS)
 
     def close(self) -> None:
         """Mark all values as unknown from now on, and move the open blocks to `self.finished`."""
+        self._attribution.release(force=True)
         for node in self._tracks:
-            self.end(node)
+            self._end_track(self._agent.now_ns(), node)
         self._finish()
 
     def _begin_span(self, start: int) -> None:
@@ -138,6 +155,7 @@ class Recorder:
                 self._tracks[node] = [_continue_track(tracks[-1], identity.metrics, 0)]
             elif node in self._subjects and follows_directly:
                 self._tracks[node] = [_continue_track(tracks[-1], tracks[-1].metrics, 0)]
+        self._sources = {name: each for name, each in self._sources.items() if name in self._tracks}
 
     def _shift_tracks(self, jump: int) -> None:
         """Shift the timestamps in the unfinished blocks after the clock has jumped by `jump` (ns).
@@ -166,12 +184,21 @@ class Recorder:
         """
         self.rotate()
         identity = self._agent.replica.latest.identity(slot)
+        self._attribution.submit(identity, partial(self._write, identity, changes, sampled_at))
+
+    def _write(
+        self, identity: Identity, changes: Sequence[Change], sampled_at: int, name: str
+    ) -> None:
         metrics = identity.metrics
-        tracks = self._tracks.get(identity.name)
+        if self._sources.get(name) is not identity:
+            self._sources[name] = identity
+            if name != identity.full_name:  # a copy may have succeeded its original
+                self._end_track(sampled_at, identity.full_name)
+        tracks = self._tracks.get(name)
         if tracks is None:
-            tracks = self._tracks[identity.name] = [NodeTrack(metrics)]
+            tracks = self._tracks[name] = [NodeTrack(metrics)]
         track = tracks[-1]
-        at = self._current_tick() - (self._agent.now_ns() - sampled_at) // TICK_NS
+        at = self._tick_at(sampled_at)
         if metrics is not track.metrics:  # the node has declared its metrics again
             channels = track.channels(metrics)
             if None in channels and len(tracks) < MAX_TRACKS_PER_NODE:
@@ -194,6 +221,10 @@ class Recorder:
         """Return the time since the start of the current block, in ticks (tenths of a second)."""
         return min((self._clock() - self._start) // TICK_NS, EXACT.ticks)
 
+    def _tick_at(self, time: int) -> int:
+        """Return the tick of a past time on the agent's clock (ns)."""
+        return self._current_tick() - (self._agent.now_ns() - time) // TICK_NS
+
     def _finish(self) -> None:
         for node in self._tracks:
             self.finished += [block for block in self.open_blocks(node) if block.track]
@@ -208,7 +239,8 @@ class Recorder:
         A live node publishes at regular intervals even if its values do not change.
         """
         latest = self._agent.replica.latest
-        identity = latest.current(node)
+        source = self._sources.get(node)
+        identity = (source and latest.current(source.full_name)) or latest.current(node)
         slot = None if identity is None else latest.find(identity.key)
         if identity is None or slot is None:
             return None

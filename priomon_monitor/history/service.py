@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
+from priomon_core.cluster.members import Member
 from priomon_core.cluster.renames import NamePeriod, find_periods, list_renames
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
@@ -102,10 +103,10 @@ class History:
         self._recorder: Recorder
         self._agent: Agent
 
-    def start(self, agent: Agent) -> None:
+    def start(self, agent: Agent, saved: Iterable[Member] = ()) -> None:
         """Start recording the values and events of the nodes that `agent` knows."""
         self._agent = agent
-        self._recorder = Recorder(agent, self._clock)
+        self._recorder = Recorder(agent, self._clock, saved)
         self._record_event(agent.identity.name, "started", UP.singular)
         self._log.listeners.append(self._on_report)
 
@@ -455,9 +456,14 @@ class History:
     def find_names(self, node: str, since: float, until: float) -> list[NamePeriod]:
         """Return the names under which a machine's history was recorded during a period."""
         renames = list_renames(self._agent.node.stores.config, self._agent.now_ns())
+        periods = find_periods(renames, node)
+        registry = self._agent.registry
+        for name in registry.namesakes.originals:
+            if name != node and registry.find_original(name) == node:
+                periods = find_periods(renames, name) + periods
         return [
             NamePeriod(name, max(start, since), min(end, until))
-            for name, start, end in find_periods(renames, node)
+            for name, start, end in periods
             if start < until and end > since
         ]
 

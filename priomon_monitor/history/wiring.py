@@ -19,7 +19,8 @@ def start_history(program: Program) -> History | None:
     from priomon_monitor.history.service import History
 
     history = History(settings.state_dir, settings.history, program.log)
-    history.start(program.agent)
+    saved = program.saved_members
+    history.start(program.agent, () if saved is None else saved.members)
     backfill = Backfill(program.agent, history, program.peer_client, program.log)
 
     program.lifecycle.tasks |= {"history": history.run, "gaps in the history": backfill.run}

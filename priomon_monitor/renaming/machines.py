@@ -2,8 +2,8 @@
 
 An agent that starts under a new name may have been renamed, or may be a clone of a machine that
 still exists. So it only announces the change at first. Once it is in sync with the cluster, it
-completes the renaming if the old name is gone and its address is still the same. In any other case,
-an admin decides with `priomon rename`.
+completes the renaming if no machine has or wants the old name, and its address is still the same.
+In any other case, an admin decides with `priomon rename`.
 """
 
 from __future__ import annotations
@@ -128,10 +128,10 @@ class Renamer:
 
     def _validate_names(self, old: str, new: str) -> None:
         registry = self._agent.registry
-        if registry.is_present(old):
+        if running := next(filter(registry.is_present, (registry.find_original(old), old)), None):
             raise MemberError(
-                f"{old} is running; to rename it, run `priomon up --name {new}` on it and restart "
-                "its agent"
+                f"{running} is running; to rename it, run `priomon up --name {new}` on it and "
+                "restart its agent"
             )
         if new not in registry.members or new == old:
             raise MemberError(
@@ -148,7 +148,11 @@ class Renamer:
             if member is not None and member.parsed_address != agent.identity.address:
                 renames.cancel_rename(agent.node.stores.config, old, agent.now_ns())
                 self._end_hold(new)
-        elif host == agent.identity.address.host:
+        elif agent.registry.is_present(agent.registry.find_original(old)):
+            # The announcement stays until the original has its name back. Until then, agents
+            # before 0.7.0 take the name for removed, and would delete its configuration.
+            self._end_hold(new)
+        elif host == agent.identity.address.host and not self._has_other_owner(old):
             moved, warnings = self._rename_machine(old, new)
             self._log.info("renamed", previous=old, moved=len(moved))
             for warning in warnings:
@@ -161,6 +165,11 @@ class Renamer:
                 reason=f"{old} had another address, so this machine may be a copy of it",
                 advice=f"if it is the same machine, run `priomon rename {old} {new}`",
             )
+
+    def _has_other_owner(self, name: str) -> bool:
+        registry = self._agent.registry
+        is_original = registry.namesakes.originals.get(name) == str(self._agent.identity.address)
+        return registry.is_wanted(name) and not is_original
 
     def _end_hold(self, name: str) -> None:
         agent = self._agent

@@ -12,13 +12,14 @@ from functools import lru_cache
 from types import MappingProxyType
 from typing import TYPE_CHECKING, NamedTuple
 
+from priomon_core.cluster.members import Member
 from priomon_core.config import SECOND
 from priomon_core.failure.explain import only_sends
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.checks import read_check_failures
 from priomon_core.shared.filesystems import FileSystem, get_filesystems
 from priomon_core.state.description import parse_description
-from priomon_core.state.identity import Address
+from priomon_core.state.identity import Address, Identity
 from priomon_core.state.messages import State
 from priomon_node.cluster.readings import Reading
 
@@ -53,6 +54,8 @@ class Machine(NamedTuple):
     filesystems: tuple[FileSystem, ...] = ()
     check_failures: tuple[tuple[str, str], ...] = ()
     """The name and reason of each failing local check."""
+    lost_name: str = ""
+    """The name that the machine had to give up because another machine has it too, if any."""
 
     @property
     def is_live(self) -> bool:
@@ -61,8 +64,9 @@ class Machine(NamedTuple):
 
     @property
     def labels(self) -> tuple[str, ...]:
-        """The strings that patterns are matched against: the name, and tags such as role=db."""
-        return (self.name, *(f"{tag}={value}" for tag, value in self.tags.items()))
+        """The strings that patterns are matched against: the names, and tags such as role=db."""
+        names = (self.name, self.lost_name) if self.lost_name else (self.name,)
+        return (*names, *(f"{tag}={value}" for tag, value in self.tags.items()))
 
     def lacks(self, capability: Capability) -> bool:
         """Return whether the machine is known to run a release without the capability."""
@@ -106,6 +110,7 @@ def absent_machines(agent: Agent, before: Machines) -> Iterator[Machine]:
             state_since_ns=last_seen,
             host_responds=agent.is_port_closed(member.address),
             filesystems=get_filesystems(agent.node.stores.status, member.name),
+            lost_name=_find_lost_name(agent, member),
         )
         # The registry stores whole seconds, so `state_since_ns` jitters. Ignore that difference.
         previous = before.get(member.name, machine)
@@ -161,7 +166,7 @@ def read_machine(agent: Agent, slot: int, previous: Machine | None, now: int) ->
     check_failures = read_check_failures(agent.node.stores.status, identity.name)
 
     # These are the last fields of `Machine`. Its other fields change only with the version.
-    status = (*liveness, filesystems, check_failures)
+    status = (*liveness, filesystems, check_failures, _find_lost_name(agent, identity))
     if previous and previous.version == version and previous[-len(status) :] == status:
         return previous
     description = parse_description(identity.about)
@@ -183,6 +188,11 @@ def read_machine(agent: Agent, slot: int, previous: Machine | None, now: int) ->
         readings,
         *status,
     )
+
+
+def _find_lost_name(agent: Agent, machine: Identity | Member) -> str:
+    wanted = agent.registry.wanted_name(machine)
+    return "" if wanted == machine.name else wanted
 
 
 def cluster_metrics(agent: Agent) -> tuple[Metric, ...]:

@@ -11,5 +11,6 @@ deliveries  the part of the judge that finds missing and surplus messages
 receivers   the servers behind the channels
 cluster     makes the hosts of tests/support/programs follow the truth
 player      takes the agents, the truth and the judge through a history
+clones      histories in which a machine is cloned (--clones), with invariants of their own
 shrink      reduces a failing history to a short one
 """

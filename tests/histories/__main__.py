@@ -8,8 +8,8 @@ from collections import Counter, defaultdict
 from contextlib import suppress
 from pathlib import Path
 
+from tests.histories import clones, player
 from tests.histories.history import History, generate
-from tests.histories.player import play
 from tests.histories.shrink import shrink
 
 
@@ -22,19 +22,21 @@ def parse_arguments():
     parser = argparse.ArgumentParser(prog="python -m tests.histories", description=__doc__)
     add = parser.add_argument
     add("--seeds", type=parse_seeds, default="1..20", metavar="A..B", help="default: 1..20")
+    add("--clones", action="store_true", help="play histories in which a machine is cloned")
     add("--file", type=Path, help="play the printed history in this file instead")
     add("--timeline", action="store_true", help="print the steps, messages and agents' logs")
     add("--shrink", action="store_true", help="print a short history for each kind of violation")
     return parser.parse_args()
 
 
-def shrink_to(kind, history):
+def shrink_to(kind, history, play):
     return shrink(history, lambda each: kind in {found.kind for found in play(each).violations})
 
 
 def main():
     arguments = parse_arguments()
-    histories = {f"seed {seed}": generate(seed) for seed in arguments.seeds}
+    create, play = (clones.generate, clones.play) if arguments.clones else (generate, player.play)
+    histories = {f"seed {seed}": create(seed) for seed in arguments.seeds}
     if arguments.file:
         histories = {arguments.file.name: eval(arguments.file.read_text(), {"History": History})}
     gc.freeze()  # searching the imported modules for garbage would take much of the time
@@ -60,7 +62,7 @@ def main():
         print(f"{kind}: {', '.join(labels)}")
         if arguments.shrink:
             shortest = min((histories[label] for label in labels), key=lambda each: len(each.steps))
-            print(shrink_to(kind, shortest), flush=True)
+            print(shrink_to(kind, shortest, play), flush=True)
     return bool(failures)
 
 

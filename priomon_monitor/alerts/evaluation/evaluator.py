@@ -200,7 +200,10 @@ class AlertEvaluator:
             }
 
     def _record_shutdown(self) -> None:
-        self._record_reboots([self._agent.identity.name], self._agent.now_ns())
+        own, registry = self._agent.identity, self._agent.registry
+        name = registry.wanted_name(own)
+        if not registry.namesakes.is_copy(name, own.address):
+            self._record_reboots([name], self._agent.now_ns())
 
     def _record_reboots(self, names: Iterable[str], since: int) -> None:
         for name in names:

@@ -37,6 +37,7 @@ from priomon_node.agent import Agent
 NO_MAJORITY = Unknown("this machine sees no majority, or is catching up")
 SOURCE_FAILED = Unknown("its source has failed")
 NOT_ARRIVED = Unknown("its subject may not have arrived yet")
+SEEN_ON_COPY = Unknown("a copy of the machine has its name")
 UNREADABLE_RULE = Unknown("its rule may be one that this agent cannot read")
 
 
@@ -120,8 +121,19 @@ class Observer:
         else:
             observation = self._ask(self._metric_rules, incident, view)
         if isinstance(observation, Clear):
+            if self._may_hold_on_original(incident, view):
+                return SEEN_ON_COPY
             return self._doubt_removal(incident, observation.reason, was_seen, view) or observation
         return observation
+
+    def _may_hold_on_original(self, incident: Incident, view: View) -> bool:
+        """Return whether an open incident may be about a machine that lost its name to a copy."""
+        rule, subject = incident
+        original = self._agent.registry.find_original(subject.node)
+        if original == subject.node or rule in (DOWN, CUT_OFF) or incident.key not in view.reported:
+            return False
+        counterpart = Incident(rule, subject._replace(node=original))
+        return original not in view.machines or counterpart.key in view.active
 
     def _doubt_removal(
         self, incident: Incident, reason: Reason, was_seen: bool, view: View
