@@ -47,7 +47,7 @@ from priomon_node.network import invitations
 from priomon_node.network.address import LOOPBACK_HOSTS, OwnAddress, is_local, lookup, resolve
 from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.advertised import check_address, resolve_advertised, track_advertised_name
-from priomon_node.network.broadcast import broadcast_while_isolated
+from priomon_node.network.broadcast import SearchAfterMove, broadcast_while_isolated
 from priomon_node.network.cluster_keys import ClusterKeys
 from priomon_node.network.keys import Keyring
 from priomon_node.network.peers import Peers, look_up_seeds
@@ -314,6 +314,8 @@ class Program:
 
     def periodic_checks(self) -> dict[str, Callable[[], object]]:
         """Return the housekeeping functions that the supervisor calls once a second, by name."""
+        last_address = None if self.saved_members is None else self.saved_members.address
+        search = SearchAfterMove(self.agent, last_address, self.seal is not None)
         return {
             "clock steps": self.clock_steps.poll,
             "data keys": self.joining.poll,
@@ -324,6 +326,7 @@ class Program:
             "slow lines": self.slow_line_notices.update,
             "data budget": self.data_usage.update,
             "own address": self.address_tracker.poll,
+            "search": search.poll,
             **self.lifecycle.periodic_checks,
         }
 

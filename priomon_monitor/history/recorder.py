@@ -192,8 +192,8 @@ class Recorder:
         metrics = identity.metrics
         if self._sources.get(name) is not identity:
             self._sources[name] = identity
-            if name != identity.full_name:  # a copy may have succeeded its original
-                self._end_track(sampled_at, identity.full_name)
+            if name != identity.full_name and identity.full_name in self._tracks:
+                changes = [*self._end_track_of_copy(identity, sampled_at), *changes]
         tracks = self._tracks.get(name)
         if tracks is None:
             tracks = self._tracks[name] = [NodeTrack(metrics)]
@@ -216,6 +216,13 @@ class Recorder:
         if len(track.data) < MAX_TRACK_BYTES:
             for channel, level in changes:
                 track.put(at, channel, None if level >= ABSENT else level)
+
+    def _end_track_of_copy(self, identity: Identity, ended_at: int) -> list[Change]:
+        """End the separate track of a copy that succeeds its original, and return its values."""
+        track = self._tracks[identity.full_name][-1]
+        levels = _continue_track(track, identity.metrics, 0).levels
+        track.end(self._tick_at(ended_at))
+        return [(metric, level) for metric, level in enumerate(levels) if level is not None]
 
     def _current_tick(self) -> int:
         """Return the time since the start of the current block, in ticks (tenths of a second)."""

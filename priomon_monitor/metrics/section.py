@@ -57,30 +57,24 @@ class MetricSection(Section[SharedMetric]):
     def parse(self, name: str, fields: Fields) -> SharedMetric:
         if len(name.encode()) > MAX_NAME_BYTES:
             raise SettingError(f"expected a name of at most {MAX_NAME_BYTES} bytes")
-        default = default_metric(name)
-        if default is None:
-            self._require_custom(name)
         if not fields:
             raise SettingError("expected bound or priority; to unset both, use --prune")
         item = SharedMetric(name, **self.fields.parse(fields))
         if item.bound is not None:
-            _validate_bound(item.bound, default)
+            _validate_bound(item.bound, default_metric(name))
         return item
 
-    def _require_custom(self, name: str) -> None:
-        if name in self._measured or name in map(self.name, self.read()):
-            return
-        known = [*self._measured, *(metric.name for metric in (*BUILT_IN, *STANDARD_METRICS))]
-        if suggestion := suggest_name(name.lower(), known):
-            raise SettingError(f"there is no such metric; did you mean {suggestion}?")
-        raise SettingError(
-            f"there is no such metric; the machines have {format_names(self._measured, 20)}. "
-            "For a custom metric, first start a machine that declares it"
-        )
-
     def find_warnings(self, item: SharedMetric) -> Iterator[str]:
-        if item.name not in self._measured:
-            yield f"metrics.{item.name}: no machine measures this metric yet"
+        if item.name in self._measured:
+            return
+        warning = f"metrics.{item.name}: no machine measures this metric yet"
+        known = [*self._measured, *(metric.name for metric in (*BUILT_IN, *STANDARD_METRICS))]
+        if item.name in known:
+            yield warning
+        elif suggestion := suggest_name(item.name.lower(), known):
+            yield f"{warning}; did you mean {suggestion}?"
+        else:
+            yield f"{warning}; the machines have {format_names(self._measured, 20)}"
 
     def find_joint_warnings(self, items: Iterable[SharedMetric]) -> Iterator[str]:
         shared = {item.name: item for item in items}
@@ -122,8 +116,10 @@ class MetricSection(Section[SharedMetric]):
 
 
 def _validate_bound(bound: float, default: Metric | None) -> None:
-    if default is None:
-        raise FieldError("bound", "a custom metric has its bound in each machine's settings file")
+    if default is None:  # a custom metric keeps its own bound, which a warning points out
+        if bound <= 0:
+            raise FieldError("bound", f"expected a positive number, found {bound:g}")
+        return
     lowest, highest = BOUND_RANGES[default.scale]
     if not lowest <= bound <= highest:
         expected = f"a number from {lowest} to {highest} (in {default.unit})"

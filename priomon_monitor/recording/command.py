@@ -23,6 +23,7 @@ from priomon_monitor.recording.result import Recording, decode_recording
 from priomon_monitor.recording.scenario import FILES, SCENARIO_FILE, RecordedCluster, ScenarioExport
 from priomon_node.cli.common import print_result, print_warnings
 from priomon_node.client.http_client import Client, ClientError
+from priomon_node.platform.signals import interrupt_on_termination
 
 TIMEOUT_SECONDS = 60.0
 START_SECONDS = 2  # by then, every machine has started to record
@@ -37,15 +38,16 @@ def export_scenario(agent: Client, folder: Path, seconds: float, as_json: bool) 
         limits = " to ".join(map(format_exact_duration, (MIN_SECONDS, MAX_SECONDS)))
         raise click.UsageError(f"--for: expected {limits}, found {format_exact_duration(seconds)}")
     _check_folder(folder)
-    with closing(Session(agent, seconds)) as session:
+    with interrupt_on_termination(), closing(Session(agent, seconds)) as session:
         try:
             session.wait()
             cluster = session.collect()
-        except KeyboardInterrupt:
-            click.echo("\nInterrupted. Writing what has been recorded.", err=True)
+        except (KeyboardInterrupt, OSError):  # printing fails once the terminal has closed
+            with suppress(OSError):
+                click.echo("\nInterrupted. Writing what has been recorded.", err=True)
             cluster = session.collect()
-    export = ScenarioExport(cluster)
-    _write_files(folder, export.format_files(folder.resolve().name))
+        export = ScenarioExport(cluster)
+        _write_files(folder, export.format_files(folder.resolve().name))
 
     print_warnings(note for note in export.notes if note not in session.printed)
     path = str(folder / SCENARIO_FILE)

@@ -66,6 +66,12 @@ class Requests:
                     requests[entry.key.removeprefix(REQUEST_PREFIX)] = request
         return requests
 
+    def find_first_to_expire(self) -> tuple[str, int]:
+        """Return the ID of the request that expires next, and the seconds until then."""
+        entries = self._leases.find(REQUEST_PREFIX, self._agent.now_ns())
+        first = min(entries, key=lambda entry: entry.life)
+        return first.key.removeprefix(REQUEST_PREFIX), first.life
+
     def publish(self, recording_id: str, request: RecordingRequest) -> None:
         """Send a request to all machines. Sending it again does not restart the recording."""
         texts = {REQUEST_PREFIX + recording_id: encode_json(request)}

@@ -13,6 +13,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
 from priomon_core.errors import PriomonError
+from priomon_core.formatting import format_duration
 from priomon_core.state.identity import Identity
 from priomon_monitor.recording import MAX_SECONDS, MIN_SECONDS
 from priomon_monitor.recording.requests import (
@@ -62,7 +63,12 @@ class RecordingApi:
             raise HTTPException(400, f"seconds: expected {MIN_SECONDS} to {MAX_SECONDS}")
         agent, http, requests = self._agent, self._get_http(), self._recordings.requests
         if len(requests.read()) >= MAX_REQUESTS:
-            raise HTTPException(409, f"{MAX_REQUESTS} recordings are in progress; try again later")
+            first, seconds_left = requests.find_first_to_expire()
+            raise HTTPException(
+                409,
+                f"{MAX_REQUESTS} recordings are in progress; try again in "
+                f"{format_duration(seconds_left)}, or end one with DELETE /v1/recordings/{first}",
+            )
 
         running = _find_running(agent)
         reasons = {

@@ -19,7 +19,7 @@ from unicodedata import normalize
 
 import yaml
 
-from priomon_core.formatting import escape_csv_row, format_duration, format_names
+from priomon_core.formatting import YAML_NUMBER, escape_csv_row, format_exact_duration, format_names
 from priomon_monitor.recording.result import Recording
 from priomon_monitor.recording.settings import CommonSettings, format_seconds
 from priomon_monitor.recording.sites import MeasuredNetwork
@@ -30,6 +30,7 @@ SAMPLES_FILE = "samples.csv"
 ROUND_TRIPS_FILE = "round-trips.csv"
 MEASURED_FILE = "measured.json"
 FILES = (SCENARIO_FILE, SAMPLES_FILE, ROUND_TRIPS_FILE, MEASURED_FILE)
+MEASURED_VERSION = 1
 
 WARM_UP_PERIODS = 20  # simulated nodes first have to build their tree
 MIN_RELIABLE_SECONDS = 60
@@ -39,6 +40,13 @@ NOT_MEASURED = (
     "differences between the two directions, NAT, failures, and traffic outside the gossip port, "
     "such as the requests of checks, notifications and the web page."
 )
+
+
+class _Dumper(yaml.SafeDumper):
+    """Also quotes the strings that only YAML 1.2, which the simulator reads, takes for numbers."""
+
+
+_Dumper.add_implicit_resolver("tag:yaml.org,2002:float", YAML_NUMBER, None)
 
 
 class RecordedCluster(NamedTuple):
@@ -72,7 +80,7 @@ class ScenarioExport:
         count = str(running) if recorded == running else f"{recorded} of {running}"
         sites = f" in {len(self.sites)} sites" if len(self.sites) > 1 else ""
         machines = "machine" if running == 1 else "machines"
-        return f"{count} {machines}{sites} for {format_duration(self.seconds)}"
+        return f"{count} {machines}{sites} for {_format_length(self.seconds)}"
 
     def format_files(self, name: str) -> dict[str, str]:
         """Return the text of each file. The scenario comes last, because it needs the others."""
@@ -88,8 +96,13 @@ class ScenarioExport:
         if self._cluster.running > 1:
             document["measured"] = MEASURED_FILE
             files[MEASURED_FILE] = self._format_measured(model, files)
-        text = yaml.safe_dump(
-            document, sort_keys=False, allow_unicode=True, default_flow_style=None, width=LINE_WIDTH
+        text = yaml.dump(
+            document,
+            Dumper=_Dumper,
+            sort_keys=False,
+            allow_unicode=True,
+            default_flow_style=None,
+            width=LINE_WIDTH,
         )
         files[SCENARIO_FILE] = f"{self._format_comments()}\n{text}"
         return files
@@ -97,7 +110,7 @@ class ScenarioExport:
     def _find_caveats(self) -> Iterator[str]:
         for name, recording in self._recordings.items():
             if reason := recording.shortened_because:
-                yield f"{name} recorded only {format_duration(recording.seconds)}: {reason}"
+                yield f"{name} recorded only {_format_length(recording.seconds)}: {reason}"
         if self._cluster.running == 1:
             yield "a single machine does not gossip, so the model has two copies of it"
         if not self.sites:
@@ -196,6 +209,7 @@ class ScenarioExport:
             for purpose, size in recording.other_bytes.items():
                 other[purpose] += size / recording.seconds / len(self._recordings)
         measured = {
+            "version": MEASURED_VERSION,
             "machines": self._cluster.running,
             "recorded_machines": len(self._recordings),
             "seconds": self.seconds,
@@ -206,6 +220,10 @@ class ScenarioExport:
             "sha256": {name: sha256(text.encode()).hexdigest() for name, text in files.items()},
         }
         return json.dumps(measured, indent=2) + "\n"
+
+
+def _format_length(seconds: float) -> str:
+    return format_exact_duration(round(seconds))
 
 
 def _format_share(share: float) -> str:

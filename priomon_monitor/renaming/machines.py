@@ -40,9 +40,9 @@ def announce_new_name(agent: Agent, saved: SavedMembers | None) -> None:
     name, node, now = agent.identity.name, agent.node, agent.now_ns()
     if saved is None or saved.name.partition("@")[0] == name or saved.name == name:
         return  # during a name conflict, an agent calls itself NAME@ADDRESS
-    hosts = [each.parsed_address.host for each in saved.members if each.name == saved.name]
+    host = "" if saved.address is None else saved.address.host
     with suppress(SettingError):  # the store is full, which is reported anyway
-        pending = renames.PendingRename(saved.name, name, "".join(hosts))
+        pending = renames.PendingRename(saved.name, name, host)
         renames.begin_rename(node.stores.config, pending, now)
         if node.stores.config.get(Silence(name, 0, "").key, now) is None:
             start_silence(node, name, HOLD_SECONDS, HOLD_REASON, now)

@@ -121,6 +121,12 @@ def forget(agent: Client, nodes: tuple[str, ...], as_json: bool) -> None:
     for node in dict.fromkeys(nodes):
         response = agent.request("DELETE", f"/v1/nodes/{quote(node, safe='')}", "forgotten")
         print_result(as_json, response, f"{node} is no longer in the cluster")
+    if not as_json:
+        click.echo(
+            "A removed machine keeps the cluster key, and rejoins if its agent starts. To lock it "
+            "out, replace the key on the others.",
+            err=True,
+        )
 
 
 @click.command(epilog=examples("priomon leave --url http://127.0.0.1:7947"))

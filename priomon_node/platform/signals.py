@@ -9,7 +9,8 @@ import asyncio
 import os
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from threading import Timer
 
 
@@ -38,6 +39,24 @@ def install_handlers(
     for number in (signal.SIGINT, signal.SIGTERM):
         loop.add_signal_handler(number, stop)
     loop.add_signal_handler(signal.SIGHUP, on_sighup)
+
+
+@contextmanager
+def interrupt_on_termination() -> Iterator[None]:
+    """Treat the first SIGTERM or SIGHUP like Ctrl-C. Under nohup, SIGHUP stays ignored."""
+    numbers = [signal.SIGTERM]
+    if sys.platform != "win32" and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        numbers.append(signal.SIGHUP)
+
+    def interrupt(*_: object) -> None:
+        for number in numbers:  # both the shell and the kernel report a closed terminal
+            signal.signal(number, signal.SIG_IGN)
+        raise KeyboardInterrupt
+
+    with ExitStack() as handlers:
+        for number in numbers:
+            handlers.callback(signal.signal, number, signal.signal(number, interrupt))
+        yield
 
 
 def has_terminal() -> bool:

@@ -392,6 +392,11 @@ class SavedMembers(NamedTuple):
     members: list[Member]
     name: str
 
+    @property
+    def address(self) -> Address | None:
+        """The address that this machine had, if it was a member."""
+        return next((each.parsed_address for each in self.members if each.name == self.name), None)
+
 
 class SavedStore(NamedTuple):
     """The entries of a shared store, and the time at which they were saved."""

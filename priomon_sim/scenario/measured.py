@@ -6,14 +6,22 @@ the model is, and any other is a prediction.
 
 from __future__ import annotations
 
+from codecs import BOM_UTF8
 from collections.abc import Callable
-from hashlib import file_digest
+from hashlib import sha256
+from pathlib import Path
 from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.model import UNHASHED_KEYS, Scenario
+
+VERSION = 1
+
+
+class _Header(BaseModel, defer_build=True):
+    version: int = 1  # release 0.6.0 wrote none
 
 
 class MeasuredCluster(BaseModel, allow_inf_nan=False, defer_build=True):
@@ -36,8 +44,14 @@ def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
     if scenario.measured is None:
         return {}, []
     path = scenario.locate(scenario.measured)
+    content = _read_as_exported(path)
     try:
-        cluster = MeasuredCluster.model_validate_json(path.read_bytes())
+        if (version := _Header.model_validate_json(content).version) > VERSION:
+            raise SettingError(
+                f"{path}: this release reads format version {VERSION}, found {version}; "
+                "upgrade PrioMon, or remove the setting measured"
+            )
+        cluster = MeasuredCluster.model_validate_json(content)
         exported = Scenario.model_validate(cluster.settings, context={"folder": None})
     except ValidationError:
         raise SettingError(
@@ -46,13 +60,17 @@ def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
         ) from None
 
     def hash_input(name: str) -> str:
-        with scenario.locate(name).open("rb") as file:
-            return file_digest(file, "sha256").hexdigest()
+        return sha256(_read_as_exported(scenario.locate(name))).hexdigest()
 
     before, after = _dump(exported, cluster.sha256.get), _dump(scenario, hash_input)
     changed = [key for key in before | after if before.get(key) != after.get(key)]
     figures = cluster.model_dump(exclude={"notes", "settings", "sha256"})
     return {"measured": figures | {"changed": changed}}, cluster.notes
+
+
+def _read_as_exported(path: Path) -> bytes:
+    """Return a file without the byte order mark and line endings that Git or an editor adds."""
+    return path.read_bytes().removeprefix(BOM_UTF8).replace(b"\r\n", b"\n")
 
 
 def _dump(scenario: Scenario, hash_input: Callable[[str], str | None]) -> dict[str, Any]:

@@ -110,9 +110,7 @@ def test_entry_replaces_all_fields_of_a_rule(cluster):
         ({"rules": {"down": [{}, "off"]}}, "rules.down: found the rule down twice"),
         ({"rules": {"down": {"for": "soon"}}}, "rules.down.for: expected a time"),
         ({"rules": {"down": {"advice": "😀" * 400}}}, "rules.down: this is too long"),
-        ({"metrics": {"CPU": {"bound": 1}}}, "CPU: there is no such metric; did you mean cpu?"),
-        ({"metrics": {"load=x": {"bound": 1}}}, "there is no such metric"),
-        ({"metrics": {"ram": {"bound": 1}}}, "no such metric; the machines have cpu"),
+        ({"metrics": {"ram": {"bound": 0}}}, "metrics.ram.bound: expected a positive number"),
         ({"metrics": {"cpu": {}}}, "metrics.cpu: expected bound or priority"),
         ({"metrics": {"cpu": {"bound": 0}}}, "metrics.cpu.bound: expected a number from 0.001"),
         ({"metrics": {"cpu": {"bound": 5000}}}, "to 100 (in %), found 5000"),
@@ -321,3 +319,21 @@ def test_rule_for_a_check_that_does_not_exist_gets_a_warning(cluster):
     body = {"rule": "check_down", "severity": "warning", "subjects": "db,shpo"}
     _, response = cluster.call("POST", "/v1/alerts/rules", body)
     assert response["warnings"] == ["nothing matches shpo yet"]
+
+
+@pytest.mark.parametrize(
+    ("name", "keys", "hint"),
+    [
+        ("queue", {"priority": "high"}, "the machines have cpu"),
+        ("CPU", {"bound": 1}, "did you mean cpu?"),
+        ("load=x", {"bound": 1}, ""),
+    ],
+)
+def test_backup_restores_although_no_machine_has_its_metric(cluster, name, keys, hint):
+    backup = {"metrics": {name: keys}, "rules": {"down": "off"}}
+    [warning] = cluster.apply(backup)["warnings"]
+    assert warning.startswith(f"metrics.{name}: no machine measures this metric yet; {hint}")
+    cluster.wait(2)
+    restored = cluster.export("n1")
+    assert restored["metrics"] == backup["metrics"]
+    assert "down" in restored["rules"]

@@ -3,6 +3,7 @@
 import csv
 import json
 import re
+import signal
 from itertools import chain, repeat
 from pathlib import Path
 from unittest.mock import DEFAULT, Mock
@@ -324,3 +325,38 @@ def test_mistakes_are_reported_before_recording(cluster, arguments, message):
     assert message in result.output
     assert cluster.loop.now < 1
     assert SCENARIO.read_text() == "edited"
+
+
+@pytest.mark.parametrize("name", ["SIGHUP", "SIGTERM"])
+def test_closed_terminal_or_termination_writes_what_has_been_recorded(cluster, request, name):
+    number, usual_handler = getattr(signal, name), Mock()
+    original = signal.signal(number, usual_handler)
+    request.addfinalizer(lambda: signal.signal(number, original))
+    cluster.start("a1", "a2")
+    cluster.meanwhile = {8: lambda: signal.raise_signal(number)}
+    assert 7 < export(cluster, "30s")["seconds"] < 10
+    assert signal.getsignal(number) is usual_handler
+
+
+def test_export_states_its_exact_length_and_its_format(cluster):
+    cluster.start("a1", "a2")
+    export(cluster, "90s")
+    assert load(SCENARIO).description.endswith("for 90 s.")
+    assert json.loads(Path("mine/measured.json").read_text())["version"] == 1
+
+
+@pytest.mark.parametrize("folder", ["1e3", "09"])
+def test_folder_may_be_named_like_a_number(cluster, folder):
+    cluster.start("a1")
+    assert load(Path(export(cluster, folder=folder)["scenario"])).name == folder
+
+
+def test_refusal_says_how_to_end_an_abandoned_recording(cluster):
+    cluster.start("a1")
+    host, start = cluster["a1"], ("POST", "/v1/recordings", {"seconds": 600})
+    for _ in range(requests.MAX_REQUESTS):
+        host.request(*start, token=admin_token(host))
+    error = host.request(*start, token=admin_token(host))[1]["error"]
+    assert "try again in 20 min" in error
+    host.request(*error.split()[-2:], token=admin_token(host))
+    assert host.request(*start, token=admin_token(host))[0] == 200

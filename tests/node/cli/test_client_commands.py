@@ -410,7 +410,9 @@ def test_forget_command_removes_a_member(agent: Any, tmp_path: Path) -> None:
         assert "nas" in shown and "release" not in shown, (
             "an unknown release does not count as an older one"
         )
-        assert run("forget", "nas", *where).stdout == "nas is no longer in the cluster\n"
+        result = run("forget", "nas", *where)
+        assert result.stdout == "nas is no longer in the cluster\n"
+        assert "keeps the cluster key" in result.stderr
         for name in "ab":
             agent.registry.members[name] = Member(name, 1, "10.0.0.8:7946", (), 1, 1_799_996_400)
         assert run("forget", "a", "b", *where).stdout.count("is no longer in the cluster") == 2

@@ -22,9 +22,9 @@ def exported(tmp_path):
         "other_bytes_per_second": {"alerts": 11, "checks": 25},
         "notes": [],
         "settings": settings,
-        "sha256": {"a.csv": sha256(b"samples").hexdigest()},
+        "sha256": {"a.csv": sha256(b"samples\n").hexdigest()},
     }
-    (tmp_path / "a.csv").write_bytes(b"samples")
+    (tmp_path / "a.csv").write_bytes(b"samples\n")
     (tmp_path / "measured.json").write_text(json.dumps(measured))
     (tmp_path / "scenario.yaml").write_text(json.dumps(settings | {"measured": "measured.json"}))
     return tmp_path / "scenario.yaml"
@@ -61,4 +61,17 @@ def test_changed_setting_or_input_makes_the_run_a_prediction(exported):
 def test_damaged_file_is_named(exported, content):
     exported.with_name("measured.json").write_bytes(content)
     with pytest.raises(SettingError, match=r"measured\.json: expected a file from `priomon export"):
+        compare(exported)
+
+
+def test_files_saved_on_windows_are_unchanged(exported):
+    before = compare(exported)
+    for file in exported.parent.iterdir():
+        file.write_text(file.read_text(), encoding="utf-8-sig", newline="\r\n")
+    assert compare(exported) == before
+
+
+def test_file_of_a_later_release_asks_for_an_upgrade(exported):
+    exported.with_name("measured.json").write_text('{"version": 2}')
+    with pytest.raises(SettingError, match="reads format version 1, found 2; upgrade"):
         compare(exported)
