@@ -212,10 +212,6 @@ class Outages:
                 detection.ping(key)
         return confirmed
 
-    def verify_one(self, incident: str, firing: bool, since: int) -> bool:
-        """Return whether pings confirm a single change; see `verify`."""
-        return bool(self.verify({incident: (firing, since)}))
-
     def _missing(self, now: int) -> dict[int, Missing]:
         """Return the members that are not alive, by key."""
         assert self._node.detection is not None

@@ -26,6 +26,11 @@ SECOND = 1_000_000_000
 ABOUT = {"duration": 10 * SECOND, "names": ["a", "b", "c"]}
 
 
+def record_arrival(recorder, now, observer, source, track, version):
+    recorder.versions[observer, track] = version
+    recorder.record_arrivals(np.array([(now, observer, source, version, track)], np.int64))
+
+
 def snapshot(now: int, versions: list[list[int]], live: list[bool]) -> ClusterSnapshot:
     newest = np.diagonal(np.array(versions)).copy()
     # Version v was published at v seconds.
@@ -61,9 +66,9 @@ def test_metadata_and_columns_round_trip_through_pack_and_unpack() -> None:
 def test_recorder_skips_own_updates_and_unchanged_versions() -> None:
     recorder = Recorder([CPU], [0, 1, 2], [0, 1])
     recorder.record_versions(1 * SECOND, np.array([[1, 0], [0, 0], [0, 0]]))  # its own publication
-    recorder.record_arrival(2 * SECOND, 1, 0, 0, 1)
+    record_arrival(recorder, 2 * SECOND, 1, 0, 0, 1)
     recorder.record_versions(3 * SECOND, np.array([[1, 0], [1, 0], [0, 0]]))
-    recorder.record_arrival(4 * SECOND, 2, 1, 0, 3)
+    record_arrival(recorder, 4 * SECOND, 2, 1, 0, 3)
     document, columns = finish(recorder)
     # Ticks of a millisecond.
     assert columns["learned"].T.tolist() == [[2000, 1, 0, 1], [4000, 2, 1, 3]]
@@ -161,7 +166,7 @@ def test_recorder_drops_origins_during_the_run_once_it_exceeds_its_size_limit(mo
 def test_long_run_with_large_values_is_recorded_without_overflow() -> None:
     recorder = Recorder([replace(CPU, alarm=90.0)], [0, 1, 2], [0])
     recorder.record_snapshot(snapshot(SECOND, [[1, 1, 1]] * 3, [True] * 3), np.full((3, 1), 1e5))
-    recorder.record_arrival(6500 * SECOND, 1, 0, 0, 1)
+    record_arrival(recorder, 6500 * SECOND, 1, 0, 0, 1)
     publications = [([6400 * SECOND], [[ABSENT]])]
     places, edges = [(0, 0), (1, 0), (0, -1)], [(0, 1), (0, 2)]
     document, columns = unpack(
@@ -179,7 +184,7 @@ def test_first_track_is_kept_whole_even_beyond_the_limit(monkeypatch) -> None:
     monkeypatch.setattr(recording, "MAX_ARRIVALS", 2)
     recorder = Recorder([CPU], [0, 1, 2], [0])
     for version in range(1, 8):
-        recorder.record_arrival(version, 1, 0, 0, version)
+        record_arrival(recorder, version, 1, 0, 0, version)
     assert recorder.arrivals.of_track(0)[:, 3].tolist() == [*range(1, 8)]
 
 
