@@ -1,6 +1,6 @@
 """Parses notification channels, such as ntfy:TOPIC, from the setting `notify`.
 
-`priomon_monitor.alerts.delivery.channel` sends messages through them.
+`priomon_monitor.alerts.delivery` sends messages through them.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from urllib.error import HTTPError, URLError
 from urllib.parse import urlsplit
 
 from priomon_monitor.alerts import ChannelError
-from priomon_monitor.alerts.delivery import channel as transport
+from priomon_monitor.alerts.delivery import subprocess_transport as transport
 from priomon_monitor.alerts.delivery.providers import web
 from priomon_monitor.alerts.delivery.send import call_channel
 from tests.histories.history import PHONE_CHANNEL

@@ -20,7 +20,7 @@ from priomon_core.alerting.receipts import Kind
 from priomon_core.config import NEVER, SECOND
 from priomon_monitor.alerts import ChannelError
 from priomon_monitor.alerts.delivery.attempt import Attempt
-from priomon_monitor.alerts.delivery.channel import Message, Part, SubprocessTransport, Transport
+from priomon_monitor.alerts.delivery.channel import Message, Part, Transport
 from priomon_monitor.alerts.delivery.channel_sender import ChannelSender
 from priomon_monitor.alerts.delivery.failures import ChannelFailures, failure_of
 from priomon_monitor.alerts.delivery.inhibition import (
@@ -31,6 +31,7 @@ from priomon_monitor.alerts.delivery.inhibition import (
 from priomon_monitor.alerts.delivery.message import compose_message, describe, make_test_part
 from priomon_monitor.alerts.delivery.policy import SendPolicy
 from priomon_monitor.alerts.delivery.routing import Router
+from priomon_monitor.alerts.delivery.subprocess_transport import SubprocessTransport
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_node.agent import Agent
 from priomon_node.runtime.concurrency import sleep_until_tick

@@ -16,11 +16,11 @@ from unittest.mock import Mock
 import pytest
 
 from priomon_monitor.alerts import ChannelError
-from priomon_monitor.alerts.delivery.channel import SubprocessTransport
 from priomon_monitor.alerts.delivery.message import compose_message, make_test_part
 from priomon_monitor.alerts.delivery.providers.command import command
 from priomon_monitor.alerts.delivery.providers.mail import mail
 from priomon_monitor.alerts.delivery.providers.web import alertmanager, ntfy, ping, webhook
+from priomon_monitor.alerts.delivery.subprocess_transport import SubprocessTransport
 from priomon_node.settings.channels import Channel
 from tests.support.certificates import Authority
 from tests.support.waiting import until

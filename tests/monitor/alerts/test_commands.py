@@ -15,7 +15,10 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
 from priomon_monitor.alerts.commands.alerts import TEST_TIMEOUT_SECONDS
-from priomon_monitor.alerts.delivery.channel import SEND_TIMEOUT_SECONDS, SubprocessTransport
+from priomon_monitor.alerts.delivery.subprocess_transport import (
+    SEND_TIMEOUT_SECONDS,
+    SubprocessTransport,
+)
 from tests.support.agent_server import Service, run
 
 STORAGE = BUILT_IN[3]

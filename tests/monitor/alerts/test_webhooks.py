@@ -6,9 +6,9 @@ from unittest.mock import MagicMock
 import pytest
 
 from priomon_monitor.alerts import ChannelError
-from priomon_monitor.alerts.delivery.channel import SubprocessTransport
 from priomon_monitor.alerts.delivery.providers.mail import mail
 from priomon_monitor.alerts.delivery.providers.web import alertmanager, ntfy, post, webhook
+from priomon_monitor.alerts.delivery.subprocess_transport import SubprocessTransport
 from priomon_monitor.alerts.delivery.webhooks import body_for
 from priomon_node.measure.custom import MetricSource
 from priomon_node.runtime.redaction import redact

@@ -1,0 +1,91 @@
+"""Delivers each notification through a subprocess (send.py).
+
+The agent therefore needs no memory for TLS and e-mail libraries, and neither a server that hangs
+nor a faulty custom channel can harm it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import sys
+from collections.abc import Callable
+from urllib.parse import urlsplit
+
+from priomon_monitor.alerts import ChannelError
+from priomon_monitor.alerts.delivery.answer import Answer
+from priomon_monitor.alerts.delivery.channel import Message
+from priomon_monitor.alerts.delivery.providers import MAIL_CONFIRMATION_SECONDS
+from priomon_node.runtime.concurrency import run_command
+from priomon_node.runtime.redaction import MAIL_SCHEMES, redact
+from priomon_node.settings.channels import CHANNELS, Channel
+
+# The sender gets the agent's import path as its arguments. Without -P, Python would search the
+# current folder, in which other users may be able to create files.
+SEND_COMMAND = (
+    sys.executable,
+    "-P",
+    "-c",
+    "import sys; sys.path[:] = sys.argv[1:]; "
+    "from priomon_monitor.alerts.delivery.send import main; main()",
+)
+SEND_TIMEOUT_SECONDS = 45.0
+DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # by URL scheme; all others use 443
+
+
+class SubprocessTransport:
+    """The `Transport` of real agents, which runs send.py for each message."""
+
+    async def send(
+        self, channel: Channel, message: Message, is_current: Callable[[], bool] = lambda: True
+    ) -> Answer:
+        """Send a message and return the server's response. Raises `ChannelError`."""
+        function_path = CHANNELS.resolve(channel.name)
+        request = json.dumps({"place": function_path, "target": channel.target, "message": message})
+        command = [*SEND_COMMAND, *map(str, sys.path)]
+        timeout = SEND_TIMEOUT_SECONDS
+        if channel.name in MAIL_SCHEMES:
+            timeout += MAIL_CONFIRMATION_SECONDS
+        try:
+            async with asyncio.timeout(timeout):
+                output = await run_command(command, f"{request}\n".encode(), is_current)
+                result = json.loads(output)
+        except TimeoutError:
+            raise ChannelError(f"no response within {timeout:g} s") from None
+        except (OSError, ValueError) as error:
+            reason = _redact(str(error), channel)
+            raise ChannelError(
+                reason, summary="the sending process failed", is_refused=None
+            ) from None
+        summary = _redact(result["summary"], channel)
+        if "error" in result:
+            raise ChannelError(
+                _redact(result["error"], channel),
+                result["seconds"],
+                result["is_outdated"],
+                result["is_silent"],
+                summary,
+                result["is_refused"],
+            )
+        warning = _redact(result["warning"], channel)
+        return Answer(_redact(result["answer"], channel), summary, warning)
+
+    async def is_reachable(self, channel: Channel) -> bool:
+        """Return whether the server in the channel's URL accepts TCP connections."""
+        url = urlsplit(channel.target)
+        try:
+            host = url.hostname or "ntfy.sh"  # only ntfy:TOPIC has no host
+            port = url.port or DEFAULT_PORTS.get(url.scheme, 443)
+            async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
+                _, writer = await asyncio.open_connection(host, port)
+            writer.close()
+        except (OSError, ValueError):
+            return False
+        return True
+
+
+def _redact(text: str, channel: Channel) -> str:
+    """Remove a channel's secrets from a response or an error, so that it is safe to display."""
+    if channel.name == "ntfy" and "://" not in channel.target:
+        return redact(text, f"https://ntfy.sh/{channel.target}")
+    return redact(text, channel.target)
