@@ -1,6 +1,6 @@
 """Builds the package with setuptools.
 
-If PRIOMON_COMPILE is set, it also requires Cython, and a C compiler if the machine has none.
+If PRIOMON_COMPILE is set, it also requires Cython, psutil, and a C compiler if there is none.
 """
 
 import os
@@ -39,4 +39,5 @@ def _compiler() -> list[str]:
         or not (Path(sysconfig.get_path("include")) / "Python.h").exists()
     ):
         return []
-    return ["cython>=3.3", *([] if shutil.which(os.environ.get("CC", "cc")) else ["ziglang"])]
+    has_compiler = shutil.which(os.environ.get("CC", "cc"))
+    return ["cython>=3.3", "psutil>=6.0", *([] if has_compiler else ["ziglang"])]

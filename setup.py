@@ -9,6 +9,7 @@ import sys
 from configparser import ConfigParser
 from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
+from runpy import run_path
 from typing import Any
 
 from setuptools import setup
@@ -54,6 +55,11 @@ def compiled() -> dict[str, Any]:
 
     class Build(compiling.CompileCommand):  # type: ignore[misc, name-defined]
         """Compiles all modules or none, because compiled and plain modules cannot be mixed."""
+
+        def build_extensions(self) -> None:
+            """Compile as many modules at the same time as the host allows."""
+            self.jobs = run_path("priomon_sim/runner/host.py")["count_compile_jobs"]()
+            super().build_extensions()
 
         def run(self) -> None:
             """Compile the modules, or print why that failed."""

@@ -19,12 +19,13 @@ import os
 import platform
 import shlex
 import shutil
+import signal
 import sys
 import sysconfig
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor, ThreadPoolExecutor, as_completed
-from contextlib import chdir, contextmanager, suppress
+from contextlib import ExitStack, chdir, contextmanager, suppress
 from copy import copy
 from hashlib import sha256
 from importlib.metadata import version
@@ -32,6 +33,7 @@ from importlib.util import find_spec
 from multiprocessing import get_context
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from threading import Event
 from uuid import uuid4
 
 from setuptools import Distribution, Extension
@@ -54,7 +56,7 @@ CYTHON_OPTIONS = {
 }
 COMMON_FLAGS = [
     "-g0",
-    "-fno-plt",
+    *(["-fno-plt"] if sys.platform == "linux" else []),  # Clang warns about it on macOS
     "-ffp-contract=off",  # a fused multiply-add would round differently from plain Python
     "-fno-sanitize=undefined",  # Zig turns this sanitizer on together with -Og
     "-Wno-all",  # Python asks for -Wall, whose analyses are slow
@@ -120,9 +122,10 @@ def choose_compiler() -> None:
 
 
 class CompileCommand(build_ext):  # type: ignore[misc]
-    """A setuptools command that takes modules from the cache, or compiles them on all cores."""
+    """A setuptools command that takes modules from the cache, or compiles them in parallel."""
 
     progress: Progress | None = None
+    jobs = 1
 
     def run(self) -> None:
         """Compile the modules. Raises `PlatformError` if the compiler or Python.h is missing."""
@@ -134,19 +137,20 @@ class CompileCommand(build_ext):  # type: ignore[misc]
         """Put all modules into the build folder, and stop at the first that does not compile."""
         self._cache = _open_cache(fallback=Path(self.build_temp))
         self._inputs = _find_inputs(self.extensions)
-        cores = os.cpu_count()
+        self._stopping = Event()
         # Cython holds the GIL, so each thread hands the translation to a process.
         translators = ProcessPoolExecutor(
-            cores, get_context("spawn"), gc.set_threshold, (GC_THRESHOLD,)
+            self.jobs, get_context("spawn"), gc.set_threshold, (GC_THRESHOLD,)
         )
-        with translators, ThreadPoolExecutor(cores) as threads:
-            jobs = [threads.submit(self._provide, each, translators) for each in self.extensions]
+        with translators, ThreadPoolExecutor(self.jobs) as threads:
+            tasks = [threads.submit(self._provide, each, translators) for each in self.extensions]
             try:
-                for finished, job in enumerate(as_completed(jobs), 1):
-                    job.result()
+                for finished, task in enumerate(as_completed(tasks), 1):
+                    task.result()
                     if self.progress:
-                        self.progress(finished, len(jobs))
+                        self.progress(finished, len(tasks))
             finally:
+                self._stopping.set()
                 threads.shutdown(cancel_futures=True)
 
     def _provide(self, module: Extension, translators: Executor) -> None:
@@ -165,13 +169,17 @@ class CompileCommand(build_ext):  # type: ignore[misc]
             with TemporaryDirectory() as folder:
                 source = Extension(module.name, module.sources or [f"{folder}/_cython.c"])
                 options = CYTHON_OPTIONS | {"build_dir": folder, "quiet": True}
-                (translated,) = translators.submit(cythonize, [source], **options).result()
+                with _interrupts_blocked():
+                    (translated,) = translators.submit(cythonize, [source], **options).result()
+                if self._stopping.is_set():
+                    return
                 in_c = copy(module)
                 in_c.sources = translated.sources
                 self.build_extension(in_c)
             if self._hash(module) != key:
                 raise CompileError(f"{module.name} was changed while it was compiled; try again")
-            _replace(built, cached)
+            with suppress(OSError):  # the cache is full
+                _replace(built, cached)
 
     def _hash(self, module: Extension) -> str:
         """Return a hash of everything that determines a compiled module."""
@@ -182,7 +190,7 @@ class CompileCommand(build_ext):  # type: ignore[misc]
         return sha256(repr(inputs).encode()).hexdigest()[:32]
 
 
-def compile_in_place(root: Path, progress: Progress | None = None) -> int:
+def compile_in_place(root: Path, progress: Progress | None = None, jobs: int = 1) -> int:
     """Compile the packages in the directory `root`, and return the number of modules.
 
     `root` is not modified until all modules have compiled.
@@ -193,6 +201,7 @@ def compile_in_place(root: Path, progress: Progress | None = None) -> int:
         command.build_lib = f"{scratch}/lib"
         command.build_temp = f"{scratch}/temp"
         command.progress = progress
+        command.jobs = jobs
         command.ensure_finalized()
         command.run()
         output = Path(command.build_lib)
@@ -249,10 +258,20 @@ def _open_cache(fallback: Path) -> Path:
 def _locked(path: Path) -> Iterator[None]:
     import fcntl  # Windows lacks it, and cannot compile
 
-    with path.open("w") as file:
-        with suppress(OSError):  # on a file system without locks, work may be done twice
-            fcntl.flock(file, fcntl.LOCK_EX)
+    with ExitStack() as stack:
+        with suppress(OSError):  # without locks or free space, work may be done twice
+            fcntl.flock(stack.enter_context(path.open("w")), fcntl.LOCK_EX)
         yield
+
+
+@contextmanager
+def _interrupts_blocked() -> Iterator[None]:
+    """Keep Ctrl-C from the processes that this thread starts, which would print tracebacks."""
+    previous = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous)
 
 
 def _replace(source: Path, target: Path) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 from importlib.machinery import PathFinder
 from pathlib import Path
@@ -29,19 +28,7 @@ def compile_(quiet: bool = False) -> None:
     This needs a C compiler, and takes a few minutes the first time. Later, only the modules that
     have changed are compiled. The results of simulations stay the same.
     """
-    if obstacle := _find_obstacle():
-        raise click.ClickException(obstacle)
-
-    from priomon_sim.compiling import compile_in_place
-    from priomon_sim.runner.progress import compile_progress
-
-    try:
-        with compile_progress(quiet) as progress:
-            count = compile_in_place(ROOT, progress)
-    except Exception as error:  # errors of setuptools, Cython and the compiler have no common base
-        raise click.ClickException(
-            f"compiling failed, so the simulator will run as plain Python: {error}"
-        ) from error
+    count = _compile(quiet)
     if not quiet:
         click.echo(f"compiled {count} modules in {ROOT}")
 
@@ -51,21 +38,46 @@ def compile_if_quicker(scenario: Scenario, runs: int = 1, quiet: bool = False) -
 
     Call this before the command writes anything. If compiling fails, it says why and returns.
     """
-    from priomon_sim.runner.plain_python import is_compiling_quicker
+    from priomon_sim.runner.plain_python import describe_compile_time, is_compiling_quicker
 
     if IS_COMPILED or os.environ.get("PRIOMON_PURE"):
         return
     if not (is_compiling_quicker(scenario, runs) and _can_restart()):
         return
     if not quiet:
-        click.echo("compiling first, which saves time (PRIOMON_PURE=1 skips this)", err=True)
-    command = [sys.executable, "-m", "priomon_sim", "compile", *(["--quiet"] if quiet else [])]
-    plain = os.environ | {"PRIOMON_PURE": "1"}
-    done = subprocess.run(command, cwd=ROOT, env=plain, stdout=subprocess.DEVNULL)
-    if done.returncode == 0 and is_build_current():
+        click.echo(
+            f"compiling first, which takes up to {describe_compile_time()} and is needed only once "
+            "(PRIOMON_PURE=1 skips this)",
+            err=True,
+        )
+    environment = dict(os.environ)
+    os.environ["PRIOMON_PURE"] = "1"  # so that no note recommends compiling from now on
+    try:
+        _compile(quiet)
+    except click.ClickException as error:
+        click.echo(f"note: {error.message}", err=True)
+        return
+    if is_build_current():
         # This process has imported the plain modules, which cannot be mixed with compiled ones.
-        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
-    os.environ["PRIOMON_PURE"] = "1"  # so that no note recommends the command that just failed
+        os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], environment)
+
+
+def _compile(quiet: bool) -> int:
+    """Compile the simulator, and return the number of modules. Raises `click.ClickException`."""
+    if obstacle := _find_obstacle():
+        raise click.ClickException(obstacle)
+
+    from priomon_sim.compiling import compile_in_place
+    from priomon_sim.runner.host import count_compile_jobs
+    from priomon_sim.runner.progress import compile_progress
+
+    try:
+        with compile_progress(quiet) as progress:
+            return compile_in_place(ROOT, progress, count_compile_jobs())
+    except Exception as error:  # errors of setuptools, Cython and the compiler have no common base
+        raise click.ClickException(
+            f"compiling failed, so the simulator will run as plain Python: {error}"
+        ) from error
 
 
 def _find_obstacle() -> str | None:

@@ -274,7 +274,8 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
 
     Also estimates how much memory the run needs.
     """
-    from priomon_sim.runner.build import PROCESS_BYTES, available_memory, plan_cluster
+    from priomon_sim.runner.build import PROCESS_BYTES, plan_cluster
+    from priomon_sim.runner.host import available_memory
     from priomon_sim.runner.lean_build import estimate_memory, plan_lean_cluster
     from priomon_sim.scenario.document import load
 

@@ -10,7 +10,6 @@ from math import isqrt
 from operator import itemgetter
 
 import numpy as np
-import psutil
 from numpy.typing import NDArray
 
 from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
@@ -32,7 +31,7 @@ from priomon_sim.network import links
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
-from priomon_sim.runner.host import free_swap_bytes
+from priomon_sim.runner.host import available_memory
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.levels import LEVEL_NAMES
@@ -285,17 +284,6 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
 
 
 # Memory
-
-
-def available_memory() -> int:
-    """Return the bytes that this process can still allocate, including swap space."""
-    available = int(psutil.virtual_memory().available) + free_swap_bytes()
-    if hasattr(psutil, "RLIMIT_AS"):  # ulimit -v
-        process = psutil.Process()
-        limit, _ = process.rlimit(psutil.RLIMIT_AS)
-        if limit != psutil.RLIM_INFINITY:
-            available = min(available, limit - process.memory_info().vms)
-    return available
 
 
 def _history_bytes(scenario: Scenario) -> int:

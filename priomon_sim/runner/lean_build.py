@@ -18,6 +18,7 @@ from priomon_sim.engine.workload import true_values
 from priomon_sim.network.rng import delay_quantile
 from priomon_sim.planning.plan import MAX_NETWORKX_NODES, Plan, create_plan
 from priomon_sim.runner import build
+from priomon_sim.runner.host import available_memory
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.topology import GeneratedTopology
 
@@ -103,7 +104,7 @@ def _estimate_view_bytes(scenario: Scenario) -> int:
 
 def check_memory(scenario: Scenario, needed: int) -> None:
     """Raise `SettingError` unless `needed` more bytes fit in memory."""
-    available = build.available_memory()
+    available = available_memory()
     if needed > available:
         raise SettingError(
             f"{scenario.name}: {scenario.nodes:,} nodes take {needed / 1e9:,.1f} GB of memory, "

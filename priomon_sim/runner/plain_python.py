@@ -6,10 +6,12 @@ import os
 import shlex
 import sys
 from functools import cache
+from math import ceil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from priomon_core import IS_COMPILED, ROOT
+from priomon_sim.runner.host import count_compile_jobs
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
@@ -17,11 +19,11 @@ if TYPE_CHECKING:
 # The loops over all nodes gain most from compilation, so the slowdown grows with the cluster.
 NODES_PER_ADDED_FACTOR = 33  # fitted to benchmarks/plain_python.py
 LONG_RUN_NODE_ROUNDS = 2000  # several seconds as plain Python
-# Processor times on one machine. Only their ratios matter.
+# Processor times on one machine.
 COMPILE_SECONDS = 120
 REPLICA_ROUND_SECONDS = 500e-6  # one round of one compiled node
 LEAN_ROUND_SAVED_SECONDS = 10e-6
-MAX_USEFUL_CORES = 8  # the largest module limits a parallel build
+SLOW_MACHINE_FACTOR = 2
 
 
 def estimate_slowdown(nodes: int) -> int:
@@ -37,7 +39,13 @@ def is_compiling_quicker(scenario: Scenario, runs: int = 1) -> bool:
         "array": 0,  # numpy does the work
     }
     saved = runs * _count_node_rounds(scenario) * saved_per_round[scenario.level]
-    return saved > COMPILE_SECONDS / min(os.cpu_count() or 1, MAX_USEFUL_CORES)
+    return saved > COMPILE_SECONDS / count_compile_jobs()
+
+
+def describe_compile_time() -> str:
+    """Return how long a first build takes on a slow machine with these cores."""
+    minutes = ceil(SLOW_MACHINE_FACTOR * COMPILE_SECONDS / count_compile_jobs() / 60)
+    return "a minute" if minutes == 1 else f"{minutes} minutes"
 
 
 def warn_if_not_compiled(scenario: Scenario | None = None) -> None:

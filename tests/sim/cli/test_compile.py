@@ -2,7 +2,6 @@
 
 import os
 import sys
-from types import SimpleNamespace
 
 import click
 import pytest
@@ -19,18 +18,23 @@ OWN_COMMAND = ["-m", "priomon_sim"]
 def start(monkeypatch):
     """Return a function that starts a command as plain Python, and returns the steps it took."""
 
-    def start(name="loss20", runs=1, program=OWN_COMMAND, status=0, pure="", file=ROOT):
+    def start(name="loss20", runs=1, program=OWN_COMMAND, error=None, pure="", file=ROOT):
         steps = []
 
-        def run(command, **_):
-            steps.append(command[3])
-            return SimpleNamespace(returncode=status)
+        def build(*_):
+            steps.append("compile")
+            if error:
+                raise error
+
+        def restart(_, command, environment):
+            assert not environment["PRIOMON_PURE"]
+            steps.append(command[1:])
 
         monkeypatch.setenv("PRIOMON_PURE", pure)
         monkeypatch.setattr(compile_module, "IS_COMPILED", False)
         monkeypatch.setattr(compile_module, "is_build_current", lambda: True)
-        monkeypatch.setattr(compile_module.subprocess, "run", run)
-        monkeypatch.setattr(os, "execv", lambda _, command: steps.append(command[1:]))
+        monkeypatch.setattr("priomon_sim.compiling.compile_in_place", build)
+        monkeypatch.setattr(os, "execve", restart)
         monkeypatch.setattr(sys, "orig_argv", ["python", *program, "it.yaml"])
         monkeypatch.setattr(sys, "argv", ["main.py", "it.yaml"])
         with click.Context(click.Command("run")) as context:
@@ -59,8 +63,9 @@ def test_scenario_from_a_pipe_is_not_read_twice(start, tmp_path):
     assert start(file=tmp_path / "pipe") == []
 
 
-def test_run_goes_on_after_a_failed_build(start):
-    assert start(status=1) == ["compile"]
+def test_run_goes_on_after_a_failed_build(start, capsys):
+    assert start(error=OSError("no compiler")) == ["compile"]
+    assert capsys.readouterr().err.splitlines()[-1].startswith("note: compiling failed")
 
 
 def test_read_only_installation_is_refused_before_the_build(monkeypatch):
