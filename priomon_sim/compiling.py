@@ -76,8 +76,7 @@ COLD_MODULES = (
     *("data_budget", "intervals", "metered", "relays", "sites", "throttled", "rumor"),
     *("generations", "publications"),
 )
-COLD_HEADER = "priomon_sim/compiling.h"
-COLD_FLAGS = ["-Og", "-DCYTHON_INLINE=", "-include", COLD_HEADER]
+COLD_FLAGS = ["-Og", "-fno-inline"]
 CACHE_DAYS = 30  # a cached module is deleted when no build has used it for this long
 GC_THRESHOLD = 200_000  # Cython's syntax trees are large and hold little garbage
 
@@ -90,16 +89,14 @@ def extensions() -> list[Extension]:
     for pxd in _find_files("*.pxd"):
         if pxd.stem == "arrays":  # its .pxd has inline C; its .py is only a fallback
             continue
-        flags, headers = ["-O1"], []
+        flags = ["-O1"]
         if pxd.stem in VECTORISED_MODULES:
             flags = VECTOR_FLAGS
         elif pxd.stem in COLD_MODULES:
-            flags, headers = COLD_FLAGS, [COLD_HEADER]
+            flags = COLD_FLAGS
         name = ".".join(pxd.with_suffix("").parts)
         sources = [str(pxd.with_suffix(".py"))]
-        modules.append(
-            Extension(name, sources, depends=headers, extra_compile_args=[*flags, *COMMON_FLAGS])
-        )
+        modules.append(Extension(name, sources, extra_compile_args=[*flags, *COMMON_FLAGS]))
     return modules
 
 
@@ -220,7 +217,7 @@ def _find_files(pattern: str) -> list[Path]:
 
 
 def _find_inputs(modules: list[Extension]) -> dict[str, list[Path]]:
-    """Return each module's source, its headers, and all .pxd files that it depends on."""
+    """Return each module's source and all .pxd files that it depends on."""
     from Cython.Build.Dependencies import DependencyTree
     from Cython.Compiler.Main import Context
     from Cython.Utils import clear_function_caches
@@ -231,7 +228,7 @@ def _find_inputs(modules: list[Extension]) -> dict[str, list[Path]]:
         module.name: [
             Path(file)
             for source in module.sources
-            for file in (*tree.all_dependencies(source), *module.depends)  # type: ignore[no-untyped-call]
+            for file in tree.all_dependencies(source)  # type: ignore[no-untyped-call]
         ]
         for module in modules
     }

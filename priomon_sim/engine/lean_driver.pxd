@@ -11,8 +11,6 @@ from priomon_sim.engine.transport cimport Packet
 from priomon_sim.network.rng cimport child_state, uniform
 
 cdef extern from *:
-    ctypedef struct PyDictObject:
-        void* ma_values
     void __builtin_prefetch(const void* address) noexcept
 
 # Each loop follows one more pointer for all objects, so that their cache misses overlap.
@@ -23,8 +21,8 @@ cdef inline prefetch(list instances, list messages):
     for each in instances:
         dicts.append(PyObject_GenericGetDict(each, NULL))
     for each in dicts:
-        __builtin_prefetch((<PyDictObject*>each).ma_values)
-        __builtin_prefetch(<char*>(<PyDictObject*>each).ma_values + 64)
+        position = 0
+        PyDict_Next(each, &position, NULL, &value)  # loads the start of the array of values
     for each in messages:
         if type(each) is tuple:
             for position in range(PyTuple_GET_SIZE(each)):
