@@ -6,6 +6,7 @@ import re
 from functools import lru_cache
 from typing import NamedTuple
 
+from priomon_results.plots.defaults import matplotlib_defaults
 from priomon_results.plots.fonts import FONT
 
 # No space may follow the opening sign or precede the closing one, so "$5 to $10" is plain text.
@@ -23,8 +24,11 @@ class Outline(NamedTuple):
 @lru_cache(maxsize=64)
 def typeset_formula(text: str, size: float) -> Outline | None:
     """Return the outline of a text, or None unless it contains a valid formula."""
-    if not FORMULA.search(text):
-        return None
+    return _typeset(text, size) if FORMULA.search(text) else None
+
+
+@matplotlib_defaults()
+def _typeset(text: str, size: float) -> Outline | None:
     from matplotlib.font_manager import FontProperties
     from matplotlib.textpath import TextPath
 

@@ -15,6 +15,7 @@ import numpy as np
 from priomon_core.errors import SettingError
 from priomon_results.files import replace_file
 from priomon_results.plots.chart import Box, Chart, Shape, Text
+from priomon_results.plots.defaults import matplotlib_defaults
 from priomon_results.plots.fonts import FONT, choose_fonts
 from priomon_results.plots.formulas import Outline, typeset_formula
 
@@ -149,9 +150,9 @@ def _fonts_for(path: Path, text: str) -> list[str]:
     return fonts
 
 
+@matplotlib_defaults()
 def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: int) -> None:
     """Save a chart as PNG or PDF. Raises `OutputError`."""
-    # Importing matplotlib takes half a second, which SVG output does not need.
     from matplotlib import rc_context
     from matplotlib.figure import Figure
     from matplotlib.patches import PathPatch
