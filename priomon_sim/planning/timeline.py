@@ -57,6 +57,9 @@ from priomon_sim.scenario.units import DURATION
 
 NOT_PAUSED = -1
 MAX_STEPS = 1_000_000  # the most actions that the faults of one run may have pending
+# A random count near `MAX_STEPS` has a standard deviation of 0.1%, so it always exceeds this share
+# of its mean.
+CERTAIN_SHARE = 0.99
 # Listing the running nodes for each departure would be slow in a larger cluster. There, churn draws
 # among all nodes until it finds a running one, and makes the list only after `MAX_DRAWS` attempts.
 MAX_LISTED_NODES = 10_000
@@ -216,6 +219,11 @@ class _Expansion:
                 "lower their rate or shorten the run"
             )
 
+    def _expect_steps(self, mean: float) -> None:
+        """Refuse a random number of steps before drawing them, if it is sure to be too large."""
+        if not self._is_streamed:
+            self._check_steps(self.stored_steps + CERTAIN_SHARE * mean)
+
     def _schedule(self, when: int, step: Callable[[int], None]) -> None:
         """Call `step(when)` in time order, unless `when` is past the end of the run."""
         self._check_steps(self.stored_steps)
@@ -253,6 +261,8 @@ class _Expansion:
                 for node in nodes:
                     self._pause(node, end, "pause", now)
             case Starve():
+                cycles = (min(end, self._duration) - now) / (fault.running + fault.blocked)
+                self._expect_steps(len(nodes) * cycles)
                 for node in nodes:
                     for begin, until in _starved_intervals(
                         now, end, fault.running, fault.blocked, random
@@ -380,7 +390,9 @@ class _Expansion:
 
     def _churn_by_rate(self, fault: Churn, nodes: Sequence[int], random: Random, end: int) -> None:
         assert fault.per_minute is not None
-        times = _poisson_times(fault.at, end, 60e9 / fault.per_minute, random)
+        mean_interval = 60e9 / fault.per_minute
+        self._expect_steps((end - fault.at) / mean_interval)
+        times = _poisson_times(fault.at, end, mean_interval, random)
 
         def choose_running_node() -> int | None:
             if self._is_streamed or len(self._names) > MAX_LISTED_NODES:

@@ -288,3 +288,18 @@ def test_all_impossible_faults_are_reported_together() -> None:
         )
     assert list(raised.value.findings) == [2, 0]
     assert str(raised.value).startswith("faults[0]: ")
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"kind": "churn", "per_minute": 620_000},
+        {"kind": "starve", "nodes": "all", "running": "0.5 ms", "blocked": "0.48 ms"},
+    ],
+)
+def test_too_many_faults_are_refused_before_any_is_drawn(fault, monkeypatch) -> None:
+    monkeypatch.setattr("random.Random.expovariate", lambda *_: 1 / 0)
+    with pytest.raises(TimelineError, match="more than 1,000,000 times"):
+        timeline(fault | {"at": 0})
+    with pytest.raises(ZeroDivisionError):  # just below the limit
+        timeline(fault | {"at": "4 s"})
