@@ -248,9 +248,11 @@ class UdpTransport(asyncio.DatagramTransport):
 
     def _drain_error_queue(self) -> bool:
         """Pass all queued ICMP errors to the protocol. Return whether there were any."""
+        if sys.platform != "linux":
+            return False
         had_errors = False
         with suppress(OSError):  # raised when the queue is empty
-            while sys.platform == "linux":
+            while True:
                 _, messages, _, target = self._socket.recvmsg(0, 512, socket.MSG_ERRQUEUE)
                 had_errors = True
                 for level, kind, data in messages:

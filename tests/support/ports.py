@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import atexit
+import fcntl
+import os
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from functools import cache
 
 from tests.support.waiting import until
 
 # Below the ephemeral range, which Linux uses for port 0 and for outgoing connections, and without
 # the ports that are stored in the snapshots of tests/released.
 PORTS = range(27_000, 31_000)
+
+_held: set[int] = set()
 
 
 def free_port() -> int:
@@ -52,6 +57,18 @@ def reserve_port(port: int) -> Iterator[int]:
 @contextmanager
 def _lock_port(port: int) -> Iterator[None]:
     """Hold a lock that all test processes share. Raises `OSError` if it is taken."""
-    with socket.socket(socket.AF_UNIX) as lock:
-        lock.bind(f"\0priomon tests {port}")
+    if port in _held:  # the system would grant a process its own lock again
+        raise BlockingIOError(f"this process has reserved port {port}")
+    fcntl.lockf(_open_lock_file(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+    _held.add(port)
+    try:
         yield
+    finally:
+        fcntl.lockf(_open_lock_file(), fcntl.LOCK_UN, 1, port)
+        _held.remove(port)
+
+
+@cache
+def _open_lock_file() -> int:
+    """Open the file in which each byte stands for a port."""
+    return os.open(f"/tmp/priomon-test-ports-{os.getuid()}", os.O_CREAT | os.O_WRONLY, 0o600)
