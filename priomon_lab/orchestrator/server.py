@@ -234,8 +234,8 @@ class Site:
         return render_page("login", problem=None)
 
     async def login(self, request: Request) -> Response:
-        token = (await _read_fields(request)).get("token", "").strip()
-        if self._tokens.permission_of(token) is None:
+        token = str((await _read_fields(request)).get("token", "")).strip()
+        if not token.isascii() or self._tokens.permission_of(token) is None:
             return render_page("login", 401, problem="Incorrect token.")
         response = RedirectResponse("/", 303)
         set_login_cookie(request, response, token)

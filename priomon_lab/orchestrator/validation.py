@@ -76,10 +76,10 @@ def validate(
     needs_range = len(scenarios) == 1 and (kernel or _depends_on_timing(scenarios[0]))
     if needs_range:
         scenarios = [with_fixed_faults(scenarios[0])]
-    write_scenario(scenarios[0], folder / "scenario.yaml")
     database = folder / f"{scenarios[0].name}.db"
     pairs = []
     with Store(database) as store:
+        write_scenario(scenarios[0], folder / "scenario.yaml")
         for scenario in scenarios:
             with agents(scenario) as members, report_progress(scenario, "live") as progress:
                 live_id, live, series, played = _play(

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator import validation
 from priomon_results.store import Store
 from priomon_sim.runner.experiment import execute
@@ -19,6 +20,14 @@ pytestmark = pytest.mark.usefixtures("empty_pictures")
 SCENARIO = (
     "nodes: 3\nduration: 12 s\ngossip: {strategy: scuttlebutt}\nworkload: {kind: synthetic}\n"
 )
+
+
+def test_busy_folder_is_left_alone(tmp_path: Path) -> None:
+    path = tmp_path / "brief.yaml"
+    path.write_text(SCENARIO)
+    with Store(tmp_path / "brief.db"), pytest.raises(PriomonError, match="another"):
+        validation.validate([load(path)], pytest.fail, tmp_path, pytest.fail, Event(), [])
+    assert not (tmp_path / "scenario.yaml").exists()
 
 
 def test_seeds_with_different_warmups_are_compared(
