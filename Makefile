@@ -19,10 +19,10 @@
 # make compile        compile the modules of the core and the simulator that have changed
 # make clean          remove the environment and all build output
 #
-# PYTHON=/path/to/python chooses another interpreter (3.11 to 3.14).
+# PYTHON=/path/to/python chooses another interpreter (3.11 or later).
 
-PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3.14 python3; do \
-	$$p -c 'import ensurepip, sys, venv; sys.exit(not (3, 11) <= sys.version_info < (3, 15))' 2>/dev/null && echo $$p && break; done)
+PYTHON ?= $(shell for p in python3.11 python3.12 python3.13 python3.14 python3.15 python3; do \
+	$$p -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 BIN := .venv/bin
 NODE_TOOLS := .venv/node
 PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
@@ -181,7 +181,7 @@ DEPENDENCIES := setup.cfg setup.py pyproject.toml constraints.txt
 
 .venv/bin/python:
 	@test -n "$(PYTHON)" || { \
-	echo "PrioMon needs Python 3.11 to 3.14 with its venv module (Debian, Ubuntu: apt install python3-venv)."; \
+	echo "PrioMon needs Python 3.11 or later with its venv module (Debian, Ubuntu: apt install python3-venv)."; \
 	echo "None was found; name one with: make $(MAKECMDGOALS) PYTHON=/path/to/python"; exit 1; } >&2
 	$(PYTHON) -m venv .venv
 

@@ -20,7 +20,7 @@ services:
     user: root
     healthcheck: {disable: true}
     network_mode: none
-    volumes: ["secrets:/etc/priomon", "./results:/results:ro"]
+    volumes: ["secrets:/etc/priomon", "./results:/results:ro,z"]
 
   # An agent is on one network only, so it announces the right address even before DNS answers.
   node:
@@ -63,8 +63,8 @@ services:
     ports: ["127.0.0.1:4000:4000"]
     volumes:
       - secrets:/etc/priomon:ro
-      - ./results:/priomon/results
-      - ./scenarios:/priomon/scenarios:ro
+      - ./results:/priomon/results:z  # with SELinux, `z` lets containers use the folder
+      - ./scenarios:/priomon/scenarios:ro,z
     cap_drop: [ALL]
     cap_add: [SETGID, SETUID]
     security_opt: ["no-new-privileges:true"]

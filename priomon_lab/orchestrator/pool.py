@@ -51,7 +51,8 @@ class Capacity:
         elif scenario.nodes > len(self.agents):
             raise SettingError(
                 f"nodes: found {scenario.nodes}, but only {len(self.agents)} agents respond; "
-                f"start more with `docker compose up --detach --scale node={scenario.nodes}`, "
+                "start more with "
+                f"`docker compose up --detach --no-recreate --scale node={scenario.nodes}`, "
                 "or without Compose with `python -m priomon_lab agent`"
             )
 

@@ -192,7 +192,10 @@ def ask_for_too_many_nodes(visitor: Visitor) -> None:
     visitor.open("/start")
     fill_in(visitor, {"nodes": "6"})
     visitor.press("Start")
-    assert visitor.read("[role=alert] code") == "docker compose up --detach --scale node=6"
+    assert (
+        visitor.read("[role=alert] code")
+        == "docker compose up --detach --no-recreate --scale node=6"
+    )
     visitor.keep("compose-start")
     (complaint,) = visitor.complaints()
     assert "status of 400" in complaint

@@ -242,6 +242,16 @@ def test_compose_file_works_with_compose_v1_and_v2(name: str) -> None:
         assert "develop" not in service
 
 
+def test_compose_labels_its_folders_for_selinux() -> None:
+    volumes = [v for service in services("docker-compose.yml").values() for v in service["volumes"]]
+    options = [volume.rpartition(":")[2] for volume in volumes if volume.startswith("./")]
+    assert set(options) == {"z", "ro,z"}
+
+
+def test_python_has_no_upper_limit() -> None:
+    assert re.search(r"(?m)^python_requires = >=[\d.]+$", (ROOT / "setup.cfg").read_text("utf-8"))
+
+
 def test_compose_replicas_match_the_scenario() -> None:
     compose = services("docker-compose.yml")
     (scenario,) = (

@@ -227,7 +227,7 @@ def test_form_offers_the_agents_that_are_there(site, four_agents):
     assert 'name="set.nodes" value="4"' in site.request("/start", **BROWSER)[2]
     status, _, page = submit(site, {"nodes": "5"})
     assert (status, site.runs.progress.number) == (400, 0)
-    assert "<code>docker compose up --detach --scale node=5</code>" in page
+    assert "<code>docker compose up --detach --no-recreate --scale node=5</code>" in page
 
 
 @pytest.mark.parametrize(
@@ -523,6 +523,12 @@ def test_bearer_token_is_accepted(protected_site: Site) -> None:
         ]
         == 200
     )
+
+
+@pytest.mark.parametrize("token", [1, None, [TOKEN], "\ud800"], ids=ascii)
+def test_login_refuses_a_token_that_is_not_text(protected_site: Site, token: object) -> None:
+    body = json.dumps({"token": token}).encode()
+    assert protected_site.request("/login", "POST", body, content_type="application/json")[0] == 401
 
 
 def test_login_sets_a_cookie(protected_site: Site) -> None:
