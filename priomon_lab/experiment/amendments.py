@@ -23,7 +23,7 @@ class NewActions:
 
 @dataclass(frozen=True, slots=True)
 class NewSpike:
-    """Gives the metric with this index a fixed value in the node's next `count` samples."""
+    """Gives the metric with this index a fixed value from now on, for `count` samples."""
 
     metric: int
     value: float

@@ -144,7 +144,9 @@ class ExperimentApi:
         participant = self._require_participant()
         amendment = from_json("amendment", document, Amendment)
         if isinstance(amendment, NewSpike):
-            return {"accepted": True, "first": participant.add_spike(amendment)}
+            start = participant.add_spike(amendment)
+            first = -(-start // participant.assignment.sample_every)
+            return {"accepted": True, "start": start, "first": first}
         return {"accepted": participant.replace_actions(amendment)}
 
     def end_experiment(self) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from ipaddress import ip_address
+from typing import Any
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
@@ -25,7 +26,7 @@ from priomon_sim.faults.actions import (
     announce_changes,
     change_links,
 )
-from priomon_sim.faults.spikes import SpikedSamples
+from priomon_sim.faults.spikes import Spike
 from priomon_sim.network.links import UNREACHABLE, LinkModel, Links
 
 MAX_DURATION_NS = 3600 * SECOND
@@ -48,7 +49,9 @@ class Assignment:
         patience: The experiment ends after this long without a request from the orchestrator.
         node: The index of this node.
         nodes: The addresses of all nodes.
-        samples: Rows to replay in a loop, one per `sample_every`. None to sample the machine.
+        samples: Rows of true values to replay in a loop. None to sample the machine.
+        step: The duration of a row. None: `sample_every`.
+        phase: How far the node is into its first row at the start. None: half a row.
         follow_every: The interval at which the node records the versions it knows.
         probe_every: The interval at which the node records a full snapshot of its state.
         link: The default model for outgoing network links.
@@ -57,7 +60,7 @@ class Assignment:
         hops: The hop count to each node. None if all nodes are one hop away.
         actions: The fault actions that affect this node.
         underlay: The graph, if its edges differ. It replaces `links`, `lines` and `hops`.
-        spikes: The samples of this node that have a fixed value.
+        spikes: The periods in which a metric of this node has a fixed value.
     """
 
     run: str
@@ -83,12 +86,22 @@ class Assignment:
     hops: tuple[int, ...] | None
     actions: tuple[TimedAction, ...]
     underlay: Underlay | None = field(default=None, metadata={"optional": True})
-    spikes: tuple[SpikedSamples, ...] = field(default=(), metadata={"optional": True})
+    spikes: tuple[Spike, ...] = field(default=(), metadata={"optional": True})
+    step: int | None = field(default=None, metadata={"optional": True})
+    phase: int | None = field(default=None, metadata={"optional": True})
 
     @property
     def address(self) -> Address:
         """The address of this node."""
         return self.nodes[self.node]
+
+    def row_at(self, now: int) -> tuple[float, ...] | None:
+        """Return the row of `samples` that holds at the time `now`, if there are any."""
+        if self.samples is None:
+            return None
+        step = self.step or self.sample_every
+        phase = step // 2 if self.phase is None else self.phase
+        return self.samples[(now + phase) // step % len(self.samples)]
 
     def new_links(self) -> Links:
         """Create this node's emulated outgoing network links. Raises `SettingError`."""
@@ -117,7 +130,7 @@ def read_assignment(document: object, may_import: bool = False) -> Assignment:
     Names of the form MODULE:CLASS are rejected unless `may_import` is set, because importing a
     module runs its code.
     """
-    assignment: Assignment = from_json("assignment", document, Assignment)
+    assignment: Assignment = from_json("assignment", _with_timed_spikes(document), Assignment)
     for name in (
         assignment.gossip.strategy,
         assignment.detection.detector,
@@ -131,6 +144,18 @@ def read_assignment(document: object, may_import: bool = False) -> Assignment:
             )
     check_assignment(assignment)
     return assignment
+
+
+def _with_timed_spikes(document: Any) -> Any:
+    """Convert the spikes of an orchestrator up to 0.6.0, which counts samples instead of time."""
+    match document:
+        case {"sample_every": int(every), "spikes": [*spikes]}:
+            for index, spike in enumerate(spikes):
+                match spike:
+                    case {"node": _, "first": int(first), "end": int(end), **rest}:
+                        spikes[index] = rest | {"start": first * every, "end": end * every}
+            return document | {"spikes": spikes}
+    return document
 
 
 def check_assignment(assignment: Assignment) -> None:
@@ -174,6 +199,8 @@ def check_assignment(assignment: Assignment) -> None:
             assignment.samples,
             f"at least one, each of {len(names)} values, one per metric",
         )
+    if assignment.step is not None and assignment.step <= 0:
+        reject_value("step", assignment.step, "more than 0 ns")
     if not all(0 <= spike.metric < len(names) for spike in assignment.spikes):
         reject_value("spikes", assignment.spikes, "indexes of metrics")
     links = assignment.new_links()

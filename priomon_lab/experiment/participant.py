@@ -63,7 +63,7 @@ from priomon_sim.faults.actions import (
     TimedAction,
     change_links,
 )
-from priomon_sim.faults.spikes import SpikedSamples
+from priomon_sim.faults.spikes import Spike, Spikes
 
 if TYPE_CHECKING:
     from priomon_node.run import Program
@@ -118,6 +118,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
     ) -> None:
         super().__init__()
         self.assignment = assignment
+        self._spikes = Spikes(assignment.spikes)
         self.trace: Trace = []
         self.current: TracedAgent | None = None
         """The agent of the current or most recent generation."""
@@ -168,14 +169,13 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         return True
 
     def add_spike(self, spike: NewSpike) -> int:
-        """Start a spike with the next sample, and return its number. Raises `SettingError`."""
-        first = 0 if self.current is None else self.current.sample_index
-        node, end = self.assignment.node, first + spike.count
-        added = SpikedSamples(node, spike.metric, spike.value, first, end)
+        """Start a spike now, and return that time. Raises `SettingError`."""
+        start = max(0, self.now() + 1)  # after any sample that was just taken
+        end = start + spike.count * self.assignment.sample_every
+        added = Spike(spike.metric, spike.value, start, end)
         self._amend(spikes=(*self.assignment.spikes, added))
-        if self.current is not None:
-            self.current.spikes = self.assignment.spikes
-        return first
+        self._spikes.add(added)
+        return start
 
     def _amend(self, **changes: Any) -> None:
         amended = replace(self.assignment, **changes)
@@ -268,6 +268,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
     def _start_node(self, generation: int, now: int) -> None:
         self.trace.append(["born", generation, now])
         self._is_running = True
+        self._spikes.note_restart(now)
         self.current = TracedAgent(
             self.assignment,
             generation,
@@ -275,6 +276,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self._links,
             self.trace,
             lambda: self._measure(self._monotonic()),
+            self._spikes,
             self._program,
             self.now,
         )

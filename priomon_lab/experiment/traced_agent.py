@@ -18,6 +18,7 @@ from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
 from priomon_node.network.peers import Peers
 from priomon_node.runtime.logs import event_type_name
+from priomon_sim.faults.spikes import Spikes
 from priomon_sim.network.links import Links
 
 if TYPE_CHECKING:
@@ -54,6 +55,7 @@ class TracedAgent(Tracer):
         links: Links,
         trace: Trace,
         measure: Callable[[], Sequence[float]],
+        spikes: Spikes,
         program: Program,
         run_time: Callable[[], int],
     ) -> None:
@@ -62,9 +64,8 @@ class TracedAgent(Tracer):
         self._measure = measure
         self._traced_version = 0
         self._held: set[tuple[int, int]] = set()  # node keys and their versions
-        self.sample_index = started_at // assignment.sample_every
-        self._sample: Sequence[float] = [math.nan] * len(assignment.metrics)
-        self.spikes = assignment.spikes
+        self._sample = [math.nan] * len(assignment.metrics)
+        self._spikes = spikes
         self._sender: int | None = None  # of the datagram that is being handled
         self._links = links
         self._run_time = run_time
@@ -116,18 +117,13 @@ class TracedAgent(Tracer):
         self.agent.schedule()
 
     def _next_sample(self, now: int) -> Sequence[float]:
-        rows = self._assignment.samples
-        sample = list(self._measure() if rows is None else rows[self.sample_index % len(rows)])
-        for spike in self.spikes:
-            if spike.first <= self.sample_index < spike.end:
-                sample[spike.metric] = spike.value
-        self._sample = sample
-        if rows is None:
+        run_time = self._run_time()
+        row = self._assignment.row_at(run_time)
+        self._sample = list(self._measure() if row is None else row)
+        self._spikes.apply(self._sample, run_time)
+        if row is None:
             self._trace.append(["sampled", self._sample_as_json()])
-        self.sample_index += 1
-        self._trace.append(
-            ["offered", self._run_time(), self._traced_version, self._sample_as_json()]
-        )
+        self._trace.append(["offered", run_time, self._traced_version, self._sample_as_json()])
         return self._sample
 
     def receive(self, data: bytes, address: tuple[Any, ...], sender: int | None) -> None:

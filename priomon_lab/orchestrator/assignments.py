@@ -44,6 +44,8 @@ def create_assignment(
         sealed=scenario.gossip.sealed,
         sample_every=plan.sample_every,
         samples=None if plan.series is None else tuple(map(tuple, plan.series[node].tolist())),
+        step=None if plan.series is None else plan.step,
+        phase=None if plan.series is None or plan.phases is None else plan.phases[node],
         follow_every=scenario.measure.spread_every,
         probe_every=scenario.measure.every,
         link=plan.link,
@@ -62,7 +64,7 @@ def create_assignment(
             for when, action in plan.timeline.actions
             if getattr(action, "node", node) == node
         ),
-        spikes=tuple(spike for spike in plan_spikes(plan) if spike.node == node),
+        spikes=tuple(spike for owner, spike in plan_spikes(plan) if owner == node),
     )
     return assignment if network is None else _with_only_delay(assignment, network.layout)
 

@@ -14,7 +14,7 @@ from priomon_lab.orchestrator.script import Script
 from priomon_node.client.http_client import ClientError
 from priomon_node.runtime.types import Json
 from priomon_sim.faults.actions import StartNode, StopNode
-from priomon_sim.faults.spikes import SpikedSamples
+from priomon_sim.faults.spikes import Spike
 from priomon_sim.runner.build import ClusterPlan
 
 ACTIONS = ("alarm", "crash", "restart")
@@ -92,8 +92,9 @@ class Controls:
         if metric.unit == "%" and metric.alarm <= 100:
             value = min(value, 100.0)
         column, count = plan.metrics.index(metric), max(1, ALARM_NS // plan.sample_every)
-        first = self._send(node, NewSpike(column, value, count))["first"]
-        self._script.spikes.append(SpikedSamples(node, column, value, first, first + count))
+        answer = self._send(node, NewSpike(column, value, count))
+        start = answer.get("start", answer["first"] * plan.sample_every)  # 0.6.0 has no start
+        self._script.add_spike(node, Spike(column, value, start, start + count * plan.sample_every))
         return (
             f"alarm on {plan.names[node]}: {metric.name} is {value:g} "
             f"for {count * plan.sample_every / SECOND:g} s"

@@ -190,6 +190,7 @@ class LiveRun:
             self._dispatcher,
             history,
             self._recorder,
+            self.script.workload,
         )
         faults = fault_rows(plan.timeline.actions, generations.names)
         end = scenario.duration / SECOND

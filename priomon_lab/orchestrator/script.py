@@ -9,6 +9,7 @@ from typing import Any
 
 from pydantic import TypeAdapter
 
+from priomon_core.config import NEVER
 from priomon_sim.faults.actions import (
     CutLinks,
     DegradeLinks,
@@ -19,6 +20,7 @@ from priomon_sim.faults.actions import (
     StopNode,
     TimedAction,
 )
+from priomon_sim.faults.spikes import Spike
 from priomon_sim.runner.build import ClusterPlan, plan_spikes
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.faults import Fault, Faults, NetworkFault
@@ -30,7 +32,8 @@ class Script:
 
     Attributes:
         actions: All past and future actions, in time order. The list is updated in place.
-        spikes: The replaced samples. Callers append to it.
+        spikes: Each spike, with its node.
+        workload: The true values of the nodes, or None if agents measure their machines.
         lost: The last sign of life of each agent that has stopped responding, by node.
     """
 
@@ -40,6 +43,7 @@ class Script:
         self._ordered = list(plan.timeline.actions)  # as the agents know them
         self.actions = list(self._ordered)
         self.spikes = plan_spikes(plan)
+        self.workload = plan.create_workload()
         self.lost: Mapping[int, int] = {}
 
     def preview(self, at: int, action: StopNode | StartNode) -> list[TimedAction]:
@@ -50,6 +54,12 @@ class Script:
         """Add an action, and adjust the later ones of its node."""
         self._ordered = self.preview(at, action)
         self._update_actions()
+
+    def add_spike(self, node: int, spike: Spike) -> None:
+        """Add a spike that an agent has started."""
+        self.spikes.append((node, spike))
+        if self.workload is not None:
+            self.workload.spikes_of(node).add(spike)
 
     def set_lost(self, lost: Mapping[int, int]) -> None:
         """Count exactly these agents as crashed for good, each from the given time."""
@@ -122,13 +132,13 @@ class Script:
         return faults
 
     def _spike_faults(self) -> Iterator[dict[str, Any]]:
-        interval = self._plan.sample_every
-        for spike in self.spikes:
-            if spike.first * interval < self._scenario.duration:
-                yield self._fault("spike", spike.first * interval, spike.node) | {
+        for node, spike in self.spikes:
+            if spike.start < self._scenario.duration:
+                lasts = "none" if spike.end == NEVER else DURATION.format(spike.end - spike.start)
+                yield self._fault("spike", spike.start, node) | {
                     "metric": self._plan.metrics[spike.metric].name,
                     "value": spike.value,
-                    "lasts": DURATION.format((spike.end - spike.first) * interval),
+                    "lasts": lasts,
                 }
 
     def _fault(self, kind: str, at: int, node: int) -> dict[str, Any]:

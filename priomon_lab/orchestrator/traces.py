@@ -39,6 +39,7 @@ from priomon_results.recording import Recorder
 from priomon_sim.engine.driver import MembershipEvent
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.invariants.check import CheckResult
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.runner.replay import publications_of
@@ -62,7 +63,7 @@ class TraceMerger:
 
     Agents report their known versions every `follow_every` ns and their full state every
     `probe_every` ns. Membership events go to `dispatcher`, snapshots to `history`, and known
-    versions to `recorder`.
+    versions to `recorder`. `workload` is told when the agents sample.
     """
 
     def __init__(
@@ -75,6 +76,7 @@ class TraceMerger:
         dispatcher: EventDispatcher,
         history: History,
         recorder: Recorder,
+        workload: TrueValues | None = None,
     ) -> None:
         nodes, origins = len(generations.slots), len(generations.origins)
         self._generations = generations
@@ -86,6 +88,7 @@ class TraceMerger:
         self._dispatcher = dispatcher
         self._history = history
         self._recorder = recorder
+        self._workload = workload
         self._arrivals = ArrivalLog(nodes)
         self.kernel: Schedule | None = None
         """The source of the kernel's counters, which replace those of the agents."""
@@ -129,6 +132,8 @@ class TraceMerger:
                     generation, now = content
                     slot = self._trace_slots[node] = self._generations.slots[node][generation - 1]
                     self._skip_samples(node, now // self._sample_every)
+                    if self._workload is not None:
+                        self._workload.note_restart(node, now)
                 case "published":
                     version, now, changes = content
                     self._publications.publish(
@@ -143,9 +148,12 @@ class TraceMerger:
                     self._sampled[node].append(
                         [np.nan if value is None else value for value in content[0]]
                     )
-                case "offered" if slot == self._generations.slots[node][0]:  # as far as tracked
+                case "offered":
                     now, version, values = content
-                    self._offered.append((now, node, version, np.array(values, float).tolist()))
+                    if self._workload is not None:
+                        self._workload.note_sample(node, now)
+                    if slot == self._generations.slots[node][0]:  # as far as tracked
+                        self._offered.append((now, node, version, np.array(values, float).tolist()))
                 case "over":
                     self._last_snapshots[slot] = content[0], content[1]
                 case "ending":

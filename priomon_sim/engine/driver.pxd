@@ -45,7 +45,7 @@ cdef class Timer(Scheduled):
     cpdef fire(self, long long now)
 
 cdef class Driver(EventDriver):
-    cdef readonly object settings, detection, series, generations, versions
+    cdef readonly object settings, detection, workload, generations, versions
     cdef readonly PublicationLog publications
     cdef readonly Traffic traffic
     cdef readonly long long sample_every
@@ -53,11 +53,10 @@ cdef class Driver(EventDriver):
     cdef readonly list nodes, slots, samples, delivery_logs
     cdef readonly dict sample_logs
     cdef object nat_groups, legacy_nodes
-    cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts, _all_series, _flat_series
-    cdef list indexes, _membership_events
-    cdef LongRow _series_starts
+    cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts
+    cdef list indexes, _latest_samples, _membership_events
     cdef long long _past_deliveries
-    @cython.locals(node=GossipNode, taken=cython.longlong, start=cython.longlong, length=cython.longlong, offset=cython.Py_ssize_t, metrics=int, metric=int)
+    @cython.locals(node=GossipNode)
     cdef sample(self, int index, long long now)
     @cython.locals(gate=MetricGate, offset=cython.Py_ssize_t)
     cdef _count_samples(self, GossipNode node, int index, LongRow counts)

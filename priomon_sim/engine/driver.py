@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
-from itertools import accumulate, pairwise
 from random import Random
 from typing import Any
 
@@ -23,7 +22,7 @@ from priomon_core.node import GossipNode, StrategyFactory
 from priomon_core.state.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
 from priomon_core.state.messages import Detour, Message
 from priomon_core.state.replica import Replica
-from priomon_core.state.table import LongRow, Row, long_row_of
+from priomon_core.state.table import LongRow, Row
 from priomon_sim.adapter import Adapter
 from priomon_sim.engine.clock import Clock, Scheduled
 from priomon_sim.engine.generations import Addresses, Generations
@@ -31,6 +30,7 @@ from priomon_sim.engine.lifecycle import EventDriver, Node
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog, Traffic
 from priomon_sim.engine.transport import Packet
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.links import Links
 from priomon_sim.protocol import ReliableMessage, attach
 
@@ -231,8 +231,7 @@ class Driver(EventDriver):
     Arguments:
 
     - `peers[i]`: the nodes that node i gossips with.
-    - `series[i]`: the true values of node i, float64 [samples, metrics]. A sample is due every
-      `sample_every` ns, and the series repeats if the run is longer.
+    - `workload`: the true values of the nodes, which sample them every `sample_every` ns.
     - `together`: synchronize all gossip rounds, as in the synchronous models of the literature. By
       default each node has a random phase.
     - `overhead`: the bytes that each datagram adds to its message on the wire.
@@ -246,6 +245,7 @@ class Driver(EventDriver):
 
     - `versions`: int32 [observers, origins], each observer's version of each origin.
     - `nodes[i]`, `slots[i]`: the core of the latest generation of node i, and its slot.
+    - `samples[i]`: the number of samples that node i has taken.
     - `on_send`: if set, it is called with (node, message, now) before each message is sent.
     - `delivery_logs`: logs that record which updates each message delivered.
     - `sample_logs`: by node, a list that gets (now, node, version, values) before each sample.
@@ -259,7 +259,7 @@ class Driver(EventDriver):
         strategy: StrategyFactory,
         peers: Sequence[Sequence[int]],
         links: Links,
-        series: Sequence[NDArray[np.float64]],
+        workload: TrueValues,
         sample_every: int,
         seed: int,
         together: bool = False,
@@ -292,14 +292,9 @@ class Driver(EventDriver):
         # Keep one int object per node index, so that dict lookups match by identity, which is fast.
         self.indexes = list(range(count))
 
-        # All workload series are stored in one array, and `self.series` holds views of that array.
-        self._all_series = np.ascontiguousarray(np.concatenate(series), np.float64)
-        self._flat_series = self._all_series.reshape(-1).data
-        self._series_starts = long_row_of(accumulate(map(len, series), initial=0))
-        self.series = tuple(
-            [self._all_series[start:end] for start, end in pairwise(self._series_starts)]
-        )
+        self.workload = workload
         self.samples = [0] * count
+        self._latest_samples = [[np.nan] * len(metrics)] * count
 
         descriptions = _describe_nodes(metrics, self.traffic.budgets, legacy_nodes)
         self.generations = Generations.of(generations or [1] * count, descriptions, names)
@@ -378,18 +373,16 @@ class Driver(EventDriver):
     def measured(self, index: int) -> dict[str, float]:
         """Return a node's latest sample as a mapping from metric name to value.
 
-        If the node has not taken a sample yet, return the first row of its series.
+        If the node has not taken a sample yet, return its values at the start of the run.
         """
-        series = self.series[index]
-        row = series[max(0, self.samples[index] - 1) % len(series)].tolist()
+        row = self._latest_samples[index]
+        if not self.samples[index]:
+            row = self.workload.steps(index, 0, 1)[1][0].tolist()
         return {metric.name: value for metric, value in zip(self._metrics, row, strict=True)}
 
     def true_values(self) -> NDArray[np.float64]:
         """Return the latest samples, a row per node and a column per metric; NaN for none yet."""
-        starts = np.array([*self._series_starts])
-        taken = np.array(self.samples)
-        rows = self._all_series[starts[:-1] + (taken - 1) % np.diff(starts)]
-        return np.where(taken[:, None] > 0, rows, np.nan)
+        return np.array(self._latest_samples)
 
     # Faults
 
@@ -405,7 +398,7 @@ class Driver(EventDriver):
 
     def _replace_node(self, index: int, generation: int) -> None:
         self.slots[index] = self.generations.slots[index][generation - 1]
-        self.samples[index] = self.now // self.sample_every  # skip those missed while down
+        self.workload.note_restart(index, self.now)
         self.nodes[index] = self._create_node(index, self.slots[index])
         self._add_member(index)
         self.members[index].start_timer()
@@ -420,15 +413,10 @@ class Driver(EventDriver):
     # Services for the nodes
 
     def sample(self, index: int, now: int) -> None:
-        """Pass the next row of a node's workload series to the node as a sample."""
-        taken = self.samples[index]
-        self.samples[index] = taken + 1
-        start = self._series_starts.cells[index]
-        length = self._series_starts.cells[index + 1] - start
-        metrics = self.publications.metrics
-        offset = (start + taken % length) * metrics
+        """Pass a node its current values as a sample. `now` is the time on the node's clock."""
+        self.samples[index] += 1
+        values = self._latest_samples[index] = self.workload.sample(index, self.queue.now)
         node = self.nodes[index]
-        values = [self._flat_series[offset + metric] for metric in range(metrics)]
         if index in self.sample_logs:
             version = node.replica.versions[node.replica.own]
             self.sample_logs[index].append((self.queue.now, index, version, values))

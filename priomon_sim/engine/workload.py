@@ -26,26 +26,27 @@ from priomon_sim.scenario.workload import (
     Workload,
 )
 
-SPARE_SAMPLES = 2  # a node may sample slightly ahead of its schedule
+SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 LARGE_FILE_BYTES = 50_000_000
 LARGE_FILE_MAX_LINES = 100_000
 
 
 def true_values(
     scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
-) -> tuple[list[Series], str]:
-    """Return every node's metric values, and a remark on their source to show with the results.
+) -> tuple[list[Series], int, str]:
+    """Return every node's rows of values, the duration of a row, and a remark on their source.
 
-    Each series is float64 [samples, metrics], with one sample per `every` ns. Raises `TraceError`.
+    Each series is float64 [rows, metrics]. `every` is the sampling interval. Raises `TraceError`.
     """
-    steps = scenario.duration // every + SPARE_SAMPLES
     if isinstance(workload, Synthetic):
+        every = workload.every or every
+        steps = scenario.duration // every + SPARE_ROWS
         models = [workload.metrics[metric.name] for metric in metrics]
         generated = [
             synthetic_series(models, every / 1e9, scenario.seed, node, steps)
             for node in range(scenario.nodes)
         ]
-        return generated, ""
+        return generated, every, ""
 
     columns = workload.columns
     sources = {
@@ -68,8 +69,7 @@ def true_values(
     row_duration = scenario.gossip.period if workload.every is None else workload.every
     if row_duration == AS_RECORDED:
         row_duration = round(trace.interval * SECOND)
-    row_of_sample = np.arange(steps) * every // row_duration
-    rows_needed = int(row_of_sample[-1]) + 1
+    rows_needed = scenario.duration // row_duration + SPARE_ROWS
     replayed = replay_series(trace, scenario.nodes, scenario.seed, rows_needed)
 
     notes = [
@@ -85,7 +85,7 @@ def true_values(
             f"the recording is large, so at most its first {max_lines:,} lines were read "
             "(see workload.whole_file)"
         )
-    return [values[row_of_sample] for values in replayed], "; ".join(filter(None, notes))
+    return replayed, row_duration, "; ".join(filter(None, notes))
 
 
 def _is_large(path: Path) -> bool:

@@ -12,7 +12,7 @@ from operator import itemgetter
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_core.config import UDP_IPV4_HEADERS, GossipSettings
+from priomon_core.config import NEVER, UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.metrics import Metric
 from priomon_core.strategy import create_strategy
@@ -22,11 +22,12 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
-from priomon_sim.engine.workload import SPARE_SAMPLES, true_values
+from priomon_sim.engine.true_values import TrueValues, draw_phases
+from priomon_sim.engine.workload import true_values
 from priomon_sim.faults.actions import (
     TimedAction,
 )
-from priomon_sim.faults.spikes import SpikedSamples
+from priomon_sim.faults.spikes import Spike
 from priomon_sim.network import links
 from priomon_sim.planning.plan import Plan, create_plan
 from priomon_sim.planning.timeline import Timeline
@@ -57,8 +58,10 @@ class ClusterPlan(Plan):
     metrics: tuple[Metric, ...]
     gossip: GossipSettings
     sample_every: int  # ns
-    # By node: its true values, float64 [samples, metrics]. None if agents measure their machines.
+    # See `TrueValues` for these three. There are no series if agents measure their machines.
     series: Series | None
+    step: int
+    phases: list[int] | None  # None if the series are real agents' samples
     link: links.LinkModel  # the default model
     lines: dict[int, links.LinkModel]  # see `Links`
     links: LinkOverrides
@@ -67,6 +70,14 @@ class ClusterPlan(Plan):
     legacy_nodes: frozenset[int]  # see `Driver`
     budgets: list[int]  # by node: its data budget in bytes per month, or 0
     history_bytes: int = 0  # the memory that grows with the duration of the run
+
+    def create_workload(self) -> TrueValues | None:
+        """Return the true values for a new run, or None if agents measure their machines."""
+        if self.series is None:
+            return None
+        return TrueValues(
+            self.series, self.step, self.phases, plan_spikes(self), is_sampled=self.phases is None
+        )
 
     @property
     def per_cable(self) -> bool:
@@ -111,6 +122,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     metrics = scenario.enabled_metrics()
     sample_every = scenario.sample_every or scenario.gossip.period
 
+    step, is_sampled = sample_every, series is not None
     if series is not None:
         _check_series(series, scenario.nodes, len(metrics))
         note = (
@@ -118,7 +130,7 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
             f"(at least {min(map(len, series)):,} samples each)."
         )
     elif scenario.workload is not None:
-        series, note = true_values(scenario, scenario.workload, metrics, sample_every)
+        series, step, note = true_values(scenario, scenario.workload, metrics, sample_every)
     else:
         note = (
             "there is no workload: real agents measure their machines, "
@@ -140,6 +152,8 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
         sample_every=sample_every,
         series=series,
+        step=step,
+        phases=None if is_sampled else draw_phases(scenario.nodes, step, scenario.seed),
         link=network.default,
         links=network.overrides,
         lines=network.lines,
@@ -163,11 +177,10 @@ def build_simulation(
     _check_size(scenario, has_workload=True)
     plan = plan_cluster(scenario, series)
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
-    series = (
-        plan.series
-        if plan.series is not None
-        else default_series(scenario, plan.metrics, plan.sample_every)
-    )
+    if plan.series is None:
+        plan = replace(plan, series=default_series(scenario, plan.metrics, plan.step))
+    workload = plan.create_workload()
+    assert workload is not None
     _check_memory(scenario, plan)
 
     driver = Driver(
@@ -177,7 +190,7 @@ def build_simulation(
         partial(create_strategy, cls=scenario.gossip.load_class()),
         plan.peers,
         plan.create_links(),
-        _with_spikes(series, plan_spikes(plan)),
+        workload,
         plan.sample_every,
         scenario.seed,
         scenario.together,
@@ -199,8 +212,7 @@ def build_simulation(
     queries = None
     if scenario.queries is not None:
         queries = QueryLoad(driver, scenario.queries, scenario.seed, scenario.duration)
-    # The driver has copied the series. Refer to its copy, so that the originals can be freed.
-    return Simulation(scenario, replace(plan, series=driver.series), driver, dispatcher, queries)
+    return Simulation(scenario, plan, driver, dispatcher, queries)
 
 
 def require_replicas(scenario: Scenario) -> None:
@@ -249,25 +261,13 @@ def _check_series(series: Series, nodes: int, metrics: int) -> None:
         )
 
 
-def plan_spikes(plan: ClusterPlan) -> list[SpikedSamples]:
-    """Return the samples that the scenario's `spike` faults replace."""
-    names = [metric.name for metric in plan.metrics]
-    spikes = []
-    for fault, node, until in plan.timeline.spikes:
-        first = fault.at // plan.sample_every
-        end = max(first + 1, until // plan.sample_every)
-        if fault.lasts is None:
-            end += SPARE_SAMPLES
-        spikes.append(SpikedSamples(node, names.index(fault.metric), fault.value, first, end))
-    return spikes
-
-
-def _with_spikes(series: Series, spikes: Sequence[SpikedSamples]) -> Series:
-    changed = list(series)
-    for spike in spikes:
-        values = changed[spike.node] = changed[spike.node].copy()
-        values[spike.first : spike.end, spike.metric] = spike.value
-    return changed
+def plan_spikes(plan: ClusterPlan) -> list[tuple[int, Spike]]:
+    """Return the scenario's `spike` faults, each with one of its nodes."""
+    columns = {metric.name: column for column, metric in enumerate(plan.metrics)}
+    return [
+        (node, Spike(columns[fault.metric], fault.value, fault.at, until if fault.lasts else NEVER))
+        for fault, node, until in plan.timeline.spikes
+    ]
 
 
 def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) -> Series:
@@ -279,16 +279,23 @@ def default_series(scenario: Scenario, metrics: Sequence[Metric], every: int) ->
             f"{scenario.name}: there is no built-in model of {join_words(unknown)}; "
             "add a workload section to simulate it"
         )
-    series, _ = true_values(scenario, workload, metrics, every)
-    return series
+    return true_values(scenario, workload, metrics, every)[0]
 
 
 # Memory
 
 
+def count_values(scenario: Scenario) -> int:
+    """Return the number of a node's samples or of its workload's rows, whichever is larger."""
+    interval = scenario.sample_every or scenario.gossip.period
+    if scenario.workload is not None and scenario.workload.every:
+        interval = min(interval, scenario.workload.every)
+    return scenario.duration // interval
+
+
 def _history_bytes(scenario: Scenario) -> int:
     """Estimate the memory for a run's samples, publications and stored rows."""
-    samples = scenario.duration // (scenario.sample_every or scenario.gossip.period)
+    samples = count_values(scenario)
     probes = scenario.duration // scenario.measure.every
     per_node = samples * len(scenario.enabled_metrics()) * SAMPLE_BYTES + probes * PROBE_BYTES
     return scenario.nodes * per_node
@@ -307,7 +314,7 @@ def _check_size(scenario: Scenario, has_workload: bool) -> None:
             f"{scenario.name}: {scenario.nodes:,} nodes for {scenario.duration / 1e9:g} s need "
             f"{history / 1e9:,.1f} GB of memory for their samples, "
             f"and {available / 1e9:.1f} GB are available; "
-            "shorten the duration, or raise sample_every and measure.every"
+            "shorten the duration, or raise workload.every, sample_every and measure.every"
         )
     # Only random graphs have `degree` or `attach`. Other graphs are sparse or store no edges.
     mean_degree = getattr(scenario.topology, "degree", 2 * getattr(scenario.topology, "attach", 0))

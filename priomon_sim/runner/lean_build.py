@@ -42,17 +42,20 @@ class Samples:
         self._interval = scenario.sample_every or scenario.gossip.period
 
     @cached_property
-    def _series(self) -> build.Series:
+    def _rows(self) -> tuple[build.Series, int]:
+        """Every node's rows of values, and the duration of a row."""
         scenario = self._scenario
-        values = scenario.nodes * (scenario.duration // self._interval) * len(self.metrics)
+        values = scenario.nodes * build.count_values(scenario) * len(self.metrics)
         check_memory(scenario, 8 * values)
         if scenario.workload is None:
-            return build.default_series(scenario, self.metrics, self._interval)
-        return true_values(scenario, scenario.workload, self.metrics, self._interval)[0]
+            return build.default_series(scenario, self.metrics, self._interval), self._interval
+        return true_values(scenario, scenario.workload, self.metrics, self._interval)[:2]
 
     def latest(self, node: int) -> Mapping[str, float]:
         """Return a node's latest sample, by metric."""
-        row = self._series[node][int(self._clock.now) // self._interval].tolist()
+        series, step = self._rows
+        sampled_at = int(self._clock.now) // self._interval * self._interval
+        row = series[node][sampled_at // step].tolist()
         sample = {metric.name: value for metric, value in zip(self.metrics, row, strict=True)}
         return sample | self.overrides.get(node, {})
 

@@ -247,8 +247,6 @@ class Cluster(BaseCluster):
         self._driver = simulation.driver
         self._prober = prober
         self._restarts = restarts
-        # Copies of the series that `set_value` has changed, by node.
-        self._original_series: dict[int, Any] = {}
 
     def measured(self, node: object) -> Mapping[str, float]:
         """Return a node's latest sample, by metric."""
@@ -285,14 +283,10 @@ class Cluster(BaseCluster):
         self._apply(StartNode(index, generation))
 
     def set_value(self, node: object, metric: str, value: float | None) -> None:
-        """Make a node measure `value` from its next sample on. None restores the workload."""
+        """Give a node's metric the true value `value` from now on. None restores the workload."""
         index = self._index(node)
         column = self._metric_column(metric)
-        series = self._driver.series[index]
-        if index not in self._original_series:
-            self._original_series[index] = series.copy()
-        future = (slice(self._driver.samples[index], None), column)
-        series[future] = self._original_series[index][future] if value is None else value
+        self._driver.workload.spikes_of(index).set_value(column, value, self._driver.now)
 
     def _apply(self, action: Action) -> None:
         """Apply a fault action now, and log the action for the fault table and the replay."""

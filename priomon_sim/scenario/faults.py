@@ -303,7 +303,7 @@ class Spike(TimedFault):
     metric: str
     """The name of the metric. No default."""
     value: float
-    """The value, in the metric's unit. It replaces at least one sample. No default."""
+    """The value, in the metric's unit. A short spike lasts until the next sample. No default."""
 
 
 Faults = Annotated[

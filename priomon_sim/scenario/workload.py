@@ -97,7 +97,7 @@ class Trace(Settings):
     """The virtual time per row. period: one gossip period, so that every round has a new sample
     (repeated samples would make any filter look good); recorded: the original interval.
 
-    Default: period.
+    Give a duration or recorded to compare gossip periods on the same machines. Default: period.
     """
     gaps: Literal["hold", "refuse"] = "hold"
     """The handling of missing rows and cells. hold: repeat the last value, and report how often;
@@ -170,7 +170,7 @@ class RandomWalk(BoundedModel):
 
     model: Literal["random-walk"]
     deviation: NotNegative
-    """The standard deviation of the step from one sample to the next. No default."""
+    """The standard deviation of each step; see `workload.every`. No default."""
 
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
         moves = streams(VALUE_STREAM).standard_normal(steps) * self.deviation
@@ -274,12 +274,19 @@ DEFAULT_MODELS: dict[str, dict[str, Any]] = {
 
 
 class Synthetic(Settings, extra="allow"):
-    """Random values from one model per metric. Every key except `kind` names a metric.
+    """Random values from one model per metric.
 
-    The built-in metrics have realistic default models.
+    Every key except `kind` and `every` names a metric. The built-in metrics have realistic default
+    models.
     """
 
     kind: Literal["synthetic"]
+    every: Annotated[PositiveDuration | None, Keyword("sample")] = yaml_default("sample")
+    """The time between two steps of the models. sample: the scenario's `sample_every`.
+
+    Give a duration, such as 1 s, to compare gossip periods or sampling intervals on the same
+    machines. Default: sample.
+    """
     __pydantic_extra__: dict[str, Model]
 
     @model_validator(mode="before")

@@ -22,6 +22,7 @@ from priomon_core.state.table import Row, copy_versions
 from priomon_core.strategy import Peer, Strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver, StrategyFactory
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.support.delays import constant
 
@@ -188,7 +189,7 @@ def cluster() -> Iterator[Cluster]:
             strategy,
             complete_graph(nodes),
             Links(nodes, seed, LinkModel(constant(1_000_000 if together else 0), Loss(loss))),
-            [np.zeros((1, 1))] * nodes,
+            TrueValues([np.zeros((1, 1))] * nodes, SAMPLE_INTERVAL),
             SAMPLE_INTERVAL,
             seed,
             together,

@@ -14,6 +14,7 @@ from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.support.delays import uniform
 
@@ -56,7 +57,7 @@ def worst_error(
         Scuttlebutt,
         [[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
         Links(NODES, seed, LinkModel(uniform(10_000_000, 300_000_000), Loss(loss))),
-        series,
+        TrueValues(series, SECOND),
         SECOND,
         seed,
     )

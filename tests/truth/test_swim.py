@@ -32,6 +32,7 @@ from priomon_core.state.messages import Claim, State
 from priomon_core.tree import Tree
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.support.delays import constant
 
@@ -70,7 +71,7 @@ def members(
         strategy,
         [[peer for peer in range(count) if peer != node] for node in range(count)],
         Links(count, seed, LinkModel(constant(delay), Loss(loss))),
-        [2.0 * np.arange(100).reshape(-1, 1) if is_busy else np.zeros((1, 1))] * count,
+        TrueValues([2.0 * np.arange(100 if is_busy else 1).reshape(-1, 1)] * count, PERIOD),
         PERIOD if is_busy else 1_000_000 * SECOND,
         seed,
         together,

@@ -37,6 +37,7 @@ from priomon_sim.faults.actions import (
     StopNode,
     TimedAction,
 )
+from priomon_sim.faults.spikes import Spike
 from priomon_sim.network.latency import Distribution
 from priomon_sim.network.links import LinkModel, Loss
 from tests.support.delays import constant, empirical, lognormal, normal, uniform
@@ -475,6 +476,12 @@ def test_custom_classes_are_rejected_unless_imports_are_allowed(part: str, setti
             read_assignment(custom, may_import=True)
     else:
         assert read_assignment(custom, may_import=True).detection.detector == "their_module:Theirs"
+
+
+def test_spike_that_counts_samples_is_converted_to_times() -> None:
+    counted = {"type": "SpikedSamples", "node": 1, "metric": 0, "value": 9.0, "first": 2, "end": 5}
+    assignment = read_assignment(document(spikes=[counted], sample_every=SECOND))
+    assert assignment.spikes == (Spike(0, 9.0, 2 * SECOND, 5 * SECOND),)
 
 
 def test_emulated_links_use_the_assigned_link_models_and_hop_counts() -> None:

@@ -27,6 +27,7 @@ from priomon_node.agent import Agent
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations, node_identities
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import (
     Action,
     PauseNode,
@@ -196,7 +197,7 @@ def simulated(assigned: Sequence[Assignment]) -> Driver:
         create_strategy,
         peers,
         links,
-        series,
+        TrueValues(series, first.sample_every),
         first.sample_every,
         1,
     )
@@ -537,7 +538,7 @@ def test_faults_match_the_simulator(virtual_loop: Any) -> None:
         create_strategy,
         peers,
         Links(NODES, 1, plain[0].link),
-        [np.array(item.samples) for item in plain],
+        TrueValues([np.array(item.samples) for item in plain], PERIOD),
         PERIOD,
         1,
         detection=DETECTION,

@@ -94,7 +94,7 @@ def lab(virtual_loop, tmp_path, monkeypatch):
         yield VirtualRun(virtual_loop, scenario, writer)
 
 
-def test_alarm_spreads_along_the_tree_and_is_simulated_in_the_same_samples(lab):
+def test_alarm_spreads_along_the_tree_and_is_simulated_at_the_same_time(lab):
     assert lab.run.act("alarm", "node2") == "alarm on node2: cpu is 95 for 5 s"
     lab.advance(7)
     (alarm,) = lab.run.latest_findings()["alarms"]
@@ -104,11 +104,11 @@ def test_alarm_spreads_along_the_tree_and_is_simulated_in_the_same_samples(lab):
         assert 0.009 < arrival["seconds"] < 0.1
         assert arrival["sender"] in lab.nodes("links")[arrival["node"]]
 
-    sampled = [
-        entry[3][0] for entry in lab.cluster.participants[NODE2].trace if entry[0] == "offered"
-    ]
-    simulated = build_simulation(lab.run.script.to_scenario()).plan.series[NODE2]
-    assert sampled == simulated[: len(sampled), 0].tolist()
+    offered = [entry for entry in lab.cluster.participants[NODE2].trace if entry[0] == "offered"]
+    sampled = [entry[3][0] for entry in offered]
+    simulated = build_simulation(lab.run.script.to_scenario()).driver.workload
+    assert sampled == [simulated.sample(NODE2, entry[1])[0] for entry in offered]
+    assert lab.run.script.workload.spikes[NODE2].all == simulated.spikes[NODE2].all
     assert (sampled.count(95), sampled[-1]) == (5, 20)
 
 

@@ -69,7 +69,9 @@ def budget_usage(driver: Driver, seconds: float) -> Sequence[float]:
 
 def raise_alarm(driver: Driver, node: int) -> int:
     """Make a node's memory cross its alarm threshold, and return the version that shows it."""
-    driver.series[node][:, 1] = ALARM if driver.series[node][0, 1] < ALARM else CALM
+    driver.workload.series[node][:, 1] = (
+        ALARM if driver.workload.series[node][0, 1] < ALARM else CALM
+    )
     before = driver.publications.newest[node]
     run(driver, 2)
     crossings = driver.publications.levels[node, before : driver.publications.newest[node] + 1, 1]
@@ -190,7 +192,7 @@ def test_flapping_alarm_does_not_exhaust_the_budget(
 ) -> None:
     driver = start(**{"network.loss": "0%"})
     for node in range(12):
-        driver.series[node][::2, 1] = ALARM
+        driver.workload.series[node][::2, 1] = ALARM
     run(driver, 6 * HOUR)
     assert max(budget_usage(driver, 18 * HOUR)) < 1
 

@@ -19,6 +19,7 @@ from priomon_core.strategy import Peer, Strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver, StrategyFactory
 from priomon_sim.engine.traffic import Traffic
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.identities import node_identities
 from priomon_sim.network.links import MAX_NODES, LinkModel, Links, Loss
 from priomon_sim.strategies.demon import Demon
@@ -104,7 +105,7 @@ def make_driver(
         "settings": GossipSettings(),
         "peers": [[peer for peer in range(nodes) if peer != node] for node in range(nodes)],
         "links": Links(nodes, 1, model or LinkModel(constant(MILLISECOND))),
-        "series": [SERIES] * nodes,
+        "workload": TrueValues([np.roll(SERIES, 1, axis=0)] * nodes, SECOND),  # row 0 at 1 s
         "sample_every": SECOND,
         "seed": 1,
     }

@@ -70,7 +70,7 @@ def test_restarted_node_is_a_new_generation_with_an_empty_replica(
     advance(driver, 9)
     assert driver.slots[VICTIM] == second
     assert [slot for slot, version in enumerate(driver.versions[second]) if version] == [second]
-    assert driver.samples[VICTIM] == 10  # the workload ran on, and the node has just sampled
+    assert driver.samples[VICTIM] == 6  # the node has just sampled
     advance(driver, 30)
     for node in ALL:
         row = driver.versions[driver.slots[node]]

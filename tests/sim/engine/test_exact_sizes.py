@@ -13,6 +13,7 @@ from priomon_core.repair import Scuttlebutt
 from priomon_core.state.messages import Delta, Digest
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.support.delays import constant
 from tests.support.encoding_strategies import with_encoding_checks
@@ -50,7 +51,7 @@ def make_driver(count: int, gossip: GossipSettings, filter_name: Any, links: Lin
         with_encoding_checks(Scuttlebutt, message_kind),
         peers,
         links,
-        list(values),
+        TrueValues(list(values), SECOND),
         SECOND,
         seed=1,
     )

@@ -67,8 +67,10 @@ def test_trace_replay_speed_follows_the_setting_and_is_reported(
     )
     scenario = load(file)
     assert scenario.workload is not None
-    values, notes = true_values(scenario, scenario.workload, scenario.enabled_metrics(), SECOND)
-    assert values[0][:, 0].tolist() == steps
+    values, step, notes = true_values(
+        scenario, scenario.workload, scenario.enabled_metrics(), SECOND
+    )
+    assert [values[0][second * SECOND // step, 0] for second in range(6)] == steps
     assert note in notes and ("than the recording" in notes) == bool(note)
     assert load(file, [("workload.every", scenario.dump()["workload"]["every"])]) == scenario
 

@@ -215,8 +215,8 @@ def test_synthetic_workload_uses_the_configured_model(build: Callable[..., Simul
         "workload={kind: synthetic, cpu: {model: constant, value: 42}}", "sample_every=500 ms"
     )
     assert built.driver.sample_every == 500 * MILLISECOND
-    assert all((series[:, 0] == 42).all() for series in built.driver.series)
-    assert all(len(series) >= 12 for series in built.driver.series)
+    assert all((series[:, 0] == 42).all() for series in built.plan.series)
+    assert all(len(series) >= 12 for series in built.plan.series)
 
 
 def test_each_trace_row_is_replayed_for_the_configured_interval(
@@ -226,10 +226,11 @@ def test_each_trace_row_is_replayed_for_the_configured_interval(
     header = "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent\n"
     (tmp_path / "trace.csv").write_text(header + rows)
     built = build("workload={kind: trace, path: trace.csv, every: 1 s}", "sample_every=500 ms")
-    steps = np.diff(built.driver.series[0][:12, 0])
-    assert steps.tolist() == [0, 1] * 5 + [0]
+    times, values = built.driver.workload.steps(0, 0, 5 * SECOND)
+    assert values[:, 0].tolist() == list(range(6))
+    assert set(np.diff(times[1:])) == {SECOND}
     assert built.plan.notes
-    one_row_per_period = build("workload={kind: trace, path: trace.csv}").driver.series[0]
+    one_row_per_period = build("workload={kind: trace, path: trace.csv}").plan.series[0]
     assert one_row_per_period[:6, 0].tolist() == list(range(6))
 
 
@@ -242,7 +243,7 @@ def test_explicit_value_series_replace_the_workload(scenario: MakeScenario) -> N
         twin = build_simulation(built, series)
         assert all(
             (replayed == measured).all()
-            for replayed, measured in zip(twin.driver.series, series, strict=True)
+            for replayed, measured in zip(twin.plan.series, series, strict=True)
         )
         assert twin.plan.notes == [
             "Instead of a workload, nodes replay the values that real agents measured "

@@ -18,6 +18,7 @@ from priomon_core.tree import Tree
 from priomon_results.store import Store
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
@@ -43,7 +44,9 @@ def make_driver(
     samples = list(values[..., : len(metrics)])
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     links = Links(count, 1, link)
-    return Driver(Clock(), metrics, gossip, strategy, peers, links, samples, SECOND, 1)
+    return Driver(
+        Clock(), metrics, gossip, strategy, peers, links, TrueValues(samples, SECOND), SECOND, 1
+    )
 
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
@@ -111,7 +114,7 @@ def test_idle_tree_batches_periodic_refreshes() -> None:
         Tree,
         peers,
         Links(count, 1, LinkModel(uniform(1, 2))),
-        constant,
+        TrueValues(constant, SECOND),
         SECOND,
         1,
     )
@@ -127,7 +130,17 @@ def test_alarm_on_a_low_priority_metric_is_sent_at_once() -> None:
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     values = [np.repeat([20.0, 95.0], [30 + 2 * node, 70])[:, None] for node in range(count)]
     links = Links(count, 1, LinkModel(uniform(SECOND // 100, SECOND // 50)))
-    cluster = Driver(Clock(), (metric,), GossipSettings(), Tree, peers, links, values, SECOND, 1)
+    cluster = Driver(
+        Clock(),
+        (metric,),
+        GossipSettings(),
+        Tree,
+        peers,
+        links,
+        TrueValues(values, SECOND),
+        SECOND,
+        1,
+    )
     for node in range(count):
         cluster.clock.run_to((29 + 2 * node) * SECOND)
         before = cluster.publications.newest[node]

@@ -1,0 +1,104 @@
+"""The values that the machines of a run really have, as step functions of time.
+
+Samples read these functions, and accuracy is measured against them.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from random import Random
+
+import numpy as np
+from numpy.typing import NDArray
+
+from priomon_sim.faults.spikes import Spike, Spikes
+
+GOLDEN_FRACTION = (math.sqrt(5) - 1) / 2
+
+
+def draw_phases(nodes: int, step: int, seed: int) -> list[int]:
+    """Return how far (ns) each node is into its first row when the run starts.
+
+    Each phase is uniformly distributed, so it is independent of the node's samples and rounds.
+    Multiples of the golden ratio cover the step evenly for any number of nodes, so the mean wait
+    for a sample varies little between seeds even if all nodes sample at once.
+    """
+    first = Random(f"{seed} workload").random()
+    return [int((first + node * GOLDEN_FRACTION) % 1 * step) for node in range(nodes)]
+
+
+class TrueValues:
+    """Every node's metric values at every time (ns) of a run, whether or not the node is up.
+
+    The past is final. The future can still change through `spikes`.
+
+    Attributes:
+        series: By node: float64 [rows, metrics]. The rows repeat if the run is longer.
+        step: The duration of a row.
+        phases: By node: see `draw_phases`. By default, rows change halfway between the multiples
+            of `step`, so that a node that samples once per step reads each row in turn.
+        spikes: By node, for the nodes that have any.
+        is_sampled: Whether the rows are real agents' samples, between which nothing is known.
+    """
+
+    def __init__(
+        self,
+        series: Sequence[NDArray[np.float64]],
+        step: int,
+        phases: Sequence[int] | None = None,
+        spikes: Iterable[tuple[int, Spike]] = (),
+        is_sampled: bool = False,
+    ) -> None:
+        self.series = [np.asarray(rows, np.float64) for rows in series]
+        self.step = step
+        self.phases = [step // 2] * len(series) if phases is None else phases
+        self.is_sampled = is_sampled
+        self.spikes: dict[int, Spikes] = {}
+        for node, spike in spikes:
+            self.spikes_of(node).add(spike)
+
+    def spikes_of(self, node: int) -> Spikes:
+        """Return the spikes of a node, in order to change them."""
+        return self.spikes.setdefault(node, Spikes())
+
+    def sample(self, node: int, now: int) -> list[float]:
+        """Take a sample of a node's metrics."""
+        rows = self.series[node]
+        values: list[float] = rows[(now + self.phases[node]) // self.step % len(rows)].tolist()
+        if node in self.spikes:
+            self.spikes[node].apply(values, now)
+        return values
+
+    def note_sample(self, node: int, now: int) -> None:
+        """Record that a real agent has taken a sample; see `Spikes`."""
+        if node in self.spikes:
+            self.spikes[node].note_sample(now)
+
+    def note_restart(self, node: int, now: int) -> None:
+        """Record that a node has started again; see `Spikes`."""
+        if node in self.spikes:
+            self.spikes[node].note_restart(now)
+
+    def steps(
+        self, node: int, start: int, end: int
+    ) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
+        """Return a node's values from `start` to before `end`, as times and a row for each time.
+
+        The times rise from `start`. Each row holds until the next time, and may equal the next row.
+        """
+        rows, phase = self.series[node], self.phases[node]
+        first_change = start + self.step - (start + phase) % self.step
+        times = np.append(np.int64(start), np.arange(first_change, end, self.step, np.int64))
+        spikes = list(self.spikes[node].between(start, end)) if node in self.spikes else []
+        if edges := [at for spike in spikes for at in (spike.start, spike.end) if start < at < end]:
+            times = np.union1d(times, edges)
+        values = rows[(times + phase) // self.step % len(rows)]
+        for spike in spikes:
+            first, last = times.searchsorted([spike.start, spike.end])
+            values[first:last, spike.metric] = spike.value
+        return times, values
+
+    def at(self, time: int) -> NDArray[np.float64]:
+        """Return the values at one time, float64 [nodes, metrics], without taking a sample."""
+        return np.vstack([self.steps(node, time, time + 1)[1] for node in range(len(self.series))])
