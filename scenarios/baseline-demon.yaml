@@ -28,6 +28,7 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s
 
 measure:
   spread_origins: 128     # follow the updates of enough nodes to see some rare, critical ones

@@ -7,6 +7,10 @@ nodes: 100
 duration: 60 s
 start: known             # the nodes already know each other
 
+# As agents with a key have it.
+gossip: {sealed: true}
+detection: {detector: swim}
+
 network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
   loss: 5%
@@ -14,6 +18,7 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s
 
 sweep:
   zip:

@@ -7,6 +7,9 @@ nodes: 100
 duration: 120 s
 start: known
 
+gossip:
+  sealed: true
+
 detection:
   detector: swim
 
@@ -25,3 +28,4 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s

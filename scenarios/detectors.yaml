@@ -28,6 +28,7 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s
 
 sweep:
   grid:

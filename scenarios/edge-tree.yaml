@@ -6,6 +6,10 @@ duration: 120 s
 
 gossip:
   period: 2 s             # half as many rounds, half the traffic
+  sealed: true
+
+detection:
+  detector: swim
 
 topology:
   kind: barabasi-albert
@@ -35,6 +39,7 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 2 s
   temperature:
     model: diurnal
     mean: 45

@@ -8,6 +8,9 @@ nodes: 200
 duration: 60 s
 start: known              # the nodes already know each other
 
+gossip:
+  sealed: true
+
 detection:
   detector: swim          # a silent node is probed through other nodes, then suspected, then declared dead
 
@@ -22,6 +25,7 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s
 
 sweep:
   grid:

@@ -7,6 +7,9 @@ nodes: 60
 duration: 140 s
 start: known
 
+gossip:
+  sealed: true
+
 detection:
   detector: swim          # waits up to six times as long for a node that recently came back
 
@@ -19,3 +22,4 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s

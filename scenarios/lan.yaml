@@ -6,6 +6,10 @@ duration: 60 s
 
 gossip:
   period: 500 ms          # traffic is cheap here, and half the period gives half the lag
+  sealed: true
+
+detection:
+  detector: swim
 
 network:
   latency: 0.2 ms
@@ -14,6 +18,7 @@ network:
 
 workload:
   kind: synthetic
+  every: 500 ms
   cpu:                    # replaces the default model; values are in the metric's unit, here %
     model: ornstein-uhlenbeck
     mean: 55

@@ -26,6 +26,7 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 1 s
   memory: {model: random-walk, deviation: 0.2}
   storage: {model: random-walk, deviation: 1}
 

@@ -27,6 +27,7 @@ metrics:
 # Busy machines, whose values mostly stay within their bounds from one sample to the next.
 workload:
   kind: synthetic
+  every: 500 ms           # how often the values change, whatever the gossip period
   cpu: {model: ornstein-uhlenbeck, mean: 74, deviation: 6, relaxation: 8 s}
   memory: {model: random-walk, deviation: 0.5, low: 20, high: 90}
   network: {model: bursts, base: 20000, peak: 5000000, spread: 0.1}

@@ -30,3 +30,4 @@ faults:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s

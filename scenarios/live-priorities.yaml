@@ -46,6 +46,7 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 1 s
   memory: {model: random-walk, deviation: 0.2}            # leaves its bound now and then
   storage: &restless {model: random-walk, deviation: 3}   # is published every second
   s1: *restless

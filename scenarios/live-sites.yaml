@@ -32,6 +32,7 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 1 s
   memory: {model: random-walk, deviation: 0.3}          # leaves its bound now and then
   cpu: &restless {model: random-walk, deviation: 15}    # is published in most seconds
   storage: *restless

@@ -23,3 +23,4 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s

@@ -25,3 +25,4 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s

@@ -18,6 +18,7 @@ metrics:
 gossip:
   strategy: tree          # scuttlebutt would compare versions with random peers instead
   period: 1 s
+  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
 detection:
   detector: swim
 
@@ -33,10 +34,11 @@ network:
     high: 100 ms
   loss: 20%               # independent for each datagram; see wan.yaml for bursts
 
-# Each node replays the same recording from a random offset. One row lasts one gossip period.
+# Each node replays the same recording from a random offset.
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s              # how often the values change, whatever the gossip period
 
 measure:
   spread_origins: 128     # follow the updates of enough nodes to see some rare, critical ones

@@ -21,6 +21,7 @@ network:
 
 workload:
   kind: synthetic
+  every: 1 s
 
 measure:
   every: 1 min

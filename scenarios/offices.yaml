@@ -5,6 +5,7 @@ duration: 3 min
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s
 gossip:
   sealed: true
 detection:

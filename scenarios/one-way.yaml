@@ -7,6 +7,9 @@ nodes: 60
 duration: 80 s
 start: known
 
+gossip:
+  sealed: true
+
 detection:
   detector: swim          # probes through other nodes before it suspects a node
 
@@ -31,3 +34,4 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s

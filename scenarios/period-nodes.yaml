@@ -11,8 +11,6 @@ network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
   loss: 5%
 
-sample_every: 1 s        # fixed, so that the period does not change the number of updates
-
 workload:
   kind: trace
   path: traces/workstation.csv.gz

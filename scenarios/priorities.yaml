@@ -37,6 +37,7 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 1 s
   memory: {model: random-walk, deviation: 0.1}   # leaves its bound now and then
   storage: &restless {model: random-walk, deviation: 15}   # is published in most seconds
   disk1: *restless

@@ -6,7 +6,8 @@ duration: 100 s
 start: known
 network:
   latency: {kind: uniform, low: 10 ms, high: 50 ms}
-workload: {kind: synthetic}
+workload: {kind: synthetic, every: 1 s}
+gossip: {sealed: true}
 detection: {detector: swim}
 faults:
   - {kind: crash, at: 5 s, nodes: 50 %}

@@ -14,3 +14,4 @@ network:
 
 workload:
   kind: synthetic  # cpu, memory, network and storage follow the default models
+  every: 1 s       # how often the values change, whatever the gossip period

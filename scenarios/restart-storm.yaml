@@ -7,6 +7,9 @@ nodes: 100
 duration: 100 s
 start: known
 
+gossip:
+  sealed: true
+
 detection:
   detector: swim
 
@@ -22,3 +25,4 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s

@@ -7,6 +7,9 @@ nodes: 128
 duration: 120 s
 start: known
 
+gossip:
+  sealed: true
+
 detection:
   detector: swim
 
@@ -23,3 +26,4 @@ faults:
 
 workload:
   kind: synthetic
+  every: 1 s

@@ -13,6 +13,7 @@ network:
 workload:
   kind: trace
   path: traces/workstation.csv.gz
+  every: 1 s
 
 sweep:
   grid:

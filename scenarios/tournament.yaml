@@ -15,6 +15,7 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 1 s
 
 sweep:
   grid:

@@ -5,12 +5,16 @@ description: 20 nodes that replay one recorded machine, each from a random offse
 nodes: 20
 duration: 5 min
 
+# As agents with a key have it.
+gossip: {sealed: true}
+detection: {detector: swim}
+
 start: known              # the nodes already know each other's first values
 
 workload:
   kind: trace
   path: traces/workstation.csv.gz       # .csv or .csv.gz, relative to this file
-  every: period                         # how long a row lasts: one gossip period, or a duration such as 5 s
+  every: recorded                       # how long a row lasts; a duration such as 5 s changes the speed
   gaps: hold                            # fill missing cells with the last value, and report how many
   columns:
     time: time_s

@@ -20,6 +20,8 @@ network:
   latency: 1 ms           # within a site
   queue: 256 kB           # 32 s of traffic on the line
 
+workload: {kind: synthetic, every: 1 s}
+
 faults:
   - {at: 110 s, kind: crash, nodes: node40}
 

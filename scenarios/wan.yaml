@@ -5,6 +5,10 @@ description: 200 nodes on a wide-area network with bursty packet loss.
 nodes: 200
 duration: 120 s
 
+# As agents with a key have it.
+gossip: {sealed: true}
+detection: {detector: swim}
+
 topology:
   kind: random-geometric  # sites at random positions, linked if they are close
   role: underlay
@@ -31,3 +35,4 @@ metrics:
 
 workload:
   kind: synthetic
+  every: 1 s

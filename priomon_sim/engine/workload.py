@@ -12,7 +12,7 @@ from pathlib import Path
 
 import numpy as np
 
-from priomon_core.config import SECOND
+from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
 from priomon_sim.inputs.trace import Trace, read_trace
@@ -29,6 +29,31 @@ from priomon_sim.scenario.workload import (
 SPARE_ROWS = 2  # a run starts and ends in the middle of a row
 LARGE_FILE_BYTES = 50_000_000
 LARGE_FILE_MAX_LINES = 100_000
+
+
+def find_implied_step(scenario: Scenario) -> int | None:
+    """Return the duration (ns) of the workload's rows, unless it has a speed of its own."""
+    workload = scenario.workload
+    if workload is not None and workload.every is not None:
+        return None
+    if workload is not None and workload.kind == "trace":
+        return scenario.gossip.period
+    return scenario.sample_every or scenario.gossip.period
+
+
+def note_implied_speed(scenario: Scenario) -> list[str]:
+    """Return a note if the gossip period or the sampling interval has changed the workload."""
+    if find_implied_step(scenario) in (None, GossipSettings().period):
+        return []
+    cause, line = "sampling interval", "workload.every: 1 s"
+    if scenario.workload is None:
+        line = "workload: {kind: synthetic, every: 1 s}"
+    elif scenario.workload.kind == "trace":
+        cause, line = "gossip period", "workload.every: recorded"
+    return [
+        f"the workload changes once per {cause}, so a longer one looks more accurate than "
+        f"it is; set `{line}`"
+    ]
 
 
 def true_values(

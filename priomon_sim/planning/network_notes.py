@@ -19,6 +19,7 @@ from priomon_sim.hooks import find_hook
 from priomon_sim.network.conditions import IDEAL_LINK, QUEUE_KEYS, LinkChange, LinkModel
 from priomon_sim.network.links import UNREACHABLE
 from priomon_sim.network.routes import ActiveFault, Pair
+from priomon_sim.planning.crash_notes import note_forwarding_vertices, note_undetected_crashes
 from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.errors import join_words
@@ -33,12 +34,15 @@ CHANGES_EDGES = "applies to the edges at its nodes; before 0.5.0, it applied to 
 
 def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> list[str]:
     """Return notes on the settings that have no effect, or another one than before 0.5.0."""
+    can_detect = scenario.level == "replica" and not _uses_tcp(scenario)
     return [
         *network.notes,
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
         *_note_idle_tcp(scenario),
         *_note_idle_faults(scenario, timeline),
+        *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
+        *note_forwarding_vertices(network, timeline),
         *_note_changed_rules(scenario, network),
         *_note_changed_faults(scenario, network, timeline),
     ]

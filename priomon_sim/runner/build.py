@@ -23,7 +23,7 @@ from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.lifecycle import EventDriver
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.true_values import TrueValues, draw_phases
-from priomon_sim.engine.workload import true_values
+from priomon_sim.engine.workload import note_implied_speed, true_values
 from priomon_sim.faults.actions import (
     TimedAction,
 )
@@ -139,6 +139,8 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
 
     if note:
         plan.notes.insert(0, note)
+    if series is not None and not is_sampled:
+        plan.notes.extend(note_implied_speed(scenario))
 
     gossip = scenario.gossip.settings()
     seal = plan.overhead - UDP_IPV4_HEADERS
@@ -179,6 +181,7 @@ def build_simulation(
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
     if plan.series is None:
         plan = replace(plan, series=default_series(scenario, plan.metrics, plan.step))
+        plan.notes.extend(note_implied_speed(scenario))
     workload = plan.create_workload()
     assert workload is not None
     _check_memory(scenario, plan)

@@ -32,6 +32,8 @@ from priomon_results.live_runs import FOR_LIVE_RUN
 from priomon_results.measure.summary import Summary, compare_with_baseline
 from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
+from priomon_results.workload_speed import note_different_speeds
+from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.hooks import describe_unmarked_hooks
 from priomon_sim.network.topology import layout
 from priomon_sim.protocol import Protocol
@@ -45,6 +47,7 @@ from priomon_sim.runner.processes import Cluster, LeanCluster, Processes
 from priomon_sim.runner.progress import print_notes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.scenario.workload import Workload
 
 if TYPE_CHECKING:
     from priomon_results.compare import Comparison
@@ -99,10 +102,13 @@ def run_all(
                 runs.append(run)
             run, summary = _execute_with_progress(scenario, store, watch, baseline_summary, save)
             runs.append(run)
+            notes = list(store.run(run).notes)
+            if baseline is not None:
+                notes += note_different_speeds(scenario.dump(), baseline.dump())
             outputs = {
                 "database": str(store.path),
                 "report": str(folder / "report.html"),
-                "notes": list(store.run(run).notes),
+                "notes": notes,
             }
             summaries.append(summary | outputs)
         write_outputs(store, runs, folder, command)
@@ -316,12 +322,20 @@ def finish_run(
 def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
     """Raise `SettingError` unless both scenarios run the same workload on the same network."""
     for name in BASELINE_SETTINGS:
+        if name == "workload" and _pin_speed(scenario) == _pin_speed(baseline):
+            continue
         if getattr(scenario, name) != getattr(baseline, name):
             raise SettingError(
                 f"--baseline {baseline.name}: its {name} differs from that of {scenario.name}; "
                 "a comparison needs the same nodes, duration, topology, network, workload, "
                 "sampling and faults in both"
             )
+
+
+def _pin_speed(scenario: Scenario) -> Workload | None:
+    """Return the scenario's workload, with its speed written out."""
+    workload, step = scenario.workload, find_implied_step(scenario)
+    return workload.model_copy(update={"every": step}) if workload and step else workload
 
 
 def find_stored_run(scenario: Scenario, store: Store) -> tuple[int, Summary] | None:

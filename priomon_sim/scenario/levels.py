@@ -57,7 +57,8 @@ def _unsupported_with_arrays(scenario: Scenario) -> Iterator[YamlPath]:
     is_set = {
         ("metrics",): scenario.filter == plain.filter and scenario.metrics != plain.metrics,
         # `sim.run` fills in the default models.
-        ("workload",): scenario.workload not in (None, default_models),
+        ("workload",): scenario.workload is not None
+        and getattr(scenario.workload, "metrics", None) != default_models.metrics,
         ("sample_every",): scenario.sample_every is not None,
         ("topology", "role"): scenario.topology.role != "overlay",
         ("network", "loss"): scenario.network.loss.kind != "bernoulli",

@@ -21,6 +21,7 @@ from priomon_sim.scenario.fields import (
     Settings,
     Shorthand,
     at_least,
+    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.units import PositiveDuration
@@ -288,6 +289,8 @@ class Synthetic(Settings, extra="allow"):
     machines. Default: sample.
     """
     __pydantic_extra__: dict[str, Model]
+
+    _omit_unused = omit_if_empty("every")
 
     @model_validator(mode="before")
     @classmethod

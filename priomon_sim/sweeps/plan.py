@@ -17,6 +17,7 @@ from typing import Any, TypeVar
 from priomon_core.errors import SettingError
 from priomon_results.measure.catalog import Goal
 from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PROTOTYPE_STRATEGY
+from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.runner.build import require_replicas
 from priomon_sim.runner.experiment import BASELINE_SETTINGS, code_version
 from priomon_sim.scenario.consistency import max_fanout
@@ -24,7 +25,6 @@ from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import Values, to_plain_value
-from priomon_sim.scenario.workload import Trace
 from priomon_sim.scenario.yaml_source import Location, Source
 from priomon_sim.sweeps.conditions import compile_condition
 from priomon_sim.sweeps.goals import available_measures, parse_goals
@@ -116,14 +116,16 @@ class Plan:
 
     def notes(self) -> list[str]:
         """Return warnings about settings that change along with the varied ones."""
-        workload = self.scenario.workload
-        follows_period = isinstance(workload, Trace) and workload.every is None
-        if follows_period and "gossip.period" in self.paths and "workload.every" not in self.paths:
-            return [
-                "The recording plays one row per gossip period, so a shorter period also has "
-                "values that change faster. To keep the workload the same, set workload.every."
-            ]
-        return []
+        # Each run has its own note on the workload's speed, but a baseline's notes are not shown.
+        point = self.points[0]
+        if point.baseline is None:
+            return []
+        pair = point, self.points[point.baseline - 1]
+        try:
+            scenarios = [self.base.variant(each.values, self.scenario.seed) for each in pair]
+        except ScenarioError:  # the run reports it
+            return []
+        return note_different_speeds(*(scenario.dump() for scenario in scenarios))
 
     def units(self) -> dict[str, str]:
         """Return the unit in which tables show each varied setting: "s", "B/s", "B" or ""."""

@@ -25,6 +25,7 @@ metrics:
 workload:
   kind: trace
   path: nezha-2023-01-29.csv.gz
+  every: 1 s
   columns:
     node: node
     cpu: cpu_percent

@@ -52,6 +52,12 @@ def test_fault_scenarios_enable_detection(name: str) -> None:
     assert scenario.faults
 
 
+@pytest.mark.parametrize("name", [*FAULTY, "loss20", "lan", "wan", "edge-tree", "filter-saving"])
+def test_deployments_have_the_detector_and_encryption_of_agents(name: str) -> None:
+    scenario = load(SHIPPED / f"{name}.yaml")
+    assert scenario.detection.detector == "swim" and scenario.gossip.sealed
+
+
 def test_baseline_differs_from_loss20_only_in_the_protocol() -> None:
     loss20, baseline = load(SHIPPED / "loss20.yaml"), load(SHIPPED / "baseline-demon.yaml")
     for name in (
@@ -85,6 +91,7 @@ def test_shipped_scenario_loads_from_any_folder(file, tmp_path, monkeypatch) -> 
     path = Path("scenarios", file.name)
     scenario = sim.load(path)
     assert scenario.hash == load(path).hash
+    assert scenario.workload is None or scenario.workload.every is not None
     assert all(name.startswith("priomon_sim.") for name in scenario.classes)
     if scenario.classes and scenario.sweep:
         assert load_plan(file).points
