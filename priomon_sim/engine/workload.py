@@ -8,25 +8,34 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import lru_cache
 from pathlib import Path
+from random import Random
+from typing import Any
 
 import numpy as np
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import Metric
 from priomon_results.formatting import format_duration, format_number
-from priomon_sim.inputs.trace import Trace, read_trace
+from priomon_sim.inputs.trace import Trace, list_names, read_trace
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.workload import (
     AS_RECORDED,
+    Columns,
     MetricModel,
     Series,
     Streams,
     Synthetic,
     Workload,
 )
+from priomon_sim.scenario.workload import Trace as TraceSettings
 
 SPARE_ROWS = 2  # a run starts and ends in the middle of a row
+CACHED_TRACES = 8
+SMALL_SHARE = 0.5  # of a recording; if all seeds replay less, a note says so
 LARGE_FILE_BYTES = 50_000_000
 LARGE_FILE_MAX_LINES = 100_000
 
@@ -58,8 +67,8 @@ def note_implied_speed(scenario: Scenario) -> list[str]:
 
 def true_values(
     scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int
-) -> tuple[list[Series], int, str]:
-    """Return every node's rows of values, the duration of a row, and a remark on their source.
+) -> tuple[list[Series], int, list[str]]:
+    """Return every node's rows of values, the duration of a row, and notes on their source.
 
     Each series is float64 [rows, metrics]. `every` is the sampling interval. Raises `TraceError`.
     """
@@ -71,46 +80,62 @@ def true_values(
             synthetic_series(models, every / 1e9, scenario.seed, node, steps)
             for node in range(scenario.nodes)
         ]
-        return generated, every, ""
+        return generated, every, []
 
-    columns = workload.columns
-    sources = {
-        metric.name: None if columns is None else columns.metrics[metric.name] for metric in metrics
-    }
-    path = scenario.locate(workload.path)
-    max_lines = None
-    if _is_large(path) and not workload.whole_file:
-        max_lines = LARGE_FILE_MAX_LINES
-    trace = read_trace(
+    trace = load_trace(scenario, workload)
+    step = scenario.gossip.period if workload.every is None else workload.every
+    if step == AS_RECORDED:
+        step = round(trace.interval * SECOND)
+    steps = scenario.duration // step + SPARE_ROWS
+
+    reading = [speed_note(trace, step / SECOND), *trace.notes]
+    if scenario.measured is None:  # agents use percent
+        reading += fraction_notes(trace, metrics)
+    start = 0
+    if workload.random_window:
+        trace, start = draw_window(trace, scenario.seed, steps)
+    else:
+        reading.append(coverage_note(trace, scenario.nodes, steps))
+    notes = [replay_note(trace, scenario.nodes, steps, start), "; ".join(filter(None, reading))]
+    return replay_series(trace, scenario.nodes, scenario.seed, steps), step, notes
+
+
+def load_trace(scenario: Scenario, workload: TraceSettings) -> Trace:
+    """Return a scenario's recording. A process parses it only once. Raises `PriomonError`."""
+    columns, path = workload.columns, scenario.locate(workload.path)
+    metrics = tuple(
+        (metric.name, metric.unit, None if columns is None else columns.metrics[metric.name])
+        for metric in scenario.enabled_metrics()
+    )
+    return _parse_trace(
         path,
-        sources,
+        hash_file(path),
+        metrics,
+        LARGE_FILE_MAX_LINES if _is_large(path) and not workload.whole_file else None,
         time="time_s" if columns is None else columns.time,
         node=None if columns is None else columns.node,
         gaps=workload.gaps,
-        percentages=[metric.name for metric in metrics if metric.unit == "%"],
-        max_lines=max_lines,
     )
 
-    row_duration = scenario.gossip.period if workload.every is None else workload.every
-    if row_duration == AS_RECORDED:
-        row_duration = round(trace.interval * SECOND)
-    rows_needed = scenario.duration // row_duration + SPARE_ROWS
-    replayed = replay_series(trace, scenario.nodes, scenario.seed, rows_needed)
 
-    notes = [
-        replay_note(trace, scenario.nodes, rows_needed),
-        speed_note(trace, row_duration / SECOND),
-        *(
-            fraction_notes(trace, metrics) if scenario.measured is None else ()
-        ),  # agents use percent
-        *trace.notes,
-    ]
-    if max_lines is not None:
-        notes.append(
-            f"the recording is large, so at most its first {max_lines:,} lines were read "
-            "(see workload.whole_file)"
-        )
-    return replayed, row_duration, "; ".join(filter(None, notes))
+@lru_cache(maxsize=CACHED_TRACES)
+def _parse_trace(
+    path: Path,
+    content_hash: str,  # an edited file is parsed again
+    metrics: tuple[tuple[str, str, Columns | None], ...],
+    max_lines: int | None,
+    **options: Any,
+) -> Trace:
+    sources = {name: columns for name, _, columns in metrics}
+    units = {name: unit for name, unit, _ in metrics}
+    trace = read_trace(path, sources, units=units, max_lines=max_lines, **options)
+    if max_lines is None:
+        return trace
+    note = (
+        f"the recording is large, so at most its first {max_lines:,} lines were read "
+        "(see workload.whole_file)"
+    )
+    return replace(trace, notes=[*trace.notes, note])
 
 
 def _is_large(path: Path) -> bool:
@@ -130,6 +155,21 @@ def synthetic_series(
         [model.series(steps, interval, streams_of(metric)) for metric, model in enumerate(models)],
         axis=1,
     )
+
+
+def draw_window(trace: Trace, seed: int, steps: int) -> tuple[Trace, int]:
+    """Shuffle the machines, and rotate their rows so that a random window of `steps` comes first.
+
+    The window has the same relative position in each machine's rows, so machines that were
+    recorded together are replayed together. Also returns its first row on the first machine.
+    """
+    random = Random(f"{seed} window")
+    position = random.random()
+    order = random.sample(range(len(trace.nodes)), len(trace.nodes))
+    starts = [int(position * max(1, len(rows) - steps + 1)) for rows in trace.series]
+    series = [np.roll(trace.series[machine], -starts[machine], axis=0) for machine in order]
+    names = [trace.nodes[machine] for machine in order]
+    return replace(trace, nodes=names, series=series), starts[order[0]]
 
 
 def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Series]:
@@ -156,13 +196,20 @@ def replay_series(trace: Trace, nodes: int, seed: int, steps: int) -> list[Serie
     return replayed
 
 
-def replay_note(trace: Trace, nodes: int, steps: int) -> str:
-    """Describe how the recording is shared among the nodes, and where it repeats."""
-    machines = len(trace.series)
-    shortest = min(map(len, trace.series))
-    parts = [f"{nodes:,} nodes replay {machines:,} recorded machine{'s' if machines > 1 else ''}"]
+def replay_note(trace: Trace, nodes: int, steps: int, start: int = 0) -> str:
+    """Describe the machines and the period that are replayed from the row `start` on."""
+    machines, rows = len(trace.series), len(trace.series[0])
+    shortest = min(map(len, trace.series[:nodes]))
+    first, length, total = (
+        format_duration(count * trace.interval) for count in (start, min(steps, rows), rows)
+    )
+    which = f"{machines:,} recorded machine{'s' if machines > 1 else ''}"
+    if nodes < machines:
+        which = f"{nodes:,} of {which} ({list_names(trace.nodes[:nodes], 3)})"
+    first = first if start else "the start"
+    parts = [f"{nodes:,} nodes replay {which}: {length} of {total}, from {first}"]
     if nodes > machines:
-        parts[0] += f": {nodes - machines:,} of them with a random offset"
+        parts[0] += f" or, for {nodes - machines:,} of them, a random offset"
     if math.ceil(nodes / machines) > shortest:
         parts.append(f"the shortest recording has {shortest:,} rows, so some of its offsets repeat")
     if steps > shortest:
@@ -174,6 +221,19 @@ def replay_note(trace: Trace, nodes: int, steps: int) -> str:
     return "; ".join(parts)
 
 
+def coverage_note(trace: Trace, nodes: int, steps: int) -> str:
+    """Suggest a random window if every seed replays the same small part, or else return ""."""
+    lengths = [len(rows) for rows in trace.series]
+    share = sum(min(steps, length) for length in lengths[:nodes]) / sum(lengths)
+    has_random_offsets = nodes >= 2 * len(lengths)  # for at least half of the nodes
+    if has_random_offsets or share >= SMALL_SHARE:
+        return ""
+    return (
+        f"every seed replays the same {100 * share:.2g}% of the recording, "
+        "unless you set `workload.random_window: true`"
+    )
+
+
 def speed_note(trace: Trace, row_seconds: float) -> str:
     """Describe the replay speed, or return "" if it is within 5% of the recorded speed."""
     ratio = trace.interval / row_seconds
@@ -183,7 +243,7 @@ def speed_note(trace: Trace, row_seconds: float) -> str:
     speed = f"{format_number(max(ratio, 1 / ratio))} times {direction}"
     return (
         f"the replay is {speed} than the recording: one row every {format_duration(row_seconds)} "
-        f"instead of every {format_duration(trace.interval)} (see workload.every)"
+        f"instead of every {format_duration(trace.interval)} (see `workload.every: recorded`)"
     )
 
 

@@ -24,9 +24,11 @@ PREFIXES = {
     "K": 1e3,
     "M": 1e6,
     "G": 1e9,
+    "T": 1e12,
     "Ki": 2.0**10,
     "Mi": 2.0**20,
     "Gi": 2.0**30,
+    "Ti": 2.0**40,
 }
 BYTES_PER_UNIT = {"B": 1.0, "B/s": 1.0, "Bps": 1.0, "b/s": 0.125, "bit/s": 0.125, "bps": 0.125}
 # The factor for each unit that a cell can have. Sizes and rates are converted to bytes.
@@ -36,6 +38,16 @@ UNITS = {
     for unit, size in BYTES_PER_UNIT.items()
 }
 UNITS |= {"%": 1.0, "s": 1.0, "ms": 1.0, "\N{DEGREE SIGN}C": 1.0}
+# Units of the same quantity, each with its size.
+QUANTITIES = (
+    {unit: size for unit, size in UNITS.items() if unit.endswith("B")} | {"bytes": 1.0},
+    {unit: size for unit, size in UNITS.items() if unit.endswith(("/s", "ps"))}
+    | {"bytes/s": 1.0, "bits/s": 0.125, "mbps": 125e3, "gbps": 125e6},
+    {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1.0, "seconds": 1.0, "min": 60.0, "h": 3600.0},
+    {"%": 1.0, "percent": 1.0},
+    {"\N{DEGREE SIGN}C": 1.0, "degC": 1.0},
+)
+KNOWN_UNITS = {unit for units in QUANTITIES for unit in units}
 
 
 class RecordError(ValueError):
@@ -44,6 +56,22 @@ class RecordError(ValueError):
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(reason)
         self.line = line
+
+
+def find_factor(unit: str, target: str) -> float | None:
+    """Return the factor that converts from `unit` to `target`, or None if none is known."""
+    for sizes in QUANTITIES:
+        if unit in sizes and target in sizes:
+            return sizes[unit] / sizes[target]
+    return 1.0 if unit == target else None
+
+
+def split_unit(name: str) -> tuple[str, str]:
+    """Split a column name such as `Sent (kB/s)` or `sent_kbps` into a label and a unit, or ""."""
+    if match := re.fullmatch(r"(.+?) ?[(\[]([^()\[\]]+)[)\]]", name):
+        return match[1], match[2].strip()
+    match = re.fullmatch(r"(.+)[ _]([^ _]{2,})", name)  # `server B` has no unit
+    return (match[1], match[2]) if match and match[2] in {*UNITS, "mbps", "gbps"} else (name, "")
 
 
 def guess_encoding(start: bytes) -> str | None:

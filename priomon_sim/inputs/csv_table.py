@@ -2,8 +2,8 @@
 
 Cells can be separated by commas, semicolons, tabs, `|` or spaces. Numbers can have a decimal comma,
 thousands separators and a unit. Times can be seconds, dates, or a spreadsheet's serial dates. Title
-lines above the header, a line of units below it, comments and empty lines are skipped.
-Ambiguous input is rejected.
+lines above the header, comments and empty lines are skipped. A unit can also be in a column's name,
+or in a line below the header. Ambiguous input is rejected.
 
 Errors never quote the file's content. The file may be a secret rather than a table, and the person
 who sees the error may not be allowed to read it.
@@ -24,6 +24,7 @@ from typing import IO, Any, NamedTuple
 
 from priomon_core.errors import PriomonError
 from priomon_sim.inputs.cells import (
+    KNOWN_UNITS,
     NUMBER,
     POINT_SEPARATORS,
     SEPARATORS,
@@ -31,9 +32,11 @@ from priomon_sim.inputs.cells import (
     UNITS,
     RecordError,
     find_decimal_marks,
+    find_factor,
     guess_encoding,
     normalise_number,
     split_records,
+    split_unit,
     to_plain_digits,
 )
 
@@ -54,7 +57,11 @@ DATE_TIME = re.compile(
     """,
     re.ASCII | re.IGNORECASE | re.VERBOSE,
 )
+# Text that is no number, and may be a date in another format.
+OTHER_DATE = re.compile(r":|[^\W\d]{3}.*\d|^\d\d?[-/.]\d\d?[-/.]\d\d\b|^\d{8}T")
 MONTH_NAME = re.compile("jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec", re.IGNORECASE)
+DAY_AND_MONTH = re.compile(r"(\d\d?)([-/.])(\d\d?)\b")  # in either order
+ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
 # Spreadsheets store a time as the number of days since 1899-12-30.
 SERIAL_1970, SERIAL_2100 = 25_569, 73_051
 MAX_SERIAL_STEP = 0.045  # an hour in days; as seconds, it would be over 20 samples per second
@@ -157,7 +164,12 @@ def _find_header(
     with suppress(RecordError):  # with the wrong separator, a cell can be too long
         for line, cells in split_records(sample, separator):
             names = [cell.lstrip("# ") for cell in cells]
-            if is_header({column_key(name) for name in names}):
+            # A title such as `Host:,web,Date:,today` has both labels and values.
+            is_title = len({name.endswith(":") for name in names if name}) > 1
+            if is_title and any(map(OTHER_DATE.search, (name.rstrip(":") for name in names))):
+                continue
+            labels = [split_unit(name)[0] for name in names]
+            if is_header({*map(column_key, names)}) or is_header({*map(column_key, labels)}):
                 return _Header(line, separator, names)
     return _Header(0, separator, [])
 
@@ -167,6 +179,11 @@ class CsvTable:
 
     The header is the first line for which `is_header`, given the normalised cell texts, returns
     true. `expected` describes a valid header for the error message. All methods raise `TraceError`.
+
+    Attributes:
+        units: Each column's unit from the header or the line below it, or "".
+        keys: Each column's normalised name, without a known unit.
+        notes: The units that `parse_number` has converted, or could not convert.
     """
 
     def __init__(self, file: CsvFile, is_header: Callable[[Set[str]], bool], expected: str) -> None:
@@ -179,6 +196,14 @@ class CsvTable:
         self.header_line = header.line
         self.names = header.names
         self._separator = header.separator
+        self._labels, self.units = map(list, zip(*map(split_unit, self.names), strict=True))
+        self.keys = [
+            column_key(label if unit in KNOWN_UNITS else name)
+            for name, label, unit in zip(self.names, self._labels, self.units, strict=True)
+        ]
+        self._read_unit_row()
+        self.notes: list[str] = []
+        self._factors: dict[tuple[int, str, str], float] = {}
 
         rows = [cells for _, cells in islice(self.rows(), SAMPLE_LINES)]
         if not rows:
@@ -190,10 +215,18 @@ class CsvTable:
         self._first_date: tuple[int, int] | None = None
         self._serial_column: int | None = None
 
+    def _read_unit_row(self) -> None:
+        records = split_records(self._file.sample, self._separator)
+        cells = next((cells for line, cells in records if line > self.header_line), [])
+        if len(cells) > 1 and not any(map(str.isdigit, "".join(cells))):
+            for index, cell in enumerate(cells[: len(self.units)]):
+                self.units[index] = cell.strip("#()[]-=: ") or self.units[index]
+
     def find_column(self, column: str) -> int | None:
         """Return the index of the column with this name, or None if there is none.
 
-        If no name matches exactly, names are compared after normalising them with `column_key`.
+        If no name matches exactly, names are compared after normalising them with `column_key`,
+        and then without their units.
         """
         keys = [column_key(name) for name in self.names]
         for names, name in ((self.names, column), (keys, column_key(column))):
@@ -204,13 +237,14 @@ class CsvTable:
                 )
             if count:
                 return names.index(name)
-        return None
+        labels = [column_key(label) for label in self._labels]
+        return labels.index(name) if labels.count(name) == 1 else None
 
     def has_unit(self, index: int) -> bool:
-        """Return whether the cells of a column include a unit, as in 25.6 kB/s."""
+        """Return whether a column has a known unit, or its cells have one, as in 25.6 kB/s."""
         cells = (row[index] for _, row in self.rows() if row[index].lower() not in MISSING_VALUES)
         match = NUMBER.fullmatch(normalise_number(next(cells, "")))
-        return bool(match and match[3])
+        return self.units[index] in KNOWN_UNITS or bool(match and match[3])
 
     def missing_column_error(self, column: str) -> TraceError:
         """Return the error for a required column that is missing."""
@@ -235,32 +269,62 @@ class CsvTable:
             is_first = False
             yield line, (cells + [""] * width)[:width]
 
-    def parse_number(self, line: int, column: str, index: int, cell: str) -> float:
+    def parse_number(
+        self, line: int, column: str, index: int, cell: str, target: str = ""
+    ) -> float:
         """Parse a cell in the column `index` as a finite number, or NaN if the value is missing.
 
-        `line` and `column` are only used in error messages.
+        The number is converted to the unit `target`. Without one, only a size or rate in the cell
+        itself is converted, to bytes. `line` and `column` are only used in error messages.
         """
         likely_mark = self._marks[index] or self._default_mark
         if likely_mark == "." and "_" not in cell:  # the fast path; float() would accept 1_000
             with suppress(ValueError):
                 value = float(cell)
                 if math.isfinite(value):
-                    return value
+                    return value * self._find_factor(index, "", target)
 
         text = normalise_number(cell)
         if text.lower() in MISSING_VALUES or text.startswith("#"):  # such as #DIV/0!
             return math.nan
         match = NUMBER.fullmatch(text)
-        if not match or (match[3] and match[3] not in UNITS):
+        if not match:
             raise self.error(line, f"column {column!r}: expected a finite number")
-        digits, exponent, unit = match.groups()
+        digits, exponent, unit = match.groups("")
+        if unit and unit not in UNITS and find_factor(unit, target) is None:
+            raise self.error(
+                line, f"column {column!r}: expected a finite number, with a known unit or none"
+            )
 
         try:
             digits = to_plain_digits(digits, self._marks[index], self._separator)
         except ValueError as error:
             raise self.error(line, f"column {column!r}: {error}") from None
-        value = float(digits + (exponent or ""))
-        return value * UNITS[unit] if unit else value
+        return float(digits + exponent) * self._find_factor(index, unit, target)
+
+    def _find_factor(self, index: int, cell_unit: str, target: str) -> float:
+        """Return the factor from a cell's or else its column's unit to `target`, and note it."""
+        key = index, cell_unit, target
+        if key not in self._factors:
+            unit, name = cell_unit or self.units[index], self.names[index]
+            factor = find_factor(unit, target)
+            if unit and target and factor is None:
+                self.notes.append(
+                    f"the unit {unit!r} of the column {name!r} cannot be converted to {target}, "
+                    "so check its range, or give it a scale in workload.columns"
+                )
+            elif factor not in (None, 1) and not cell_unit:
+                self.notes.append(f"the column {name!r} was converted from {unit} to {target}")
+            self._factors[key] = factor or UNITS.get(cell_unit, 1.0)
+        return self._factors[key]
+
+    def has_dates(self, index: int) -> bool:
+        """Return whether a column starts with a date or a time of day, and not with a number."""
+        line, cells = next(self.rows())
+        try:
+            return self._parse_date(line, "", index, cells[index]) is not None
+        except (ValueError, OverflowError):
+            return False
 
     def detect_serial_dates(self, column: str, index: int, node_index: int | None) -> bool:
         """Return whether a column has a spreadsheet's serial dates, and if so, parse it as such.
@@ -292,8 +356,10 @@ class CsvTable:
                 raise
             except (ValueError, OverflowError):
                 message = "expected seconds, or a time such as 2026-01-31 14:05:00"
+                if ZONE_NAME.search(cell):
+                    message += "; write a time zone as an offset, such as +01:00"
                 raise self.error(line, f"column {column!r}: {message}") from None
-        value = self.parse_number(line, column, index, cell)
+        value = self.parse_number(line, column, index, cell, "s")
         if math.isnan(value):
             raise self.error(line, f"column {column!r}: found no time, expected seconds")
         if index == self._serial_column:
@@ -310,17 +376,15 @@ class CsvTable:
         match = DATE_TIME.fullmatch(cell)
         if match and (match["hour"] or match["year"] or match["year_last"]):
             return self._to_unix_time(line, column, index, match)
-        if MONTH_NAME.search(cell):
-            return _parse_date_with_month_name(cell)
-        if ":" in cell or re.search(r"[^\W\d]{3}.*\d", cell):
-            raise ValueError("a date in an unknown format or language")
+        if MONTH_NAME.search(cell) or OTHER_DATE.search(cell):
+            return _parse_other_date(cell, self._is_day_first(line, column, index, cell))
         return None
 
     def _to_unix_time(self, line: int, column: str, index: int, match: re.Match[str]) -> float:
         if match["year_last"]:
             year = int(match["year_last"])
             month, day = int(match["first"]), int(match["middle"])
-            if match["separator"] == "." or self._is_day_first(line, column, index, (month, day)):
+            if self._is_day_first(line, column, index, match[0]):
                 month, day = day, month
         else:
             year = int(match["year"] or 1970)
@@ -335,22 +399,22 @@ class CsvTable:
         seconds = float((match["second"] or "0").replace(",", "."))
         return minute.timestamp() + seconds - _utc_offset(match["zone"] or "Z")
 
-    def _is_day_first(self, line: int, column: str, index: int, date: tuple[int, int]) -> bool:
+    def _is_day_first(self, line: int, column: str, index: int, cell: str) -> bool:
         """Return whether dates such as 1/2/2026 start with the day.
 
         The first date with a day above 12 settles the order. If there is no such date, raise
         `TraceError`, unless all rows have the same date and the order therefore does not matter.
         """
+        match = DAY_AND_MONTH.match(cell)
+        if match is None or match[2] == ".":
+            return match is not None
+        date = int(match[1]), int(match[3])
         if self._first_date is None:
             self._first_date = date
             for _, cells in self.rows():
-                match = DATE_TIME.fullmatch(cells[index])
-                if (
-                    match
-                    and match["year_last"]
-                    and max(int(match["first"]), int(match["middle"])) > 12
-                ):
-                    self._day_first = int(match["first"]) > 12
+                match = DAY_AND_MONTH.match(cells[index])
+                if match and max(int(match[1]), int(match[3])) > 12:
+                    self._day_first = int(match[1]) > 12
                     break
         if self._day_first is None and date != self._first_date:
             raise self.error(
@@ -360,7 +424,7 @@ class CsvTable:
         return bool(self._day_first)
 
 
-def _parse_date_with_month_name(text: str) -> float:
+def _parse_other_date(text: str, day_first: bool) -> float:
     """Return the Unix time of a date such as 31 Jan 2024 14:05. Raises `ValueError`."""
     from dateutil.parser import parse  # few files need it
 
@@ -369,7 +433,8 @@ def _parse_date_with_month_name(text: str) -> float:
             raise ValueError("abbreviations of time zones are ambiguous")
         return offset or 0
 
-    return float(parse(text, default=datetime(1972, 1, 1), tzinfos=offset_of).timestamp())
+    date = parse(text, default=datetime(1972, 1, 1), dayfirst=day_first, tzinfos=offset_of)
+    return float(date.timestamp())
 
 
 def _utc_offset(zone: str) -> int:

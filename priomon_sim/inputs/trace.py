@@ -15,18 +15,30 @@ from __future__ import annotations
 import math
 import re
 from array import array
-from collections.abc import Collection, Mapping, Sequence, Set
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any, Literal, NamedTuple, Protocol
+from typing import Literal
 
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_core.metrics import BUILT_IN
+from priomon_results.formatting import format_number
 from priomon_results.stats.quantiles import median
-from priomon_sim.inputs.csv_table import CsvFile, CsvTable, column_key
+from priomon_sim.inputs.csv_table import ZONE_NAME, CsvFile, CsvTable, column_key
 from priomon_sim.inputs.csv_table import TraceError as TraceError
+from priomon_sim.inputs.trace_columns import (
+    EXPORT_COLUMNS,
+    Column,
+    Columns,
+    ExportColumns,
+    Formula,
+    find_first_column,
+    find_formula,
+    select_columns,
+)
 from priomon_sim.suggestions import join_words
 
 MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
@@ -34,96 +46,20 @@ MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
 Gaps = Literal["refuse", "hold"]
 
 
-class Columns(Protocol):
-    """The columns that the user has named for one metric."""
-
-    @property
-    def columns(self) -> Sequence[str]:
-        """The names of the columns to sum."""
-
-    @property
-    def scale(self) -> float:
-        """The factor that converts the sum to the metric's unit."""
-
-
-class ExportColumns(NamedTuple):
-    """The recipe for computing one metric from the columns that another program exports.
-
-    Column names are normalised with `column_key`. The absolute values of those `columns` that are
-    present are summed and multiplied by `scale`, unless the cells have their own unit. With
-    `total`, the sum is divided by the sum of the `total` columns. With `rest`, the sum is divided
-    by itself plus the `rest` columns. `combine` merges rows with the same time, such as one row per
-    network interface or file system. If the sum and the `idle` columns add up to 1 instead of 100,
-    the row has fractions, which are converted to percent.
-    """
-
-    columns: Set[str]
-    scale: float = 1.0
-    combine: Any = max
-    rest: Set[str] = frozenset()
-    total: Set[str] = frozenset()
-    idle: Set[str] = frozenset()
-
-
-# The column names that `priomon lab record` writes.
-RECORDED_COLUMNS = {
-    "cpu": "cpu_percent",
-    "memory": "memory_percent",
-    "network": "network_bytes_per_second",
-    "storage": "storage_percent",
-}
 TIME_COLUMNS = ("time_s", "time", "timestamp", "date", "datetime", "date_time", "unix_time")
-NODE_COLUMNS = ("node", "host", "hostname", "machine")
-EXPORT_COLUMNS = {
-    "cpu": (
-        ExportColumns(
-            {
-                "user",
-                "usr",
-                "nice",
-                "system",
-                "sys",
-                "irq",
-                "soft",
-                "softirq",
-                "steal",
-                "guest",
-                "gnice",
-                "guest_nice",
-            },
-            idle={"idle", "iowait"},
-        ),
-        # Grafana's dashboard Node Exporter Full. I/O wait counts as idle time.
-        ExportColumns(
-            {"busy_system", "busy_user", "busy_irqs", "busy_other"}, idle={"idle", "busy_iowait"}
-        ),
-    ),
-    "memory": (
-        ExportColumns({"memused"}),
-        ExportColumns({"used", "ram_used"}, 100.0, total={"total", "ram_total"}),
-        ExportColumns(
-            {"used", "ram_used"},
-            100.0,
-            rest={
-                "free",
-                "cached",
-                "buffers",
-                "cache",
-                "cache_buffer",
-                "ram_free",
-                "ram_cache_buffer",
-            },
-        ),
-    ),
-    "network": (
-        ExportColumns({"rxkb_s", "txkb_s"}, 1024.0, sum),
-        ExportColumns({"received", "sent", "inoctets", "outoctets"}, 125.0),
-    ),
-    "storage": (
-        ExportColumns({"fsused"}),
-        ExportColumns({"used"}, 100.0, rest={"avail"}),
-        ExportColumns({"used"}, 100.0, total={"total", "size"}),
-    ),
+NODE_COLUMNS = (
+    *("node", "host", "hostname", "machine", "instance", "server", "computer", "vm", "pod"),
+    *("node_name", "nodename", "host_name", "machine_name", "server_name", "pod_name", "podname"),
+    *("node_id", "host_id", "machine_id", "instance_id", "server_id", "vm_id"),
+)
+BUILT_IN_UNITS = {metric.name: metric.unit for metric in BUILT_IN}
+DAY_SECONDS = 86_400
+MAX_LISTED_NAMES = 8
+NAME_THE_MACHINES = "if a column names the machines, give it as workload.columns.node"
+# Files that are not tables: the pattern of their start, and the message.
+OTHER_FORMATS = {
+    r'[\s\[]*\{\s*"': "this is JSON; export the data as CSV",
+    r"Linux .*\(\d+ CPU\)": "this is a report of sar; export the data with sadf -d",
 }
 HISTORY_COLUMNS = ["time", "node"]  # `priomon history --csv` begins with these, and has Unix times
 MIN_UNIX_SECONDS = 1e9
@@ -132,9 +68,12 @@ HISTORY_NOTE = (
     "the traffic, above all with narrower bounds (`priomon export --scenario` records every sample)"
 )
 SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
+SADF_DEVICE_KEYS = ("cpu", "iface", "filesystem")
+SADF_KEYS = ["hostname", "interval", "timestamp"]
+# The header after a spreadsheet has saved it. The group is the separator.
+SAVED_SADF_HEADER = re.compile(r'^"?# hostname"?([;,\t|])[ "]*interval"?\1[ "]*timestamp', re.M)
 # A restart or comment record in sadf output. It can come before the first header.
 SADF_EVENT = re.compile(r"[^;]*;-1;[^;]*;(LINUX-RESTART|COM )")
-ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
 # A column name with one of these words is a component of a metric, not the name of a machine.
 COMPONENT_WORDS = {
     "idle",
@@ -212,23 +151,34 @@ def read_trace(
     time: str,
     node: str | None = None,
     gaps: Gaps = "refuse",
-    percentages: Collection[str] = (*MAX_PERCENT,),
+    units: Mapping[str, str] = BUILT_IN_UNITS,
     max_lines: int | None = None,
 ) -> Trace:
     """Read a recording. Raises `TraceError`.
 
     `metrics` maps each metric to its columns, or to None to detect them by name. `time` and `node`
-    name the columns with the time and the machine. For the metrics in `percentages`, detected
-    columns are rejected if their values cannot be percentages.
+    name the columns with the time and the machine. Values are converted to the metrics' `units`.
+    Detected columns are rejected if they should have percentages, and cannot.
     """
     file = CsvFile(path, max_lines)
     notes: list[str] = []
-    if file.sample[0].startswith(SADF_HEADER) or SADF_EVENT.match(file.sample[0]):
-        machines = _read_sadf(file, list(metrics), notes)
+    units = {metric: units.get(metric, "") for metric in metrics}
+    start = "".join(file.sample)
+    is_mapped = any(metrics.values())
+    if start.startswith(SADF_HEADER) or SADF_EVENT.match(file.sample[0]):
+        machines = _read_sadf(file, ";", units, notes)
+        if is_mapped:
+            notes.append("workload.columns has no effect on the output of sadf")
+    elif not is_mapped and (saved := SAVED_SADF_HEADER.search(start)):
+        machines = _read_sadf(file, saved[1], units, notes)
     else:
-        machines = _read_table(file, metrics, time, node, path.name, notes)
+        machines = _read_table(
+            _open_table(file, time), metrics, units, time, node, path.name, notes
+        )
+    if len({name.casefold() for name in machines}) < len(machines):
+        notes.append("names that differ only in case were read as different machines")
     for index, (metric, columns) in enumerate(metrics.items()):
-        if columns is None and metric in percentages and metric in MAX_PERCENT:
+        if columns is None and units[metric] == "%" and metric in MAX_PERCENT:
             _check_percentages(file, machines, index, metric)
     for rows in machines.values():
         _put_oldest_first(file, rows)
@@ -242,6 +192,12 @@ def read_trace(
 
     steps = np.concatenate([np.diff(rows.times) for rows in machines.values()])
     interval = median(steps) if len(steps) else 0.0
+    if len(steps) and interval <= 0:
+        raise file.error(
+            0,
+            "cannot determine the interval, because most rows repeat the time of the row before; "
+            f"write the times with seconds, or, {NAME_THE_MACHINES}",
+        )
     if interval <= 0:
         raise file.error(
             0,
@@ -251,11 +207,17 @@ def read_trace(
             ),
         )
     all_series = []
-    filled = 0
+    filled = skipped = 0
     for rows in machines.values():
-        series, count = _resample(file, rows, list(metrics), interval, gaps)
+        series, count, used = _resample(file, rows, list(metrics), interval, gaps)
         all_series.append(series)
         filled += count
+        skipped += len(rows.times) - used
+    if skipped:
+        notes.append(
+            f"rows less than half an interval before the next one were skipped: {skipped:,} "
+            f"({NAME_THE_MACHINES})"
+        )
     return Trace(list(machines), all_series, interval, filled, notes)
 
 
@@ -290,145 +252,154 @@ def _put_oldest_first(file: CsvFile, rows: MachineRows) -> None:
 
     Raises `TraceError` if they are not sorted by time in either direction.
     """
+    times = np.array(rows.times)
+    is_time_of_day = times.max() < DAY_SECONDS and (np.diff(times) < -DAY_SECONDS / 2).any()
     if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:
         rows.reverse()
     backward_steps = np.flatnonzero(np.diff(rows.times) < 0)
     if len(backward_steps):
         index = backward_steps[0]
+        advice = "sort each machine's rows by time"
+        if is_time_of_day:
+            advice = "add a column date if the recording crosses midnight"
+        elif len(set(rows.times)) < len(times):
+            advice += f", and, {NAME_THE_MACHINES}"
         raise file.error(
-            rows.lines[index + 1],
-            (
-                f"the time is earlier than in line {rows.lines[index]}; "
-                "sort each machine's rows by time"
-            ),
+            rows.lines[index + 1], f"the time is earlier than in line {rows.lines[index]}; {advice}"
         )
 
 
-_Column = tuple[int, str]  # the index and the name of a column
+def list_names(names: Sequence[str], limit: int = MAX_LISTED_NAMES) -> str:
+    """Join the first `limit` names, and count the rest."""
+    rest = [f"{len(names) - limit:,} more"] if len(names) > limit else []
+    return join_words([*names[:limit], *rest], "and")
 
 
-class _Formula(NamedTuple):
-    """The calculation of one metric from the cells of a row. See `ExportColumns` for the fields."""
-
-    columns: Sequence[_Column]
-    scale: float = 1.0
-    is_signed: bool = True
-    rest: Sequence[_Column] = ()
-    total: Sequence[_Column] = ()
-    idle: Sequence[_Column] = ()
-
-    def __str__(self) -> str:
-        text = _format_sum(self.columns)
-        if self.total:
-            text += f" / {_format_sum(self.total)}"
-        elif self.rest:
-            text += f" / {_format_sum([*self.columns, *self.rest])}"
-        return text if self.scale == 1 else f"{self.scale:g} x {text}"
-
-    def evaluate(self, table: CsvTable, line: int, cells: Sequence[str]) -> float:
-        """Return the metric's value in a row, or NaN if a cell is empty or the divisor is 0."""
-
-        def read(columns: Sequence[_Column]) -> list[float]:
-            return [table.parse_number(line, name, index, cells[index]) for index, name in columns]
-
-        parts = read(self.columns)
-        value = sum(parts if self.is_signed else map(abs, parts))
-        if self.total:
-            value /= sum(read(self.total)) or math.nan
-        elif self.rest:
-            value /= value + sum(read(self.rest)) or math.nan
-        elif self.idle and math.isclose(value + sum(read(self.idle)), 1, rel_tol=0.05):
-            value *= 100
-        return self.scale * value
+def _describe_columns(
+    sources: Mapping[str, object],
+    units: Mapping[str, str],
+    machines: Mapping[str, MachineRows],
+    unused: Iterable[str],
+) -> Iterator[str]:
+    """Yield notes on each metric's source and range, and on the columns that no metric uses."""
+    parts = []
+    for index, (metric, unit) in enumerate(units.items()):
+        values = np.concatenate([rows.values[index] for rows in machines.values()])
+        low, high = (format_number(each.reduce(values)) for each in (np.fmin, np.fmax))
+        suffix = unit if unit in ("", "%") else f" {unit}"
+        parts.append(f"{metric} = {sources[metric]} ({low} to {high}{suffix})")
+    yield "columns: " + ", ".join(parts)
+    if names := [name for name in dict.fromkeys(unused) if name]:
+        yield f"unused columns: {list_names(names)}"
 
 
-def _format_sum(columns: Sequence[_Column]) -> str:
-    names = [name for _, name in columns]
-    return names[0] if len(names) == 1 else f"({' + '.join(names)})"
+def _open_table(file: CsvFile, time: str) -> CsvTable:
+    """Find the header, which is the first line that names a time column."""
+    time_keys = {column_key(time), *TIME_COLUMNS}
+    try:
+        return CsvTable(
+            file,
+            lambda keys: len(keys) > 1 and not keys.isdisjoint(time_keys),
+            f"the column {time!r}; name your time column in workload.columns",
+        )
+    except TraceError:
+        for pattern, message in OTHER_FORMATS.items():
+            if re.match(pattern, "".join(file.sample)):
+                raise file.error(0, message) from None
+        raise
 
 
-def _format_formulas(formulas: Mapping[str, _Formula]) -> str:
-    return "columns: " + ", ".join(f"{metric} = {formula}" for metric, formula in formulas.items())
-
-
-def _find_first_column(table: CsvTable, names: Sequence[str]) -> _Column | None:
-    """Return the first of the named columns that the table has, or None."""
-    for name in names:
-        index = table.find_column(name)
-        if index is not None:
-            return index, name
-    return None
+def _find_time_columns(table: CsvTable, time: str) -> list[Column]:
+    """Return the column with the time, followed by that with the date if they are separate."""
+    column = find_first_column(table, (time, *TIME_COLUMNS))
+    if column is None:  # only their units differ
+        raise table.error(table.header_line, "found several times; name one in workload.columns")
+    index, name = column
+    line, cells = next(table.rows())
+    if table.has_dates(index) and table.parse_time(line, name, index, cells[index]) < DAY_SECONDS:
+        date = table.find_column("date")
+        if date is not None and date != index and table.has_dates(date):
+            return [column, (date, "date")]
+    return [column]
 
 
 def _read_table(
-    file: CsvFile,
+    table: CsvTable,
     metrics: Mapping[str, Columns | None],
+    units: Mapping[str, str],
     time: str,
     node: str | None,
     default_machine: str,
     notes: list[str],
 ) -> dict[str, MachineRows]:
     """Read an ordinary CSV table, and return the rows of each machine. Appends to `notes`."""
-    time_keys = {column_key(time), *TIME_COLUMNS}
-    table = CsvTable(
-        file,
-        lambda keys: len(keys) > 1 and not keys.isdisjoint(time_keys),
-        f"the column {time!r}; name your time column in workload.columns",
-    )
-    time_column = _find_first_column(table, (time, *TIME_COLUMNS))
-    assert time_column is not None  # the header was recognised by this column
-    time_index, time_name = time_column
+    time_columns = _find_time_columns(table, time)
+    time_index, time_name = time_columns[0]
 
     node_index = None
     if node:
         node_index = table.find_column(node)
         if node_index is None:
             raise table.missing_column_error(node)
-    elif None in metrics.values() and (node_column := _find_first_column(table, NODE_COLUMNS)):
+    elif None in metrics.values() and (node_column := find_first_column(table, NODE_COLUMNS)):
         node_index, _ = node_column
     if table.detect_serial_dates(time_name, time_index, node_index):
         notes.append(f"the column {time_name!r} was read as spreadsheet dates (days since 1900)")
 
     formulas = {}
     for metric, columns in metrics.items():
-        if formula := _find_formula(table, metric, columns):
+        if formula := find_formula(table, metric, units[metric], columns):
             formulas[metric] = formula
     missing = [metric for metric in metrics if metric not in formulas]
+    used = {node_index, *(index for index, _ in time_columns)}
+    # The formulas of each machine in a row, by the name of its column if a row has several.
+    layout = {"": list(formulas.values())}
+    sources: Mapping[str, object] = formulas
     if missing and len(metrics) == 1:
-        return _read_column_per_machine(table, missing[0], time_column, node_index, notes)
-    if missing:
-        raise file.error(
+        layout = _find_column_per_machine(table, missing[0], units[missing[0]], used)
+        sources = {missing[0]: list_names(list(layout))}
+        notes.append(
+            f"each of the {len(layout):,} columns was read as the {missing[0]} of one machine"
+        )
+    elif missing:
+        raise table.error(
             table.header_line,
             (
                 f"there is no column for {join_words(missing, 'and')}; "
                 f"name them in workload.columns, or set metrics.{missing[0]}.enabled to false"
             ),
         )
-    notes.append(_format_formulas(formulas))
 
     machines: dict[str, MachineRows] = {}
     for line, cells in table.rows():
-        values = [formula.evaluate(table, line, cells) for formula in formulas.values()]
-        machine = default_machine if node_index is None else cells[node_index]
-        if machine not in machines:
-            machines[machine] = MachineRows(len(metrics))
-        seconds = table.parse_time(line, time_name, time_index, cells[time_index])
-        machines[machine].add(line, seconds, values)
+        seconds = sum(table.parse_time(line, name, at, cells[at]) for at, name in time_columns)
+        for label, own in layout.items():
+            machine = label or default_machine
+            if node_index is not None:
+                machine = cells[node_index] + (f" {label}" if len(layout) > 1 else "")
+            if machine not in machines:
+                machines[machine] = MachineRows(len(metrics))
+            machines[machine].add(
+                line, seconds, [each.evaluate(table, line, cells) for each in own]
+            )
+
+    used.update(*(formula.indexes for own in layout.values() for formula in own))
+    unused = [name for index, name in enumerate(table.names) if index not in used]
+    notes += [*_describe_columns(sources, units, machines, unused), *table.notes]
+    if node_index is None and any(column_key(name) in NODE_COLUMNS for name in unused):
+        notes.append(f"all rows were read as one machine ({NAME_THE_MACHINES})")
     has_unix_times = all(rows.times[0] > MIN_UNIX_SECONDS for rows in machines.values())
     if list(table.names[:2]) == HISTORY_COLUMNS and has_unix_times:
         notes.append(HISTORY_NOTE)
     return machines
 
 
-def _read_column_per_machine(
-    table: CsvTable, metric: str, time_column: _Column, node_index: int | None, notes: list[str]
-) -> dict[str, MachineRows]:
-    """Read a table with one metric and one column per machine, as Grafana exports it."""
-    time_index, time_name = time_column
+def _find_column_per_machine(
+    table: CsvTable, metric: str, unit: str, used: Set[int | None]
+) -> dict[str, list[Formula]]:
+    """Return the formulas of a table with one metric and a column per machine, as in Grafana."""
     columns = [
-        (index, name)
-        for index, name in enumerate(table.names)
-        if name and index not in (time_index, node_index)
+        (index, name) for index, name in enumerate(table.names) if name and index not in used
     ]
     words = {word for _, name in columns for word in column_key(name).split("_")}
     if not columns or words & COMPONENT_WORDS:
@@ -436,67 +407,32 @@ def _read_column_per_machine(
             table.header_line,
             f"cannot tell which columns make up {metric}; name them in workload.columns",
         )
-    notes.append(f"each of the {len(columns):,} columns was read as the {metric} of one machine")
-    machines = {name: MachineRows(1) for _, name in columns}
-    for line, cells in table.rows():
-        seconds = table.parse_time(line, time_name, time_index, cells[time_index])
-        for index, name in columns:
-            # Identify the column by number, because errors must not quote the file's content.
-            value = table.parse_number(line, f"number {index + 1}", index, cells[index])
-            machines[name].add(line, seconds, [value])
-    return machines
+    names = [name for _, name in columns]
+    # A formula identifies its column by number, because errors must not quote the file's content.
+    return {
+        name if names.count(name) == 1 else f"{name} {index + 1}": [
+            Formula([(index, f"number {index + 1}")], unit=unit)
+        ]
+        for index, name in columns
+    }
 
 
-def _find_formula(table: CsvTable, metric: str, columns: Columns | None) -> _Formula | None:
-    """Return the formula for a metric, from the given `columns` or from well-known column names.
-
-    Returns None if nothing is recognised. Raises `TraceError` if a given column is missing.
-    """
-    if columns is not None:
-        given = []
-        for name in columns.columns:
-            index = table.find_column(name)
-            if index is None:
-                raise table.missing_column_error(name)
-            given.append((index, name))
-        return _Formula(given, columns.scale)
-
-    own_names = (RECORDED_COLUMNS.get(metric, metric), metric, f"{metric}_percent")
-    if column := _find_first_column(table, own_names):
-        return _Formula([column])
-
-    keys = [column_key(name) for name in table.names]
-    for export in EXPORT_COLUMNS.get(metric, ()):
-        present = _select_columns(keys, export.columns)
-        if not present:
-            continue
-        rest = _select_columns(keys, export.rest)
-        total = _select_columns(keys, export.total)
-        if rest or total:
-            return _Formula(present, export.scale, is_signed=False, rest=rest, total=total)
-        if not export.rest and not export.total:
-            has_unit = export.scale != 1 and any(table.has_unit(index) for index, _ in present)
-            idle = _select_columns(keys, export.idle) if "idle" in keys else []
-            return _Formula(present, 1.0 if has_unit else export.scale, is_signed=False, idle=idle)
-    return None
-
-
-def _select_columns(keys: Sequence[str], wanted: Set[str]) -> list[_Column]:
-    return [(index, key) for index, key in enumerate(keys) if key in wanted]
-
-
-def _read_sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[str, MachineRows]:
+def _read_sadf(
+    file: CsvFile, separator: str, units: Mapping[str, str], notes: list[str]
+) -> dict[str, MachineRows]:
     """Read the output of `sadf -d`, and return the rows of each machine. Appends to `notes`.
 
     The output has one table per activity, such as CPU or memory. They are joined by host and time.
     """
     machines: dict[str, MachineRows] = {}
+    metrics = list(units)
+    unused: list[str] = []
     row_indexes: dict[tuple[str, float], int] = {}
-    formulas: dict[str, _Formula] = {}
+    formulas: dict[str, Formula] = {}
     keys: list[str] = []  # the column keys of the current table
-    sources: list[tuple[int, ExportColumns, list[_Column]]] = []  # the metrics in that table
-    for line, cells in file.records(";"):
-        if cells[0].startswith("#"):
+    sources: list[tuple[int, ExportColumns, list[Column]]] = []  # the metrics in that table
+    for line, cells in file.records(separator):
+        if cells[0].startswith("#") and [*map(column_key, cells[:3])] == SADF_KEYS:
             if any("[...]" in cell for cell in cells):
                 raise file.error(
                     line,
@@ -507,8 +443,10 @@ def _read_sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[
                 )
             keys = [column_key(cell) for cell in cells]
             sources = _find_sadf_sources(keys, metrics)
+            used = {key for _, _, columns in sources for _, key in columns}
+            unused += [key for key in keys if key not in (*used, *SADF_KEYS, *SADF_DEVICE_KEYS)]
             for index, export, columns in sources:
-                formulas[metrics[index]] = _Formula(columns, export.scale)
+                formulas[metrics[index]] = Formula(columns, export.scale)
         elif _is_sadf_sample(cells, keys):
             try:
                 seconds = _parse_sadf_time(cells[2])
@@ -543,18 +481,18 @@ def _read_sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[
                         f"-r -n DEV -F, or set metrics.{metric}.enabled to false"
                     ),
                 )
-    notes.append(_format_formulas(formulas))
+    notes += _describe_columns(formulas, units, machines, unused)
     return machines
 
 
 def _find_sadf_sources(
     keys: Sequence[str], metrics: Sequence[str]
-) -> list[tuple[int, ExportColumns, list[_Column]]]:
+) -> list[tuple[int, ExportColumns, list[Column]]]:
     """Return (metric index, export format, columns) for each metric in one sadf table."""
     sources = []
     for index, metric in enumerate(metrics):
         for export in EXPORT_COLUMNS.get(metric, ()):
-            columns = _select_columns(keys, export.columns)
+            columns = select_columns(keys, export.columns)
             if columns and not export.total:
                 sources.append((index, export, columns))
     return sources
@@ -578,8 +516,8 @@ def _parse_sadf_time(cell: str) -> float:
 
 def _resample(
     file: CsvFile, rows: MachineRows, metrics: Sequence[str], interval: float, gaps: Gaps
-) -> tuple[NDArray[np.float64], int]:
-    """Resample to one row per `interval`. Return the rows and the number of filled-in values."""
+) -> tuple[NDArray[np.float64], int, int]:
+    """Return one row per `interval`, and the numbers of filled-in values and of used rows."""
     values, filled = _fill_empty_cells(file, rows, metrics, gaps)
     row_of_slot = array("q")
     # Each step is measured from the previous slot, so that jitter does not accumulate.
@@ -608,7 +546,7 @@ def _resample(
             row_of_slot.extend([row_of_slot[-1]] * missing)
         row_of_slot.append(index)
         slot_start = time
-    return values[np.frombuffer(row_of_slot, np.int64)], filled
+    return values[np.frombuffer(row_of_slot, np.int64)], filled, len(set(row_of_slot))
 
 
 def _fill_empty_cells(
@@ -653,7 +591,7 @@ def read_delays(path: Path, column: str = "latency_ms") -> list[int]:
     assert index is not None  # the header was recognised by this column
     delays = []
     for line, cells in table.rows():
-        milliseconds = table.parse_number(line, column, index, cells[index])
+        milliseconds = table.parse_number(line, column, index, cells[index], "ms")
         if not milliseconds >= 0:  # also true for NaN
             raise table.error(line, f"column {column!r}: expected a delay of at least 0 ms")
         delays.append(round(milliseconds * 1e6))

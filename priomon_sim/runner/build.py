@@ -122,23 +122,23 @@ def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPla
     metrics = scenario.enabled_metrics()
     sample_every = scenario.sample_every or scenario.gossip.period
 
+    notes: list[str] = []
     step, is_sampled = sample_every, series is not None
     if series is not None:
         _check_series(series, scenario.nodes, len(metrics))
-        note = (
+        notes.append(
             "Instead of a workload, nodes replay the values that real agents measured "
             f"(at least {min(map(len, series)):,} samples each)."
         )
     elif scenario.workload is not None:
-        series, step, note = true_values(scenario, scenario.workload, metrics, sample_every)
+        series, step, notes = true_values(scenario, scenario.workload, metrics, sample_every)
     else:
-        note = (
+        notes.append(
             "there is no workload: real agents measure their machines, "
             "and simulated nodes use the built-in models"
         )
 
-    if note:
-        plan.notes.insert(0, note)
+    plan.notes[:0] = notes
     if series is not None and not is_sampled:
         plan.notes.extend(note_implied_speed(scenario))
 

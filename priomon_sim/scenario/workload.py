@@ -100,6 +100,13 @@ class Trace(Settings):
 
     Give a duration or recorded to compare gossip periods on the same machines. Default: period.
     """
+    random_window: bool = False
+    """Whether each seed draws the machines and the period to replay, so that the confidence
+    intervals of a sweep cover the whole recording. Otherwise, every seed replays the first
+    machines from their first row.
+
+    Default: false.
+    """
     gaps: Literal["hold", "refuse"] = "hold"
     """The handling of missing rows and cells. hold: repeat the last value, and report how often;
     refuse: stop with an error.
@@ -112,6 +119,8 @@ class Trace(Settings):
 
     Default: false.
     """
+
+    _omit_unused = omit_if_empty("random_window")
 
 
 class MetricModel(Settings):

@@ -145,6 +145,8 @@ def test_period_that_slows_the_workload_gets_the_line_that_prevents_it(workload)
     assert "every 1 s and every 2 s" in note_different_speeds(usual.dump(), slow.dump())[0]
 
     line = advice(sim.run(slow), "accurate")
+    if "workload.every" in line:
+        line = {"workload": {"every": line["workload.every"]}}
     assert advice(sim.run(slow, **line), "accurate") is None
     assert not note_different_speeds(*(sim.load(each, **line).dump() for each in (usual, slow)))
 

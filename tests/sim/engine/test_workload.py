@@ -71,7 +71,7 @@ def test_trace_replay_speed_follows_the_setting_and_is_reported(
         scenario, scenario.workload, scenario.enabled_metrics(), SECOND
     )
     assert [values[0][second * SECOND // step, 0] for second in range(6)] == steps
-    assert note in notes and ("than the recording" in notes) == bool(note)
+    assert note in notes[1] and ("than the recording" in notes[1]) == bool(note)
     assert load(file, [("workload.every", scenario.dump()["workload"]["every"])]) == scenario
 
 
@@ -252,15 +252,22 @@ def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row
             recording(2000),
             1000,
             60,
-            "1,000 nodes replay 1 recorded machine: 999 of them with a random offset",
+            "1,000 nodes replay 1 recorded machine: 60 s of 33 min, from the start "
+            "or, for 999 of them, a random offset",
         ),
-        (recording(90, 80), 2, 60, "2 nodes replay 2 recorded machines"),
+        (
+            recording(90, 80),
+            2,
+            60,
+            "2 nodes replay 2 recorded machines: 60 s of 90 s, from the start",
+        ),
         (
             recording(90, 80),
             2,
             85,
             (
-                "2 nodes replay 2 recorded machines; the run needs 85 rows and the recording has "
+                "2 nodes replay 2 recorded machines: 85 s of 90 s, from the start; "
+                "the run needs 85 rows and the recording has "
                 "80, so it repeats"
             ),
         ),
@@ -268,7 +275,8 @@ def test_recorded_machines_are_assigned_round_robin_even_if_one_has_a_single_row
             recording(5, filled=3),
             7,
             5,
-            "7 nodes replay 1 recorded machine: 6 of them with a random offset; "
+            "7 nodes replay 1 recorded machine: 5 s of 5 s, from the start "
+            "or, for 6 of them, a random offset; "
             "the shortest recording has 5 rows, so some of its "
             "offsets repeat; 3 values were filled in where the recording has gaps",
         ),

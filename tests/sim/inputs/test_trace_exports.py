@@ -113,7 +113,7 @@ def test_large_recording_is_truncated_unless_whole_file_is_set(tmp_path, monkeyp
         for choice in (False, True)
     )
     assert (start.series[0][:, 0].max(), whole.series[0][:, 0].max()) == (1, 8)
-    assert "first 3 lines" in start.notes[0]
+    assert "first 3 lines" in start.notes[1]
 
 
 def read_times(tmp_path, times, header="Time"):
