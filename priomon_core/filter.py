@@ -28,9 +28,10 @@ from collections.abc import Callable, Sequence
 from functools import cache
 from math import inf, isfinite, log, nan
 from types import SimpleNamespace
+from typing import Any
 
 from priomon_core.config import FILTERS, NEVER, SECOND
-from priomon_core.errors import SampleError
+from priomon_core.errors import SampleError, SettingError
 from priomon_core.metrics import ABSENT, LARGE_CHANGE_BOUNDS, MAX_DELAY_NS, STEPS_PER_BOUND, Metric
 
 try:
@@ -127,12 +128,23 @@ class PluginFilter(Filter):
         return self._inner.worth(position, held, now)
 
 
+def load_filter(metric: Metric) -> Any:
+    """Return the class of a metric's filter, with its parameters set. Raises `SettingError`."""
+    cls = FILTERS.load(metric.filter)
+    # `priomon_sim.parameter` adds this method, so only agents that use it need its libraries.
+    if hasattr(cls, "_priomon_bind"):
+        return cls._priomon_bind(metric.parameter_values)
+    if metric.filter_parameters:
+        raise SettingError(f"filter_parameters: the filter {metric.filter} declares no parameters")
+    return cls
+
+
 class MetricRule:
     """A metric and its precomputed filter constants, shared by all nodes that have the metric."""
 
     def __init__(self, metric: Metric) -> None:
         self.metric = metric
-        self.filter: Callable[[Metric], Filter] = FILTERS.load(metric.filter)
+        self.filter: Callable[[Metric], Filter] = load_filter(metric)
         if self.filter is Weighted and metric.keeps_bound:
             self.filter = Bounded
         self.shared: Filter | None = None
@@ -187,6 +199,11 @@ class MetricRule:
 @cache
 def _rules_for(metrics: tuple[Metric, ...]) -> tuple[MetricRule, ...]:
     return tuple(MetricRule(metric) for metric in metrics)
+
+
+def reload_filters() -> None:
+    """Make new publishers look up their filters' classes again, which a user may have edited."""
+    _rules_for.cache_clear()
 
 
 class MetricGate:

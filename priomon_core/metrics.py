@@ -17,10 +17,12 @@ The quantized value `ABSENT + n` means that the metric has not been measured for
 
 from __future__ import annotations
 
+import json
 import math
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import IntEnum
-from typing import Literal, NoReturn
+from typing import Any, Literal, NoReturn
 
 from priomon_core.config import FILTERS, SECOND
 from priomon_core.errors import SettingError
@@ -71,6 +73,8 @@ class Metric:
             the priority.
         alarm: A threshold. A sample that crosses it is published however small the change. A value
             that equals the threshold counts as above it.
+        filter_parameters: The names and values of a custom filter's parameters. Each value is
+            text, so that a metric can be hashed; see `parameter_values`.
         alarm_level: The lowest quantized value in alarm, or `largest_level + 1` without an alarm.
     """
 
@@ -84,6 +88,7 @@ class Metric:
     silence: float | None = None
     alarm: float | None = None
     filter: str = DEFAULT_FILTER
+    filter_parameters: tuple[tuple[str, str], ...] = field(default=(), metadata={"optional": True})
     alarm_level: int = field(init=False, repr=False, compare=False)
     _divisor: float = field(init=False, repr=False, compare=False)
 
@@ -137,6 +142,15 @@ class Metric:
             else:
                 highest = middle
         return lowest
+
+    @property
+    def parameter_values(self) -> dict[str, Any]:
+        """The filter's parameters, by name. A value is read as JSON, or else stays text."""
+        values: dict[str, Any] = dict(self.filter_parameters)
+        for name, text in self.filter_parameters:
+            with suppress(ValueError):
+                values[name] = json.loads(text)
+        return values
 
     @property
     def longest_silence(self) -> float:

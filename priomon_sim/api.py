@@ -243,7 +243,8 @@ class Sweep:
         """Plot the measure `y` against the setting `x`, or an overview if they are omitted.
 
         Example: `sweep.plot("gossip.fanout", "lag p99", by="network.loss")`. `x` can also be
-        "time", "distribution" or "cdf", or without `y` the name of one of the scenario's `plots`.
+        another measure, "time", "distribution" or "cdf", or without `y` the name of one of the
+        scenario's `plots`.
 
         `theory` adds a dashed curve: the function that gives the expected `y` for a value of `x`.
         `options` are the keys of an entry in a scenario's `plots`, such as `title` or `y_scale`.

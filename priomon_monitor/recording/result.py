@@ -72,6 +72,8 @@ def decode_recording(data: Json) -> Recording:
 
 
 def _decode_metric(data: Json) -> Metric:
+    parameters = tuple(dict(data.get("filter_parameters", ())).items())  # 0.6.0 sends none
+    data = data | {"filter_parameters": parameters}
     values = {key: data[key] for key in METRIC_FIELDS}
     values["priority"] = Priority(values["priority"])
     return Metric(**values)

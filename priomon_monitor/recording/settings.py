@@ -123,6 +123,8 @@ def _format_metric(metric: Metric) -> Json:
     for key in METRIC_FIELDS:
         if getattr(metric, key) != getattr(assumed, key):
             values.setdefault(key, getattr(metric, key))
+    if metric.filter_parameters:
+        values["filter_parameters"] = metric.parameter_values
     if metric.silence is not None:
         values["silence"] = format_seconds(metric.silence)
     return values

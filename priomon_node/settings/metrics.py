@@ -22,6 +22,7 @@ from typing import Any, Literal, get_args
 
 from priomon_core.config import FILTERS
 from priomon_core.errors import SettingError
+from priomon_core.filter import load_filter
 from priomon_core.metrics import (
     BUILT_IN,
     CHECK_UNIT,
@@ -157,6 +158,12 @@ def _parse_check(raw: RawValue) -> tuple[str, ...]:
     return _parse_shell(raw) if needs_shell(text) else arguments
 
 
+def _parse_filter_parameters(raw: RawValue) -> tuple[tuple[str, str], ...]:
+    if not isinstance(raw.value, dict):
+        raise SettingError("expected names and values, such as {factor: 2}")
+    return tuple(sorted((name, parse_text(value)) for name, value in raw.value.items()))
+
+
 # The keys that are fields of `Metric`.
 METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "unit": parse_text,
@@ -168,6 +175,7 @@ METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
     "silence": parse_number,
     "alarm": parse_number,
     "filter": plugin_name(FILTERS),
+    "filter_parameters": _parse_filter_parameters,
 }
 # The keys that name a source. Their readers return a `CustomMetric.target`.
 SOURCE_KINDS: dict[str, SourceKind] = {
@@ -223,6 +231,8 @@ def read_metrics(
                     (*map(metric_of, metrics.values()), custom.metric)
                 )  # checks collisions
                 metrics[name] = custom
+            if name in metrics and "filter_parameters" in keys:
+                load_filter(metric_of(metrics[name]))  # checks them
         except SettingsError as error:
             problems += error.problems
         except SettingError as error:

@@ -25,6 +25,7 @@ from priomon_results.sweep.store import (
     read_curves,
 )
 from priomon_results.sweep.table import SweepTable
+from priomon_results.sweep.trade_off import plot_trade_off
 
 MAX_PANELS = 12
 
@@ -33,10 +34,12 @@ def plot_sweep(
     store: Store, table: SweepTable, spec: PlotSpec, theory: Callable[[float], float] | None = None
 ) -> Chart:
     """Draw the plot that `spec` describes. Raises `SweepError` and `SettingError`."""
-    if spec.x and spec.x not in VIEWS:
+    if spec.x in table.paths:
         return spec.restyle(plot_measure(table, spec.x, spec.y, spec.by or None, theory))
     if theory is not None:
         raise SweepError("a theoretical curve needs a setting on the x axis")
+    if spec.x and spec.x not in VIEWS:
+        return spec.restyle(plot_trade_off(table, spec.x, spec.y, spec.by))
     return spec.restyle(_plot_curves(store, table, spec))
 
 

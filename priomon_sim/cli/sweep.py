@@ -348,7 +348,9 @@ def points(database: Path, sweep_id: int | None, file_format: Any, output: str) 
 @DATABASE_ARGUMENT
 @SWEEP_OPTION
 @click.option(
-    "--x", metavar="PATH", help="Setting on the x axis, or time, distribution or cdf. Needs --y."
+    "--x",
+    metavar="PATH",
+    help="Setting or measure on the x axis, or time, distribution or cdf. Needs --y.",
 )
 @click.option(
     "--y", metavar="MEASURE", help="Measure on the y axis, as named by `points`, such as 'lag p99'."

@@ -12,6 +12,7 @@ from math import inf
 
 import yaml
 
+from priomon_core.config import FILTERS
 from priomon_core.strategy import needs_streams
 from priomon_sim.faults.actions import DegradeEdges, DegradeLinks
 from priomon_sim.faults.targets import parse_targets
@@ -24,7 +25,7 @@ from priomon_sim.planning.network_plan import NetworkPlan, Rule
 from priomon_sim.planning.timeline import Timeline
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.faults import Churn, Degrade
-from priomon_sim.scenario.gossip import ALL_STRATEGIES
+from priomon_sim.scenario.gossip import ALL_STRATEGIES, MetricSettings
 from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import Conditions, Network
 
@@ -40,6 +41,7 @@ def find_notes(scenario: Scenario, network: NetworkPlan, timeline: Timeline) -> 
         *_note_replaced_conditions(scenario, network),
         *_note_idle_conditions(scenario, network, timeline),
         *_note_idle_tcp(scenario),
+        *_note_idle_filter_parameters(scenario),
         *_note_idle_faults(scenario, timeline),
         *(note_undetected_crashes(scenario, timeline) if can_detect else ()),
         *note_forwarding_vertices(network, timeline),
@@ -165,6 +167,14 @@ def _note_idle_tcp(scenario: Scenario) -> Iterator[str]:
         yield "network.tcp applies to this strategy only while a bandwidth is limited"
     elif not getattr(protocol, "reliable", False):
         yield "network.tcp has no effect, except on messages that are sent with reliable=True"
+
+
+def _note_idle_filter_parameters(scenario: Scenario) -> Iterator[str]:
+    sections: list[Scenario | MetricSettings] = [scenario, *scenario.metrics.values()]
+    for section in sections:
+        if section.filter_parameters and section.filter in FILTERS.built_in:
+            yield f"filter_parameters has no effect on the built-in filter {section.filter}"
+            return
 
 
 def _exceeds_an_edge(rule: Rule, network: NetworkPlan) -> bool:

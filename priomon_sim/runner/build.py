@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 
 from priomon_core.config import NEVER, UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
+from priomon_core.filter import reload_filters
 from priomon_core.metrics import Metric
 from priomon_core.strategy import create_strategy
 from priomon_sim.engine.array_driver import ArrayDriver
@@ -186,6 +187,7 @@ def build_simulation(
     assert workload is not None
     _check_memory(scenario, plan)
 
+    reload_filters()
     driver = Driver(
         Clock(),
         plan.metrics,

@@ -323,7 +323,11 @@ def _check_workload_covers_metrics(scenario: Scenario) -> Iterator[Conflict]:
 
 @check("plots")
 def _check_plot_axes(scenario: Scenario) -> Iterator[Conflict]:
+    # Any other text may name a custom measure, which is known only after the run.
+    short_names = {*type(scenario.gossip).model_fields, *type(scenario.network).model_fields}
     for name, plot in scenario.plots.items():
-        if plot.x and plot.x.partition(".")[0] not in (*VIEWS, *Scenario.model_fields):
-            expected = f"{', '.join(VIEWS)} or the full path of a setting, such as gossip.fanout"
+        section, dot, _ = plot.x.partition(".")
+        is_bad_path = dot and section.isidentifier() and section not in Scenario.model_fields
+        if is_bad_path or plot.x in short_names:
+            expected = f"{', '.join(VIEWS)}, a measure, or a full path such as gossip.fanout"
             yield ("plots", name, "x"), f"found {plot.x!r}, expected {expected}"

@@ -5,11 +5,13 @@ Protocol settings take their defaults and descriptions from priomon_core.config.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 from dataclasses import fields, replace
 from typing import Annotated, Any, Literal
 
 from pydantic import (
+    AfterValidator,
     ConfigDict,
     Field,
     SerializerFunctionWrapHandler,
@@ -37,6 +39,7 @@ from priomon_sim.scenario.fields import (
     OrNone,
     OrPriority,
     Settings,
+    omit_if_empty,
     yaml_default,
 )
 from priomon_sim.scenario.parameters import bind_parameters, normalize_parameters
@@ -48,6 +51,17 @@ SIMULATOR_STRATEGIES = {"demon": "priomon_sim.strategies.demon:Demon"}  # not av
 ALL_STRATEGIES = replace(STRATEGIES, built_in={**STRATEGIES.built_in, **SIMULATOR_STRATEGIES})
 Filter = Annotated[str, ClassName(FILTERS)]
 Level = Literal["replica", "lean", "array"]
+
+
+def _check_filter_parameters(values: dict[str, Any], info: ValidationInfo) -> dict[str, Any]:
+    # Built-in filters ignore the values, so that a sweep or a baseline can switch to one of them.
+    name = info.data.get("filter")
+    if not values or name is None or name in FILTERS.built_in:
+        return values
+    return normalize_parameters(FILTERS.load(name), values)
+
+
+FilterParameters = Annotated[dict[str, Any], AfterValidator(_check_filter_parameters)]
 
 
 def _drop_required(schema: dict[str, Any]) -> None:
@@ -110,6 +124,13 @@ class MetricSettings(Settings):
 
     Default: the scenario's filter.
     """
+    filter_parameters: FilterParameters = yaml_default({})
+    """The parameters of this metric's filter, by name.
+
+    Default: the scenario's, if the metric has the scenario's filter.
+    """
+
+    _omit_unused = omit_if_empty("filter_parameters")
 
     def metric(self, name: str) -> Metric:
         """Convert these settings to a core `Metric`. Raises `SettingError` if they conflict."""
@@ -117,6 +138,8 @@ class MetricSettings(Settings):
         values["priority"] = Priority[self.priority.upper()]
         if self.silence is not None:
             values["silence"] = self.silence / SECOND
+        given = {} if self.filter in FILTERS.built_in else self.filter_parameters
+        values["filter_parameters"] = tuple((key, json.dumps(given[key])) for key in sorted(given))
         return Metric(name=name, **values)
 
 

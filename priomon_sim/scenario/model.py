@@ -37,6 +37,7 @@ from priomon_sim.scenario.gossip import (
     BUILT_IN_METRICS,
     Detection,
     Filter,
+    FilterParameters,
     Gossip,
     Level,
     Measure,
@@ -99,6 +100,11 @@ class Scenario(Settings):
     MODULE:CLASS: your own filter.
 
     Default: weighted.
+    """
+    filter_parameters: FilterParameters = yaml_default({})
+    """The values of the parameters that your filter declares with sim.parameter, by name.
+
+    Default: the filter's defaults.
     """
     metrics: dict[str, MetricSettings] = yaml_default({})
     """The metrics that nodes measure, by name. cpu, memory, network and storage are built in, and
@@ -174,7 +180,7 @@ class Scenario(Settings):
     A single run ignores this section. Default: none.
     """
 
-    _omit_unused = omit_if_empty("measured")
+    _omit_unused = omit_if_empty("filter_parameters", "measured")
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
 
@@ -193,6 +199,11 @@ class Scenario(Settings):
                 merged[name] = merged.get(name, common) | settings
             else:
                 merged[name] = settings  # pydantic will report the wrong type
+        for settings in merged.values():
+            if isinstance(settings, dict) and settings["filter"] == common["filter"]:
+                own = settings.get("filter_parameters", {})
+                if isinstance(own, dict):
+                    settings["filter_parameters"] = info.data.get("filter_parameters", {}) | own
         return merged
 
     def _set_origin(self, source: Source, folder: Path) -> None:

@@ -1,4 +1,4 @@
-"""The typed parameters of a protocol, which a scenario sets under `gossip.parameters`.
+"""The typed parameters of a protocol (`gossip.parameters`) or a filter (`filter_parameters`).
 
     class Flood(sim.Protocol):
         copies: int = sim.parameter(3, ge=1)
@@ -53,6 +53,8 @@ class Parameter:
     def __set_name__(self, owner: type, name: str) -> None:
         self._owner = owner
         self._name = name
+        # For `load_filter` in the core, which cannot import this module.
+        owner._priomon_bind = classmethod(_bind_filter)  # type: ignore[attr-defined]
 
     def __get__(self, instance: object, owner: type) -> Any:
         return _parse(self._owner, {})[self._name]
@@ -107,10 +109,26 @@ def bind_parameters(protocol: type, values: Mapping[str, Any]) -> type:
     They are then available in `__init__`, and take no memory per node. A class without parameters
     is returned as it is. Raises `SettingError` for an invalid declaration.
     """
-    if not _find_declarations(protocol):
+    declared = _find_declarations(protocol)
+    if not declared:
         return protocol
-    attributes = _parse(protocol, values) | {"__module__": protocol.__module__}
-    return type(protocol.__name__, (protocol,), attributes)
+    # The model is cached, so it still has a parameter that was since assigned a plain value.
+    attributes = {
+        name: value
+        for name, value in _parse(protocol, values).items()
+        if name in declared or name in values
+    }
+    return type(protocol.__name__, (protocol,), attributes | {"__module__": protocol.__module__})
+
+
+def _bind_filter(cls: type, values: Mapping[str, Any]) -> type:
+    """Check and bind values that come from an agent's settings. Raises `SettingError`."""
+    try:
+        return bind_parameters(cls, normalize_parameters(cls, values))
+    except ValidationError as error:
+        detail = error.errors()[0]
+        problem = detail["msg"].removeprefix("Value error, ")
+        raise SettingError(f"filter_parameters.{detail['loc'][0]}: {problem}") from None
 
 
 def _parse(protocol: type, values: Mapping[str, Any]) -> dict[str, Any]:

@@ -39,14 +39,14 @@ class Plot(Settings):
     """The measure, such as `lag p99` or the name of a custom measure. No default."""
     x: str = ""
     """The x axis. time: a time series; distribution: a histogram of integers, or else a CDF; cdf:
-    always a CDF; or the path of a setting that the sweep varies.
+    always a CDF; the path of a setting that the sweep varies; or, in a sweep, another measure.
 
     Default: distribution if the measure has one, and otherwise time.
     """
     by: str = ""
     """The path of a varied setting whose values get one line each.
 
-    Default: none if x is a setting, and otherwise the first varied setting.
+    Default: none if x is a setting or a measure, and otherwise the first varied setting.
     """
     title: str = ""
     """The title. Default: automatic."""

@@ -334,6 +334,8 @@ def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
         value = getattr(metric, name)
         if value != getattr(built_in, name):
             changes[name] = value.name.lower() if name == "priority" else value
+    if metric.filter_parameters:
+        changes["filter_parameters"] = metric.parameter_values
     return changes
 
 

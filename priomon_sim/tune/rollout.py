@@ -55,6 +55,7 @@ def _list_shared_keys(metric: Metric) -> tuple[str, ...]:
 def _dump_metric(metric: Metric) -> dict[str, Any]:
     values = {field.name: getattr(metric, field.name) for field in fields(Metric) if field.init}
     del values["name"]
+    values["filter_parameters"] = metric.parameter_values
     if metric.silence == DEFAULT_SILENCE_SECONDS[metric.priority]:
         values["silence"] = None
     return values | {"priority": metric.priority.name.lower()}

@@ -1,0 +1,81 @@
+"""Plots one measure of a sweep against another, such as the error against the traffic."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from priomon_core.errors import SettingError
+from priomon_results.formatting import format_count
+from priomon_results.measure.catalog import resolve_measure_name
+from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel
+from priomon_results.plots.colours import assign_colours
+from priomon_results.sweep.plots import check_varied, describe_points, fit_axis, sweep_chart
+from priomon_results.sweep.store import SweepError
+from priomon_results.sweep.table import SweepRow, SweepTable, Value
+
+Pair = tuple[SweepRow, SweepRow]  # the two measures at one point
+
+
+def plot_trade_off(table: SweepTable, x: str, y: str, by: str = "") -> Chart:
+    """Plot the measure `y` against the measure `x`, with a colour for each value of `by`.
+
+    Raises `SweepError` and `SettingError`.
+    """
+    check_varied(table, by)
+    try:
+        x = resolve_measure_name(x, table.measures)
+    except SettingError as error:
+        raise SweepError(
+            f"{x}: the sweep does not vary this setting; it varies {', '.join(table.paths)}. "
+            f"As a measure: {error}"
+        ) from None
+    y = resolve_measure_name(y, table.measures)
+
+    xs, ys = (
+        {row.point: row for row in table.rows_of(name) if row.median is not None} for name in (x, y)
+    )
+    groups: dict[Value | None, list[Pair]] = {}
+    for point in sorted(xs.keys() & ys.keys()):
+        groups.setdefault(xs[point].axes.get(by), []).append((xs[point], ys[point]))
+    if len(groups) > len(PALETTE):
+        raise SweepError(
+            f"{by}: found {len(groups)} values, expected at most {len(PALETTE)}; "
+            "choose another setting with `by`"
+        )
+
+    panel = Panel(_fit_measure_axis(table, x), _fit_measure_axis(table, y))
+    for value, colour in assign_colours(list(groups)).items():
+        unnamed = f"the scenario's {by}" if by else ""
+        legend = unnamed if value is None else table.legend(by, value)
+        _draw_group(panel, table, groups[value], colour, legend)
+
+    note = describe_points(table)
+    points = {row.point for row in table.rows if not row.is_baseline}
+    if omitted := len(points) - sum(map(len, groups.values())):
+        note += f" · not shown: {format_count(omitted, 'point')} without a value"
+    return sweep_chart(table, [panel], note)
+
+
+def _fit_measure_axis(table: SweepTable, measure: str) -> Axis:
+    values = [value for row in table.rows_of(measure) for value in (row.median, *row.interval)]
+    return fit_axis(table.heading(measure), [value for value in values if value is not None])
+
+
+def _draw_group(
+    panel: Panel, table: SweepTable, pairs: Sequence[Pair], colour: str, legend: str
+) -> None:
+    """Draw points with both intervals. Join them if they differ in only one setting."""
+    own = SweepTable(table.sweep, [row for row, _ in pairs])
+    paths = own.dimensions()
+    is_curve = len(paths) == 1 and all(paths[0] in row.axes for row in own.rows)
+    if is_curve:
+        order = own.levels(paths[0])
+        pairs = sorted(pairs, key=lambda pair: order.index(pair[0].axes[paths[0]]))
+    x, y = np.array([[row.median for row in pair] for pair in pairs], float).T
+    if is_curve:
+        panel.series(x, y, colour, width=1.2)
+    panel.line([row.interval for row, _ in pairs], np.column_stack([y, y]), colour, width=1)
+    panel.line(np.column_stack([x, x]), [row.interval for _, row in pairs], colour, width=1)
+    panel.markers(x, y, colour, legend, width=7)
