@@ -68,9 +68,10 @@ def find_factor(unit: str, target: str) -> float | None:
 
 def split_unit(name: str) -> tuple[str, str]:
     """Split a column name such as `Sent (kB/s)` or `sent_kbps` into a label and a unit, or ""."""
-    if match := re.fullmatch(r"(.+?) ?[(\[]([^()\[\]]+)[)\]]", name):
+    plain = normalize("NFKC", name)
+    if match := re.fullmatch(r"(.+?) ?[(\[]([^()\[\]]+)[)\]]", plain):
         return match[1], match[2].strip()
-    match = re.fullmatch(r"(.+)[ _]([^ _]{2,})", name)  # `server B` has no unit
+    match = re.fullmatch(r"(.+)[ _]([^ _]{2,})", plain)  # `server B` has no unit
     return (match[1], match[2]) if match and match[2] in {*UNITS, "mbps", "gbps"} else (name, "")
 
 

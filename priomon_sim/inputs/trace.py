@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Literal
+from unicodedata import normalize
 
 import numpy as np
 from numpy.typing import NDArray
@@ -175,8 +176,8 @@ def read_trace(
         machines = _read_table(
             _open_table(file, time), metrics, units, time, node, path.name, notes
         )
-    if len({name.casefold() for name in machines}) < len(machines):
-        notes.append("names that differ only in case were read as different machines")
+    if len({column_key(normalize("NFKC", name)) for name in machines}) < len(machines):
+        notes.append("names that differ only in case or punctuation were read as two machines")
     for index, (metric, columns) in enumerate(metrics.items()):
         if columns is None and units[metric] == "%" and metric in MAX_PERCENT:
             _check_percentages(file, machines, index, metric)
@@ -385,7 +386,7 @@ def _read_table(
 
     used.update(*(formula.indexes for own in layout.values() for formula in own))
     unused = [name for index, name in enumerate(table.names) if index not in used]
-    notes += [*_describe_columns(sources, units, machines, unused), *table.notes]
+    notes += [*table.notes, *_describe_columns(sources, units, machines, unused)]
     if node_index is None and any(column_key(name) in NODE_COLUMNS for name in unused):
         notes.append(f"all rows were read as one machine ({NAME_THE_MACHINES})")
     has_unix_times = all(rows.times[0] > MIN_UNIX_SECONDS for rows in machines.values())
