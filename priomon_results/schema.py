@@ -260,6 +260,18 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             WHERE p.number IS NOT NULL AND p.status = 'complete' AND q.status = 'complete'
                 AND json_extract(p.summary, '$.bottleneck.saturated') IS NOT 1""",
     ),
+    (
+        # `t` is the time of the true crossing, and `t99` the seconds after it.
+        """CREATE TABLE alarm (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            number INTEGER NOT NULL, t REAL NOT NULL, node INTEGER NOT NULL, metric TEXT NOT NULL,
+            outcome TEXT NOT NULL, t99 REAL,
+            PRIMARY KEY (run, number)) WITHOUT ROWID""",
+        """CREATE TABLE true_error (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            measure TEXT NOT NULL, metric TEXT NOT NULL, low REAL NOT NULL, high REAL NOT NULL, count INTEGER NOT NULL,
+            PRIMARY KEY (run, measure, metric, low, high)) WITHOUT ROWID""",
+    ),
 )
 
 TABLES = {
@@ -269,7 +281,15 @@ TABLES = {
     "metric_count": "a node and metric: samples published and filtered over the run",
     "update_spread": (
         "a tracked update: its time to reach 50%, 99% and all nodes, "
-        "and whether it crossed an alarm threshold"
+        "and whether it crossed an alarm threshold; versions count on when a node restarts"
+    ),
+    "alarm": (
+        "a true crossing of an alarm threshold: whether it was delivered, pending, missed or "
+        "untracked, and its time to reach 99% of the nodes"
+    ),
+    "true_error": (
+        "a histogram bin of the error against the true values, without the warm-up; "
+        "it counts microseconds of node pairs"
     ),
     "distribution": "a histogram bin of lag, age, error or dissemination, without the warm-up",
     "node": "a node: its number in the other tables, its name, and its position in the plot",

@@ -2,42 +2,51 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Sequence
 
 import numpy as np
 
-from priomon_results.measure.dissemination import Arrivals
-from priomon_results.measure.observer import ClusterSnapshot
+from priomon_results.measure.intervals import Arrivals, ClusterSnapshot
 
 
 class ArrivalLog:
-    """The times at which nodes received versions of each other's data."""
+    """The times at which nodes received versions of each other's data.
 
-    def __init__(self, nodes: int) -> None:
+    `slots` has the slot of each node's first generation.
+    """
+
+    def __init__(self, slots: Sequence[int]) -> None:
         self._pending: list[tuple[int, int, int, int]] = []
-        self._versions = np.zeros((nodes, nodes), np.int64)  # in the previous snapshot
+        # The state at the previous snapshot.
+        self._slots = np.array(slots)
+        self._versions = np.zeros((len(slots), len(slots)), np.int64)
         self._taken_at = 0
-        self._is_used = False
 
-    def add(self, at: int, node: int, origin: int, version: int) -> None:
-        """Record that `node` received a version of `origin` at the time `at` (ns)."""
-        self._pending.append((at, node, origin, version))
-        self._is_used = True
+    def add(self, at: int, observer: int, origin: int, version: int) -> None:
+        """Record that one slot received a version of another at the time `at` (ns)."""
+        self._pending.append((at, observer, origin, version))
 
-    def take(self, snapshot: ClusterSnapshot, origins: Collection[int]) -> Arrivals | None:
-        """Return the arrivals from `origins` that lead from the previous snapshot to this one.
+    def take(self, snapshot: ClusterSnapshot) -> Arrivals:
+        """Return the arrivals that lead from the previous snapshot to this one.
 
         Agents take their snapshots slightly late, or skip them. A change that no arrival in the
-        interval explains gets the snapshot's time. The result is None if no agent reports arrivals.
+        interval explains gets the snapshot's time. A generation counts from its first snapshot on.
         """
         before, after, now = self._versions, snapshot.versions.astype(np.int64), snapshot.now
-        due = sorted(entry for entry in self._pending if self._taken_at < entry[0] <= now)
+        restarts = snapshot.slots != self._slots
+        after[restarts] = after[:, restarts] = 0
+        node_of = {slot: node for node, slot in enumerate(self._slots.tolist())}
+        due = sorted(
+            (at, node_of[observer], node_of[origin], version)
+            for at, observer, origin, version in self._pending
+            if self._taken_at < at <= now and observer in node_of and origin in node_of
+        )
         due += [(now, i, j, after[i, j]) for i, j in np.argwhere(after > before).tolist()]
         rows = []
         for at, node, origin, version in due:
-            if origin in origins and before[node, origin] < version <= after[node, origin]:
+            if before[node, origin] < version <= after[node, origin]:
                 rows.append((at, node, origin, before[node, origin], version))
                 before[node, origin] = version
         self._pending = [entry for entry in self._pending if entry[0] > now]
-        self._versions, self._taken_at = after, now
-        return np.array(rows, np.int64).reshape(-1, 5) if self._is_used else None
+        self._slots, self._versions, self._taken_at = snapshot.slots, after, now
+        return np.array(rows, np.int64).reshape(-1, 5)

@@ -176,7 +176,9 @@ class LiveRun:
         self._view = ClusterView(generations, plan.metrics)
         grace = max_suspicion_time(detection, scenario.nodes, plan.gossip.period)
         self._dispatcher = RevisableDispatcher(self.script.actions, generations, grace)
-        self.observer = create_observer(_LatestProbe, scenario, plan, self._dispatcher, writer)
+        self.observer = create_observer(
+            _LatestProbe, scenario, plan, self._dispatcher, writer, self.script.workload
+        )
         self._recorder = create_recorder(plan, generations, self._dispatcher)
         history = History(
             cluster_info(plan, generations, detection), self.script.actions, measure.every
@@ -422,10 +424,11 @@ class LiveRun:
         with self._script_lock:
             self.script.set_lost(lost)
             actions = list(self.script.actions)
+            faults = [at for at, _ in actions] + [spike.start for _, spike in self.script.spikes]
         self._dispatcher.revise(actions)
         self.observer.detection = self._dispatcher.verdicts
-        if actions:
-            self.observer.windows.note_fault(actions[0][0])
+        if faults:
+            self.observer.windows.note_fault(min(faults))
         self.traces.feed_observer(self.observer, unresponsive)
 
     def _finish_poll(self, responses: dict[int, Future[Json]]) -> None:

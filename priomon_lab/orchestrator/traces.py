@@ -31,9 +31,9 @@ from priomon_lab.kernel.schedule import Schedule
 from priomon_lab.orchestrator.arrivals import ArrivalLog
 from priomon_lab.orchestrator.history import History, count_published
 from priomon_node.runtime.logs import EVENT_TYPES
+from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
-from priomon_results.measure.waiting import Sample
 from priomon_results.measure.warmup import SampleCounts, Traffic
 from priomon_results.recording import Recorder
 from priomon_sim.engine.driver import MembershipEvent
@@ -89,12 +89,13 @@ class TraceMerger:
         self._history = history
         self._recorder = recorder
         self._workload = workload
-        self._arrivals = ArrivalLog(nodes)
         self.kernel: Schedule | None = None
         """The source of the kernel's counters, which replace those of the agents."""
         self._counted_at = 0  # the time of the latest full snapshots
         self._trace_slots = [slots[0] for slots in generations.slots]  # as of the last entry
         self._probed_slots = np.array(self._trace_slots)  # as of the last merged probe
+        self._followed_slots = list(self._trace_slots)  # as the observer last saw them
+        self._arrivals = ArrivalLog(self._trace_slots)
         # For each node, time -> (slot, state).
         self._pending_probes: list[dict[int, tuple[int, Any]]] = [{} for _ in range(nodes)]
         # For each node, time -> slot.
@@ -121,7 +122,7 @@ class TraceMerger:
         self._is_drained = False
         self._events: list[MembershipEvent] = []
         self._sampled: list[list[list[float]]] = [[] for _ in range(nodes)]
-        self._offered: list[Sample] = []
+        self._offered: list[list[Sample]] = [[] for _ in range(origins)]  # by slot
 
     def add_entries(self, node: int, entries: Sequence[Sequence[Any]]) -> None:
         """Parse newly received entries of a node's trace, and queue its snapshots for merging."""
@@ -140,7 +141,7 @@ class TraceMerger:
                         slot, version, [(metric, level) for metric, level in changes], now
                     )
                 case "arrived":
-                    self._add_arrivals(node, content[0], content[1])
+                    self._add_arrivals(slot, content[0], content[1])
                 case "noticed":
                     now, event, values = content
                     self._events.append((now, slot, from_json(event, values, EVENT_TYPES[event])))
@@ -152,8 +153,8 @@ class TraceMerger:
                     now, version, values = content
                     if self._workload is not None:
                         self._workload.note_sample(node, now)
-                    if slot == self._generations.slots[node][0]:  # as far as tracked
-                        self._offered.append((now, node, version, np.array(values, float).tolist()))
+                    sample = now, node, version, np.array(values, float).tolist()
+                    self._offered[slot].append(sample)
                 case "over":
                     self._last_snapshots[slot] = content[0], content[1]
                 case "ending":
@@ -181,10 +182,10 @@ class TraceMerger:
         """Return the time (ns) of the latest probe that a node has reported."""
         return self._reported_until[node]
 
-    def _add_arrivals(self, node: int, now: int, versions: Sequence[Sequence[int]]) -> None:
+    def _add_arrivals(self, slot: int, now: int, versions: Sequence[Sequence[int]]) -> None:
         for key, version in versions:
             if key in self._slot:
-                self._arrivals.add(now, node, self._generations.node[self._slot[key]], version)
+                self._arrivals.add(now, slot, self._slot[key], version)
 
     def _skip_samples(self, node: int, count: int) -> None:
         """Pad a node's samples to `count` rows with NaN, for the samples skipped while down."""
@@ -214,8 +215,9 @@ class TraceMerger:
                 due, self._versions[np.ix_(self._probed_slots, self._recorder.tracks)]
             )
             if due % self._follow_every == 0:
-                arrivals = self._arrivals.take(cluster, observer.dissemination.origins)
-                observer.track_updates(cluster, arrivals, self._take_samples(cluster))
+                arrivals = self._arrivals.take(cluster)
+                observer.track_updates(cluster, arrivals, self._take_samples(due))
+                self._followed_slots = self._probed_slots.tolist()
             if due % self._probe_every == 0:
                 self._counted_at = due
                 self._dispatch_events(due)
@@ -224,11 +226,15 @@ class TraceMerger:
                 self._history.record(due, self._probed_slots[probed].tolist(), self._snapshots)
             self.merged_until = due
 
-    def _take_samples(self, cluster: ClusterSnapshot) -> list[Sample]:
-        """Remove and return the samples that do not follow an update from after the snapshot."""
-        offered, newest = self._offered, cluster.publications.newest
-        self._offered = [sample for sample in offered if sample[2] > newest[sample[1]]]
-        return [sample for sample in offered if sample[2] <= newest[sample[1]]]
+    def _take_samples(self, instant: int) -> list[Sample]:
+        """Remove and return the samples up to a snapshot, and those behind the updates in it."""
+        samples = []
+        for slot in self._followed_slots:
+            offered, newest = self._offered[slot], self._newest[slot]
+            count = sum((version, at) <= (newest, instant) for at, _, version, _ in offered)
+            samples += offered[:count]
+            del offered[:count]
+        return samples
 
     def _apply_probes(self, instant: int) -> NDArray[np.bool_]:
         """Merge the state reports (probes) for the time `instant` into the cluster state.
@@ -293,7 +299,8 @@ class TraceMerger:
         self._newest = np.maximum(self._newest, published)
         # An update published between the scheduled and the actual probe time has age zero.
         times = np.minimum(log.times, instant)
-        publications = Publications(self._newest, times, log.last_change, log.levels).select(slots)
+        history = Publications(self._newest, times, log.last_change, log.levels)
+        publications = history.select(slots)
         # A node has its own updates, even those published since its previous probe.
         versions[skipped, skipped] = publications.newest[skipped]
         current_slots = slots.copy() if self._generations.has_restarts else None
@@ -304,6 +311,7 @@ class TraceMerger:
             probed | skipped,
             current_slots,
             self._live_counts,
+            history,
         )
 
     def traffic(self) -> Traffic:

@@ -266,6 +266,28 @@ def _percent_reader(key: str) -> Callable[[Summary], float | None]:
     return read
 
 
+def _missed_reader(key: str, total: str) -> Callable[[Summary], float | None]:
+    """Return a function that reads which percentage of the `total` under `key` was missed."""
+    results_of = CatalogEntry(key, "", "").value
+
+    def read(summary: Summary) -> float | None:
+        results = results_of(summary)
+        return None if results is None else 100 * results["missed"] / max(results[total], 1)
+
+    return read
+
+
+def _worst_true_error_reader(part: str) -> Callable[[Summary], float | None]:
+    """Return a function that reads a statistic of the error in bounds, for the worst metric."""
+
+    def read(summary: Summary) -> float | None:
+        metrics = summary.get("truth", {}).get("metrics", {}).values()
+        errors: list[float | None] = [metric["error_in_bounds"][part] for metric in metrics]
+        return max((error for error in errors if error is not None), default=None)
+
+    return read
+
+
 BYTES_KEY = "bytes_per_node_per_second"
 MESSAGES_KEY = "messages_per_node_per_second"
 QUANTILE_PARTS = {"p50": " p50", "p99": " p99"}
@@ -534,7 +556,7 @@ ALARM_ENTRIES = (
         _alarm_delays,
         "alarm",
         "s",
-        "Time from crossing an alarm threshold until 99% of the nodes know.",
+        "Time from the publication of an alarm until 99% of the nodes know.",
         parts=QUANTILE_PARTS,
     ),
     CatalogEntry(
@@ -547,6 +569,28 @@ ALARM_ENTRIES = (
     ),
 )
 """Entries for runs whose metrics have alarm thresholds."""
+
+TRUE_ALARM_ENTRIES = (
+    CatalogEntry(
+        "truth.alarms.reaction_seconds",
+        "alarm reaction time",
+        "s",
+        "Time from the true value crossing its alarm threshold until another node knows.",
+        parts=QUANTILE_PARTS,
+    ),
+    CatalogEntry(
+        _percent_reader("truth.alarms.in_time"),
+        "alarm accuracy",
+        "%",
+        "Share of the true crossings of a threshold that 99% of the nodes know in time.",
+    ),
+    CatalogEntry(
+        _missed_reader("truth.alarms", "count"),
+        "missed alarms",
+        "%",
+        "Share of the true crossings of a threshold that no sample saw.",
+    ),
+)
 
 BUDGET_ENTRIES = (
     CatalogEntry(
@@ -579,7 +623,7 @@ ACCURACY_ENTRIES = (
         _percent_reader("within_bound.share"),
         "within bound",
         "%",
-        "Share of the nodes' values that are within their error bound.",
+        "Share of the nodes' values that are within their error bound of the latest sample.",
     ),
 )
 BOTTLENECK_ENTRIES = (
@@ -630,6 +674,12 @@ def spreads_metrics(summary: Summary) -> bool:
     return bool(summary.get("spreads_metrics", True))
 
 
+def describe_yardstick(summaries: Iterable[Summary]) -> str:
+    """Return " (against the samples)" unless all runs were measured against their workload."""
+    is_true = all(each.get("truth", {}).get("against") == "workload" for each in summaries)
+    return "" if is_true else " (against the samples)"
+
+
 def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     """Return the catalog entries that all of the runs have. Older releases recorded fewer.
 
@@ -656,7 +706,7 @@ def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
     for priority in PRIORITIES:
         if all(priority in deliveries for deliveries in by_priority):
             entries += priority_entries(priority)
-    unreserved = _reaction_entries(summaries)
+    unreserved = _reaction_entries(summaries) + truth_entries(summaries)
     if all(COMPUTED_SAVING_ENTRY.value(each) and not is_congested(each) for each in summaries):
         unreserved.append(COMPUTED_SAVING_ENTRY)
     return entries + _unless_taken(unreserved, custom) + churn + custom
@@ -666,8 +716,8 @@ def _unless_taken(
     entries: Sequence[CatalogEntry], custom: Sequence[CatalogEntry]
 ) -> list[CatalogEntry]:
     """Leave out the entries whose names a protocol uses, as earlier releases allowed."""
-    taken = {entry.name for entry in custom}
-    return [entry for entry in entries if entry.name not in taken]
+    taken = {measure_identifier(entry.name) for entry in custom}
+    return [entry for entry in entries if measure_identifier(entry.name) not in taken]
 
 
 def _reaction_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
@@ -685,9 +735,74 @@ def reaction_entry(priority: str) -> CatalogEntry:
         f"priorities.{priority}.reaction_seconds",
         f"{priority} reaction time",
         "s",
-        f"Time from a {priority}-priority change until a node knows, with the filter's delay.",
+        f"Time from the first sample of a {priority}-priority change until a node knows.",
         parts=QUANTILE_PARTS,
     )
+
+
+def truth_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
+    """Return the entries against the true values that all of the runs have; see truth.py."""
+    truths = [summary.get("truth", {}) for summary in summaries]
+    if not truths or not all(truths):
+        return []
+    units = {
+        name: results["unit"]
+        for name, results in truths[0]["metrics"].items()
+        if all(name in truth["metrics"] for truth in truths)
+    }
+    alarms = [truth["alarms"] for truth in truths]
+    return truth_entries_for(units, all(alarms) and any(each["count"] for each in alarms))
+
+
+def truth_entries_for(units: Mapping[str, str], has_alarms: bool) -> list[CatalogEntry]:
+    """Return the entries against the true values, given the unit of each metric."""
+    entries = [
+        *_quality_entries("truth", ""),
+        CatalogEntry(_worst_true_error_reader("mean"), "mean error", "bounds"),
+        CatalogEntry(_worst_true_error_reader("p99"), "true error p99", "bounds"),
+    ]
+    for metric, unit in units.items():
+        key = f"truth.metrics.{metric}"
+        entries += _quality_entries(key, f"{metric}: ")
+        entries += [
+            CatalogEntry(
+                f"{key}.error.{part}",
+                f"{metric}: {name}",
+                unit,
+                f"{statistic} of the difference between a node's view and the true value.",
+            )
+            for part, name, statistic in (
+                ("mean", "mean error", "Mean"),
+                ("rms", "rms error", "Root mean square"),
+                ("p99", "true error p99", "99th percentile"),
+            )
+        ]
+    return [*entries, *(TRUE_ALARM_ENTRIES if has_alarms else ())]
+
+
+def _quality_entries(key: str, prefix: str) -> list[CatalogEntry]:
+    """Return the entries that exist both for each metric and for all metrics together."""
+    return [
+        CatalogEntry(
+            _percent_reader(f"{key}.accuracy"),
+            f"{prefix}accuracy",
+            "%",
+            "Share of the time in which a node's view is within the error bound of the true value.",
+        ),
+        CatalogEntry(
+            f"{key}.reaction_seconds",
+            f"{prefix}reaction time",
+            "s",
+            "Time from the true value leaving its bound until another node knows.",
+            parts=QUANTILE_PARTS,
+        ),
+        CatalogEntry(
+            _missed_reader(key, "changes"),
+            f"{prefix}missed changes",
+            "%",
+            "Share of the changes that were over before they were published.",
+        ),
+    ]
 
 
 def custom_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:

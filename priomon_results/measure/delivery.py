@@ -1,182 +1,132 @@
-"""Tracks updates to every node, to measure delivery latency and delivery rate by priority.
+"""Times the deliveries of updates, which gives latencies, reaction times and the delivery rate.
 
 A *delivery* is a pair of an update and a receiving node that is running when the update is
 published. The delivery is *complete* when that node holds the update or a newer one. It stays
 *pending* if the run ends, the node stops or the origin restarts first. latency.py combines both
-kinds into a latency distribution.
+kinds into one distribution.
+
+The same delivery is timed from several starts, and each of them has its own distributions.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Sequence
+from enum import Enum, auto
 
 import numpy as np
-from numpy.typing import NDArray
 
+from priomon_core.config import NEVER
 from priomon_core.metrics import Metric, Priority
-from priomon_results.measure.dissemination import Arrivals, Integers, priorities_of_updates
-from priomon_results.measure.latency import add_latencies
-from priomon_results.measure.staleness import Distributions, Publications, Versions
-from priomon_results.measure.waiting import WaitTracker, expand_versions
+from priomon_results.measure.arrays import Floats, Integers, Records
+from priomon_results.measure.changes import PublishedChanges
+from priomon_results.measure.dissemination import Deliveries, priorities_of, update_keys
+from priomon_results.measure.latency import Latencies
+from priomon_results.measure.warmup import Windows
+from priomon_results.measure.windowed import WindowedHistogram, WindowedSums
 from priomon_results.schema import Run
 
 MIN_UPDATES_PER_PRIORITY = 10  # with fewer, the overview and the plots give no time for it
 
 
-@dataclass(frozen=True, slots=True)
-class Batch:
-    """A batch of update deliveries that are either all complete or all pending.
+class Start(Enum):
+    """The event from which a delivery is timed."""
 
-    The arrays give each delivery's publication time (ns), priority and duration (s). `waits` has
-    the seconds that the update's changes had waited before that; see `WaitTracker.waits`.
-    """
+    PUBLICATION = auto()  # by priority
+    SAMPLE = auto()  # by priority: the first sample that saw a change
+    CHANGE = auto()  # by metric: the true value left its bound
+    ALARM = auto()  # by metric: the true value crossed its threshold
 
-    published: Integers
-    priority: Integers
-    seconds: NDArray[np.float64]
-    complete: bool
-    waits: Mapping[Priority, NDArray[np.float64]]
 
-    def add_to(self, totals: Distributions, selected: NDArray[np.bool_]) -> None:
-        """Add the latencies and the reaction times of the `selected` deliveries to `totals`."""
-        priorities, seconds = self.priority[selected], self.seconds[selected]
-        for priority in map(Priority, np.flatnonzero(np.bincount(priorities)).tolist()):
-            latencies = seconds[priorities == priority]
-            add_latencies(totals.deliveries, priority, latencies, self.complete)
-        for priority, waits in self.waits.items():
-            reactions = seconds + waits[selected]
-            add_latencies(
-                totals.reactions, priority, reactions[~np.isnan(reactions)], self.complete
-            )
+Timing = tuple[Start, int]  # with a priority, or the index of a metric
 
 
 class DeliveryTracker:
-    """Records how long each update from the nodes in `origins` takes to reach each other node."""
+    """Collects the durations of deliveries for each of its `timings`."""
 
-    def __init__(
-        self, origins: Sequence[int], nodes: int, metrics: Sequence[Metric], waits: WaitTracker
-    ) -> None:
-        self._waits = waits
-        self._origins: Integers = np.array(origins, np.int64)
+    def __init__(self, metrics: Sequence[Metric], windows: Windows) -> None:
         self._metrics = metrics
-        # [nodes, origins]: the newest version that needs no delivery, because the node has it or
-        # was down when it was published.
-        self._accounted_for: Integers = np.zeros((nodes, len(origins)), np.int64)
-        self._live: NDArray[np.bool_] = np.ones(nodes, np.bool_)
-        self._publications: Publications | None = None
-        self._now = 0
-        self._batches: list[Batch] = []
+        self.timings: list[Timing] = [
+            *((Start.PUBLICATION, priority) for priority in priorities_of(metrics)),
+            *((Start.SAMPLE, priority) for priority in priorities_of(metrics)),
+            *((Start.CHANGE, index) for index in range(len(metrics))),
+            *((Start.ALARM, i) for i, metric in enumerate(metrics) if metric.alarm is not None),
+        ]
+        self._complete = {timing: WindowedHistogram(windows) for timing in self.timings}
+        self._abandoned = {timing: WindowedHistogram(windows) for timing in self.timings}
+        self._updates = WindowedSums(windows, len(Priority))
+        self._shared_updates = WindowedSums(windows, len(Priority))
 
-    def update(
-        self,
-        versions: Versions,
-        publications: Publications,
-        live: NDArray[np.bool_],
-        now: int,
-        arrivals: Arrivals | None,
-    ) -> None:
-        """Record which updates have reached which nodes since the last call.
+    def begin(
+        self, updates: Records, sampled: PublishedChanges, true: PublishedChanges, alarms: Integers
+    ) -> Integers:
+        """Count new updates, and return their starts (ns) as [updates, timings].
 
-        The arguments are as for `DisseminationTracker.update`.
+        A start is `NEVER` if the timing does not apply. `alarms` is [updates, metrics] likewise.
         """
-        current = versions.take(self._origins, axis=1).astype(np.int64)
-        if arrivals is None:
-            # Without exact arrival times, assume that every new version arrived just now.
-            nodes, columns = np.nonzero((current > self._accounted_for) & live[:, None])
-            before = self._accounted_for[nodes, columns]
-            after = current[nodes, columns]
-            times = np.full(len(nodes), now)
-            arrivals = np.column_stack([times, nodes, self._origins[columns], before, after])
-        self._publications = publications
-        self._now = now
-        self._record_arrivals(arrivals)
-        self._accounted_for = np.maximum(self._accounted_for, current)
+        published_at = np.where(updates["is_tracked"], updates["published_at"], NEVER)
+        has_priority = updates["priority"][:, None] == np.arange(len(Priority))
 
-        stopped = self._live & ~live
-        if stopped.any():
-            self._batches.append(self._pending_batch(stopped[:, None]))
-        # Expect no delivery of earlier updates to a node that is down or has just restarted.
-        self._accounted_for[~(self._live & live)] = publications.newest[self._origins]
-        self._live = live
+        # A sample that crosses an alarm threshold is critical, and is published at once.
+        sampled_at = np.full(has_priority.shape, NEVER)
+        sampled_at[:, Priority.CRITICAL] = np.where(updates["is_alarm"], published_at, NEVER)
+        by_metric = np.where(alarms == NEVER, self._by_update(sampled, updates), NEVER)
+        for metric, times in zip(self._metrics, by_metric.T, strict=True):
+            sampled_at[:, metric.priority] = np.minimum(sampled_at[:, metric.priority], times)
 
-    def drop(self, origin: int) -> None:
-        """Stop tracking the updates of a restarted node, whose versions start at 1 again."""
-        dropped = self._origins == origin
-        if dropped.any():
-            self._batches.append(self._pending_batch(dropped[None, :]))
-            self._origins = self._origins[~dropped]
-            self._accounted_for = self._accounted_for[:, ~dropped]
+        has_change, times = sampled_at != NEVER, updates["published_at"].copy()
+        self._updates.add(times, has_change)
+        self._shared_updates.add(times, has_change & (has_change.cumsum(axis=1) > 1))
+        starts = {
+            Start.PUBLICATION: np.where(has_priority, published_at[:, None], NEVER),
+            Start.SAMPLE: sampled_at,
+            Start.CHANGE: self._by_update(true, updates),
+            Start.ALARM: alarms,
+        }
+        return np.column_stack([starts[start][:, column] for start, column in self.timings])
 
-    def take(self) -> list[Batch]:
-        """Return and clear the deliveries that completed or were abandoned since the last call."""
-        batches, self._batches = self._batches, []
-        return batches
+    def _by_update(self, changes: PublishedChanges, updates: Records) -> Integers:
+        """Return the times at which the changes of `updates` began, as [updates, metrics]."""
+        keys = np.append(update_keys(updates["node"], updates["version"]), NEVER)
+        wanted = update_keys(changes.nodes, changes.versions)
+        rows = keys.searchsorted(wanted)
+        found = keys[rows] == wanted  # a real agent can publish while it counts as down
+        began = np.full((len(updates), len(self._metrics)), NEVER)
+        began[rows[found], changes.metrics[found]] = changes.began[found]
+        return began
 
-    def add_pending(self, totals: Distributions, since: int) -> None:
-        """Add the deliveries that were still incomplete at the last call to `update` to `totals`.
+    def add(self, completed: Deliveries, abandoned: Deliveries) -> None:
+        """Add the deliveries that have ended in an interval."""
+        for deliveries, histograms in ((completed, self._complete), (abandoned, self._abandoned)):
+            if len(deliveries.indexes):
+                for timing, histogram in histograms.items():
+                    histogram.add(*self._time(deliveries, timing))
 
-        Updates from before `since` (ns) are left out. A change that still waits to be published
-        has a pending reaction time at every other node.
+    def _time(self, deliveries: Deliveries, timing: Timing) -> tuple[Integers, Floats, Integers]:
+        """Return the dates (ns), durations (s) and counts of the deliveries that have a timing.
+
+        The date decides whether a delivery belongs to the warm-up.
         """
-        if self._publications is None:
-            return
-        batch = self._pending_batch(np.True_)
-        batch.add_to(totals, batch.published >= since)
-        receivers = max(int(self._live.sum()) - 1, 0)
-        for priority, waited in self._waits.unpublished(self._publications, self._live, self._now):
-            add_latencies(totals.reactions, priority, waited.repeat(receivers), complete=False)
+        starts = deliveries.starts[:, self.timings.index(timing)].copy()
+        selected = np.flatnonzero((starts != NEVER)[deliveries.indexes])
+        indexes = deliveries.indexes[selected]
+        dates = deliveries.updates["published_at"].copy() if timing[0] is Start.SAMPLE else starts
+        seconds = np.maximum(deliveries.times[selected] - starts[indexes], 0) / 1e9
+        return dates[indexes], seconds, deliveries.counts[selected]
 
-    def _record_arrivals(self, arrivals: Arrivals) -> None:
-        column_of = np.full(len(self._live), -1)
-        column_of[self._origins] = np.arange(len(self._origins))
-        relevant = (
-            (column_of[arrivals[:, 2]] >= 0)
-            & self._live[arrivals[:, 1]]
-            & (arrivals[:, 1] != arrivals[:, 2])
+    def latencies(self, timing: Timing, since: int, pending: Deliveries) -> Latencies:
+        """Return the distribution from `since` (ns) on, with the deliveries that are `pending`."""
+        result = Latencies(
+            self._complete[timing].between(since), self._abandoned[timing].between(since)
         )
-        times, nodes, origins, before, after = arrivals.compress(relevant, axis=0).T
-        columns = column_of[origins]
-        before = np.maximum(before, self._accounted_for[nodes, columns])
-        self._batches.append(self._make_batch(origins, before, after, times, complete=True))
-        np.maximum.at(self._accounted_for, (nodes, columns), after)
+        dates, seconds, counts = self._time(pending, timing)
+        result.pending.add(seconds, counts * (dates >= since))
+        return result
 
-    def _pending_batch(self, selected: Any) -> Batch:
-        """Return the updates that have not arrived yet, for some (node, origin) pairs.
-
-        `selected` marks the pairs, with a row per receiving node and a column per origin
-        (publishing node).
-        """
-        if self._publications is None:
-            empty = np.zeros(0, np.int64)
-            return Batch(empty, empty, np.zeros(0), complete=False, waits={})
-        newest = self._publications.newest[self._origins]
-        nodes, columns = np.nonzero((self._accounted_for < newest) & selected)
-        times = np.full(len(nodes), self._now)
-        return self._make_batch(
-            self._origins[columns],
-            self._accounted_for[nodes, columns],
-            newest[columns],
-            times,
-            complete=False,
-        )
-
-    def _make_batch(
-        self, origins: Integers, before: Integers, after: Integers, times: Integers, complete: bool
-    ) -> Batch:
-        """Return a batch with one delivery for each version above `before` and up to `after`.
-
-        Each delivery's duration runs from its publication until the matching entry of `times`.
-        """
-        assert self._publications is not None
-        indexes, versions = expand_versions(before, after)
-        origins = origins[indexes]
-        published = self._publications.times[origins, versions]
-        priority = priorities_of_updates(self._publications, self._metrics, origins, versions)
-        seconds = np.maximum(times[indexes] - published, 0) / 1e9
-        return Batch(published, priority, seconds, complete, self._waits.waits(origins, versions))
+    def count_updates(self, priority: Priority, since: int) -> tuple[int, int]:
+        """Count the updates with a change of a priority, and those with a more urgent one too."""
+        updates, shared = self._updates.since(since), self._shared_updates.since(since)
+        return int(updates[priority]), int(shared[priority])
 
 
 def comparable_priorities(runs: Sequence[Run]) -> list[str]:

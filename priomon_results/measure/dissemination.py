@@ -1,20 +1,28 @@
-"""Measures dissemination time: how long an update takes to reach 50%, 99% and 100% of the nodes.
+"""Follows updates to every node, and measures how long they take to reach 50%, 99% and 100%.
 
-A node has an update once it has that version or a newer one. Only live nodes other than the origin
-count.
+All updates of the tracked origins are followed, and the alarms of all nodes. A node has an update
+once it has received that version or a newer one. Only live nodes other than the origin count.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from priomon_core.metrics import ABSENT, Metric, Priority
-from priomon_results.measure.staleness import Publications, Versions
+from priomon_results.measure.arrays import (
+    Booleans,
+    Floats,
+    Integers,
+    Records,
+    expand_ranges,
+    stable_order,
+)
+from priomon_results.measure.intervals import Interval
+from priomon_results.measure.staleness import Publications
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import (
     finite_or_none,
@@ -24,279 +32,203 @@ from priomon_results.stats.quantiles import (
 )
 
 SHARES = (0.5, 0.99, 1.0)
+ALARM_SHARE = SHARES.index(0.99)
 
-Integers = NDArray[np.int64]
-Arrivals = NDArray[np.int64]
-"""Rows of (time in ns, observer, origin, old version, new version), in time order."""
+UPDATE = np.dtype(
+    [
+        ("node", np.int32),
+        ("slot", np.int32),
+        ("version", np.int32),
+        ("priority", np.int8),
+        ("is_alarm", np.bool_),
+        ("is_tracked", np.bool_),  # whether its node is a tracked origin
+        ("published_at", np.int64),  # ns
+        ("reached", np.float64, len(SHARES)),  # the seconds to each share of the nodes, or NaN
+    ]
+)
 
 
-@dataclass(slots=True)
-class TrackedUpdate:
-    """The dissemination times of one update, which was published at `published_at` (ns).
-
-    In the field `reached`, element i is the number of seconds until the fraction `SHARES[i]` of the
-    nodes had the update, or NaN if that never happened.
-    """
+class TrackedUpdate(NamedTuple):
+    """A row of the table `update_spread`. The `version` counts on when the origin restarts."""
 
     origin: int
     version: int
-    published_at: int
-    reached: list[float]
+    published_t: float
+    t50: float | None
+    t99: float | None
+    t100: float | None
+    alarm: bool
+
+
+class Deliveries(NamedTuple):
+    """Deliveries of `updates`: at `times[i]`, `counts[i]` nodes got or awaited `indexes[i]`.
+
+    `starts` has a row for each update; see `DisseminationTracker.advance`.
+    """
+
+    updates: Records
+    starts: Integers
+    indexes: Integers
+    times: Integers
+    counts: Integers
 
 
 class DisseminationTracker:
-    """Tracks how quickly each update from the nodes in `origins` spreads through the cluster.
+    """Follows each update until all live nodes have it, or its origin restarts.
 
-    If the caller supplies the arrivals between two snapshots, times are exact. Otherwise they are
-    rounded up to the next snapshot.
-
-    The attribute `first_contact` has the seconds that the first update of the first origin took to
-    reach each node. The attribute `lags` is the time-weighted lag distribution since the last
-    `take_lags()`. That attribute is None without arrivals, or after a call to `drop`.
+    `first_contact` has the seconds that the first update of node 0 took to reach each node.
     """
 
-    def __init__(self, origins: Sequence[int], nodes: int) -> None:
-        self.origins = list(origins)
-        self.first_contact: NDArray[np.float64] = np.full(nodes, math.nan)
-        self.lags: Histogram | None = None
-        self._first_origin = self.origins[0]
-        # The updates of each origin. Version 1 is at index 0.
-        self._updates: dict[int, list[TrackedUpdate]] = {origin: [] for origin in self.origins}
-        # [origins]: the newest version that has an entry in `_updates`.
-        self._newest_tracked: NDArray[np.int64] = np.zeros(nodes, np.int64)
-        # [shares, origins]: the newest version that has reached each share of the nodes.
-        self._reached: NDArray[np.int64] = np.zeros((len(SHARES), nodes), np.int64)
+    def __init__(self, nodes: int, metrics: Sequence[Metric], timings: int) -> None:
+        self.first_contact: Floats = np.full(nodes, math.nan)
+        self._first_published_at: int | None = None
+        self._metrics = metrics
+        self._newest: Integers = np.zeros(nodes, np.int64)
+        self._live: Booleans = np.ones(nodes, np.bool_)
+        self._live_since: Integers = np.zeros(nodes, np.int64)
+        self._now = 0
+        self._finished = bytearray()  # of `UPDATE` records
+        # The updates under way, sorted by node and version, and which nodes lack them.
+        self._updates: Records = np.zeros(0, UPDATE)
+        self._starts: Integers = np.zeros((0, timings), np.int64)
+        self._lacks: Booleans = np.zeros((0, nodes), np.bool_)
 
-        # The state at the previous snapshot, which the next arrivals build on.
-        self._last_time = 0
-        self._last_live: NDArray[np.bool_] = np.ones(nodes, np.bool_)
-        self._last_origins: NDArray[np.int64] = np.zeros(0, np.int64)
-        # [tracked origins, live nodes]: the versions that the live nodes had, sorted.
-        self._last_versions: NDArray[np.int64] = np.zeros((0, nodes), np.int64)
-        # [tracked origins]: each origin's own version, or 0 if it was down.
-        self._last_own_versions: NDArray[np.int64] = np.zeros(0, np.int64)
+    def find_new(self, interval: Interval) -> Records:
+        """Return the updates of the next interval that are to be followed, by node and version."""
+        publications = interval.publications
+        nodes, versions = expand_ranges(self._newest + 1, interval.newest + 1)
+        slots = interval.slots[nodes]
+        new = np.zeros(len(nodes), UPDATE)
+        new["node"], new["slot"], new["version"] = nodes, slots, versions
+        new["priority"] = priorities_of_updates(publications, self._metrics, slots, versions)
+        new["is_alarm"] = alarm_crossings(publications, self._metrics, slots, versions).any(axis=1)
+        new["is_tracked"] = interval.tracks[nodes] >= 0
+        new["published_at"] = publications.times[slots, versions]
+        new["reached"] = math.nan
+        return new.compress(new["is_tracked"] | new["is_alarm"])
 
-    def update(
-        self,
-        versions: Versions,
-        newest: NDArray[np.int64],
-        times: NDArray[np.int64],
-        live: NDArray[np.bool_],
-        now: int,
-        arrivals: Arrivals | None = None,
-    ) -> None:
-        """Process a snapshot taken at `now` (ns), and the `arrivals` since the previous one.
+    def advance(
+        self, interval: Interval, new: Records, starts: Integers
+    ) -> tuple[Deliveries, Deliveries]:
+        """Process an interval, and return the deliveries that it completes and that it abandons.
 
-        `versions[i, j]` is the version that node i (the observer) has of the data of node j (the
-        origin). `newest` and `times` are as in `Publications`. Only `live` nodes count as
-        observers, but the updates of a stopped origin keep spreading. A caller that supplies
-        arrivals must also call this whenever a node starts or stops.
+        `starts` has a row of `timings` times for each `new` update, which its deliveries carry.
         """
-        origins = np.array(self.origins, np.int64)
-        observers = np.flatnonzero(live)
-        self._add_new_updates(origins, newest, times)
-        tracked_versions = versions.take(origins, axis=1).astype(np.int64)
-        sorted_versions = np.sort(tracked_versions.T.take(observers, axis=1))
-        if arrivals is not None:
-            relevant = self._last_live[arrivals[:, 1]] & (arrivals[:, 1] != arrivals[:, 2])
-            arrivals = arrivals.compress(relevant, axis=0)
-            self._apply_arrivals(arrivals)
-            self._count_lags(arrivals, tracked_versions, newest, times, now)
-            self._last_live = live
-            self._last_origins = origins
-            self._last_versions = sorted_versions
-            self._last_own_versions = np.where(live[origins], versions[origins, origins], 0)
-        self._last_time = now
-        if not len(origins) or not len(observers):
+        self._live, self._now = interval.live, interval.end
+        self._add(new, starts)
+        self._note_first_contacts(interval)
+        completed = self._deliver(interval)
+
+        goes_on = interval.live & interval.live_next & ~interval.restarts
+        is_obsolete = interval.restarts[self._updates["node"]]
+        abandoned = self.pending(~goes_on | is_obsolete[:, None])
+        self._finish(is_obsolete | ~np.isnan(self._updates["reached"][:, -1]))
+        self._lacks[:, interval.restarts] = True
+        self._newest = np.where(interval.restarts, 0, interval.newest)
+        self._live = interval.live_next
+        self._live_since[~goes_on] = interval.end
+        return completed, abandoned
+
+    def _add(self, new: Records, starts: Integers) -> None:
+        updates = np.concatenate([self._updates, new])
+        order = stable_order(updates["node"])
+        lacks = new["node"][:, None] != np.arange(len(self._live))
+        self._updates = updates.take(order)
+        self._starts = np.concatenate([self._starts, starts])[order]
+        self._lacks = np.concatenate([self._lacks, lacks])[order]
+
+    def _finish(self, is_done: Booleans) -> None:
+        self._finished += self._updates.compress(is_done).tobytes()
+        self._updates = self._updates.compress(~is_done)
+        self._starts, self._lacks = self._starts[~is_done], self._lacks[~is_done]
+
+    def _note_first_contacts(self, interval: Interval) -> None:
+        if not interval.newest[0] or not np.isnan(self.first_contact).any():
             return
+        if self._first_published_at is None:
+            self._first_published_at = int(interval.publications.times[interval.slots[0], 1])
+            self.first_contact[0] = 0.0
+        times, observers, *_ = interval.arrivals[interval.arrivals[:, 2] == 0].T
+        np.fmin.at(self.first_contact, observers, (times - self._first_published_at).clip(0) / 1e9)
 
-        # Deliveries without an exact arrival time are assigned the time of this snapshot.
-        if origins[0] == self._first_origin and newest[self._first_origin]:
-            is_new = (tracked_versions[observers, 0] > 0) & np.isnan(self.first_contact[observers])
-            self.first_contact[observers[is_new]] = (now - int(times[self._first_origin, 1])) / 1e9
-        others = len(observers) - live[origins]  # an origin does not observe itself
-        allowed_behind = others - _nodes_needed(others)
-        # [shares, tracked origins]: the newest version that each share of the nodes has.
-        reached = np.where(others, sorted_versions[range(len(origins)), allowed_behind], 0)
-        for share, column in np.argwhere(reached > self._reached[:, origins]).tolist():
-            self._mark_reached(share, self.origins[column], int(reached[share, column]), now)
-
-    def _add_new_updates(
-        self, origins: NDArray[np.int64], newest: NDArray[np.int64], times: NDArray[np.int64]
-    ) -> None:
-        """Start tracking the versions that were published since the previous snapshot."""
-        for origin in origins[newest[origins] > self._newest_tracked[origins]].tolist():
-            for version in range(int(self._newest_tracked[origin]) + 1, int(newest[origin]) + 1):
-                published_at = int(times[origin, version])
-                update = TrackedUpdate(origin, version, published_at, [math.nan] * len(SHARES))
-                self._updates[origin].append(update)
-            self._newest_tracked[origin] = newest[origin]
-        if newest[self._first_origin]:
-            self.first_contact[self._first_origin] = 0.0  # an origin has its own update at once
-
-    def _mark_reached(self, index: int, origin: int, version: int, now: int) -> None:
-        """Record that `origin`'s updates up to `version` have reached a given share of the nodes.
-
-        The share is `SHARES[index]`.
-        """
-        for update in self._updates[origin][self._reached[index, origin] : version]:
-            update.reached[index] = (now - update.published_at) / 1e9
-        self._reached[index, origin] = max(version, self._reached[index, origin])
-
-    def _apply_arrivals(self, arrivals: Arrivals) -> None:
-        """Use arrival times to record exactly when updates reached 50%, 99% and all nodes."""
-        columns = self._index_by_node(self._last_origins)[arrivals[:, 2]]
-        useful = (columns >= 0) & (arrivals[:, 4] > arrivals[:, 3])
-        if not useful.any():
-            return
-        times, observers, origins, before, after = arrivals.compress(useful, axis=0).T
-        is_first_contact = (
-            (origins == self._first_origin)
-            & (before == 0)
-            & np.isnan(self.first_contact[observers])
+    def _deliver(self, interval: Interval) -> Deliveries:
+        """Expand each arrival into updates: going from version 3 to 5 delivers 4 and 5."""
+        times, observers, origins, before, after = interval.arrivals.T
+        keys = update_keys(self._updates["node"], self._updates["version"])
+        arrivals, indexes = expand_ranges(
+            keys.searchsorted(update_keys(origins, before), "right"),
+            keys.searchsorted(update_keys(origins, after), "right"),
         )
-        if is_first_contact.any():
-            delays = times[is_first_contact] - self._updates[self._first_origin][0].published_at
-            self.first_contact[observers[is_first_contact]] = delays / 1e9
+        observers = observers[arrivals]
+        cells = indexes * len(self._live) + observers
+        is_first = self._lacks.take(cells) & self._live[observers]
+        if (after < before).any():  # a node that forgets an origin gets its updates again
+            is_first &= np.isin(np.arange(len(cells)), np.unique(cells, return_index=True)[1])
+        lacking = (self._lacks & self._live).sum(axis=1)
+        self._lacks.put(cells, False)
 
-        # Expand each arrival into the updates that it delivers: going from version 3 to 5 delivers
-        # 4 and 5. An update's key is `column * stride + version`.
-        stride = max(after.max(), self._last_versions.max()) + 1
-        gained = after - before
-        offsets = columns[useful] * stride + after - gained.cumsum()
-        keys = np.repeat(offsets, gained) + np.arange(gained.sum()) + 1
+        order = np.flatnonzero(is_first)[stable_order(indexes[is_first])]
+        indexes, times, observers = indexes[order], times[arrivals[order]], observers[order]
+        self._note_shares(lacking, indexes, times, interval.start)
+        is_due = self._live_since[observers] <= self._updates["published_at"].copy()[indexes]
+        indexes, times = indexes[is_due], times[is_due]
+        return Deliveries(self._updates, self._starts, indexes, times, np.ones_like(indexes))
 
-        # Group the deliveries by update. The stable sort keeps each group in time order.
-        order = _stable_order(keys)
-        keys = keys[order]
-        delivery_times = np.repeat(times, gained)[order]
-        group_starts = np.flatnonzero(np.diff(keys, prepend=-1))
-        group_sizes = np.diff(group_starts, append=len(keys))
-        columns, versions = np.divmod(keys[group_starts], stride)
-        origins = self._last_origins[columns]
-
-        # Count the nodes other than the origin that had each update at the previous snapshot.
-        tracked_count, live_count = self._last_versions.shape
-        last_keys = (self._last_versions + stride * np.arange(tracked_count)[:, None]).ravel()
-        had = (columns + 1) * live_count - np.searchsorted(last_keys, keys[group_starts])
-        had -= self._last_own_versions[columns] >= versions
-
-        # If an update needed n more nodes to reach a share, its nth delivery gives the time.
-        missing = _nodes_needed(live_count - self._last_live[origins]) - had
-        for share, group in np.argwhere((missing > 0) & (missing <= group_sizes)).tolist():
-            time = delivery_times[group_starts[group] + missing[share, group] - 1]
-            self._mark_reached(share, int(origins[group]), int(versions[group]), int(time))
-
-    def _index_by_node(self, origins: NDArray[np.int64]) -> NDArray[np.int64]:
-        """Return each node's index in `origins`, or -1 for nodes that are not in it."""
-        indexes = np.full(len(self._last_live), -1)
-        indexes[origins] = np.arange(len(origins))
-        return indexes
-
-    def _count_lags(
-        self,
-        arrivals: Arrivals,
-        versions: Versions,
-        newest: NDArray[np.int64],
-        times: NDArray[np.int64],
-        now: int,
+    def _note_shares(
+        self, lacking: Integers, indexes: Integers, times: Integers, start: int
     ) -> None:
-        """Add the lag of every live (observer, origin) pair since the previous snapshot to `lags`.
+        """Record when updates reach each share, from deliveries sorted by update and time.
 
-        Between two arrivals, an observer has one version, and its lag is the time since the next
-        version was published. `versions` has one column for each tracked origin.
+        If an update needs n more nodes, its nth delivery gives the time. If it needs none, nodes
+        that lacked it have stopped at `start`.
         """
-        if len(self.origins) < len(self._updates):
-            self.lags = None  # the remaining origins would be a biased sample
-            return
-        live = self._last_live
-        tracked = np.array(self.origins)
-        arrivals = arrivals.compress(live[arrivals[:, 2]], axis=0)
+        updates = self._updates
+        others = (self._live.sum() - self._live[updates["node"]])[:, None]
+        needed = np.ceil(np.round(others * SHARES, 9)).astype(np.int64) - others + lacking[:, None]
+        counts = np.bincount(indexes, minlength=len(updates))
+        is_reached = np.isnan(updates["reached"]) & (others > 0) & (needed <= counts[:, None])
+        nth = np.where(is_reached & (needed > 0), (counts.cumsum() - counts)[:, None] + needed, 0)
+        elapsed = np.append(start, times)[nth] - updates["published_at"][:, None]
+        updates["reached"][is_reached] = elapsed[is_reached].clip(0) / 1e9
 
-        # Each arrival ends an interval that began with the pair's previous arrival.
-        pairs = arrivals[:, 1] * len(tracked) + self._index_by_node(tracked)[arrivals[:, 2]]
-        order = _stable_order(pairs)
-        pairs = pairs[order]
-        ends = arrivals[:, 0][order]
-        origins = arrivals[:, 2][order]
-        old_versions = arrivals[:, 3][order]
-        starts = np.full(len(ends), self._last_time)
-        same_pair = pairs[1:] == pairs[:-1]
-        starts[1:][same_pair] = ends[:-1][same_pair]
+    def pending(self, selected: Booleans | bool = True) -> Deliveries:
+        """Return the deliveries that are still due, among the `selected` [updates, nodes]."""
+        is_due = self._live & (self._live_since <= self._updates["published_at"][:, None])
+        counts = (self._lacks & is_due & selected).sum(axis=1)
+        indexes = np.flatnonzero(counts)
+        times = np.full(len(indexes), self._now)
+        return Deliveries(self._updates, self._starts, indexes, times, counts[indexes])
 
-        # Each pair that is still behind has one more interval, which ends now.
-        last_arrival = np.full(versions.size, self._last_time)
-        last_arrival[pairs] = ends
-        late = np.flatnonzero((versions < newest[tracked]) & live[:, None] & live[tracked])
-        origins = np.concatenate([origins, tracked[late % len(tracked)]])
-        old_versions = np.concatenate([old_versions, versions.take(late)])
-        starts = np.concatenate([starts, last_arrival[late]])
-        ends = np.concatenate([ends, np.full(len(late), now)])
+    def updates(self, since: int = 0, flag: str = "is_tracked") -> Records:
+        """Return the updates from `since` (ns) on that have a flag, as `UPDATE` records."""
+        updates = np.concatenate([np.frombuffer(self._finished, UPDATE), self._updates])
+        return updates.compress(updates[flag] & (updates["published_at"] >= since))
 
-        behind = old_versions < newest[origins]
-        next_published = times[origins[behind], old_versions[behind] + 1]
-        low = np.maximum(starts[behind] - next_published, 0) / 1e9
-        high = np.maximum(ends[behind] - next_published, 0) / 1e9
-        pair_count = int(live[tracked].sum()) * (int(live.sum()) - 1)
-        self.lags = self.lags or Histogram()
-        self.lags.add_spans(
-            low[high > 0], high[high > 0], pair_count * (now - self._last_time) / 1e9
-        )
-
-    def take_lags(self) -> Histogram | None:
-        """Return the lag histogram collected since the last call, and reset it."""
-        lags, self.lags = self.lags, None
-        return lags
-
-    def drop(self, origin: int) -> None:
-        """Stop tracking the updates of a restarted node, whose versions start at 1 again."""
-        if origin in self.origins:
-            self.origins.remove(origin)
-
-    def updates(self, since: int = 0) -> list[TrackedUpdate]:
-        """Return the updates published at or after `since` (ns), by origin and version."""
-        return [
-            update
-            for _, tracked in sorted(self._updates.items())
-            for update in tracked
-            if update.published_at >= since
-        ]
+    def rows(self) -> Iterator[TrackedUpdate]:
+        """Yield the updates of the tracked origins."""
+        updates = self.updates()
+        for node in sorted(set(updates["node"].tolist())):
+            own = updates[updates["node"] == node]
+            columns = own["published_at"] / 1e9, own["reached"], own["is_alarm"]
+            rows = zip(*(column.tolist() for column in columns), strict=True)
+            for version, (published, reached, is_alarm) in enumerate(rows, 1):
+                t50, t99, t100 = map(finite_or_none, reached)
+                yield TrackedUpdate(node, version, published, t50, t99, t100, is_alarm)
 
     def histogram(self, share: float, since: int = 0) -> Histogram:
         """Return a histogram of the times that updates took to reach `share` of the nodes.
 
         Updates that never reached that many nodes are omitted.
         """
-        times = self._times(share, since)
-        times = times[~np.isnan(times)]
+        times = self.updates(since)["reached"][:, SHARES.index(share)]
         result = Histogram()
-        result.add(times, np.ones(times.shape, np.int64))
+        result.add(times, np.isfinite(times).astype(np.int64))
         return result
 
-    def median(self, share: float, since: int = 0) -> float:
-        """Return the median time that updates took to reach `share` of the nodes.
 
-        The result is infinite if half of the updates never reached that many nodes.
-        """
-        return median(self._times(share, since))
-
-    def _times(self, share: float, since: int) -> NDArray[np.float64]:
-        """Return each update's time to reach `share` of the nodes, or NaN if it has not yet."""
-        index = SHARES.index(share)
-        return np.array([update.reached[index] for update in self.updates(since)])
-
-
-def _stable_order(numbers: NDArray[np.int64]) -> NDArray[np.intp]:
-    """Return the indexes that stably sort non-negative integers.
-
-    The integers are narrowed first, because numpy sorts 16-bit values ten times as fast.
-    """
-    return np.argsort(numbers.astype(np.min_scalar_type(numbers.max(initial=0))), kind="stable")
-
-
-def _nodes_needed(others: int | NDArray[np.int64]) -> NDArray[np.int64]:
-    """Return how many of `others` nodes make up each fraction in `SHARES`, rounded up."""
-    return np.ceil(np.round(np.multiply.outer(SHARES, others), 9)).astype(np.int64)
+def update_keys(nodes: Integers, versions: Integers) -> Integers:
+    """Return integers that sort updates by node and version."""
+    return nodes.astype(np.int64) << 32 | versions
 
 
 def priorities_of(metrics: Sequence[Metric]) -> list[Priority]:
@@ -320,94 +252,50 @@ def priorities_of_updates(
         if metric.priority < Priority.LOW:
             changed = publications.last_change[origins, versions, index] == versions
             priorities[changed & (priorities > metric.priority)] = metric.priority
-    priorities[_crosses_alarm(publications, metrics, origins, versions)] = Priority.CRITICAL
+    is_alarm = alarm_crossings(publications, metrics, origins, versions).any(axis=1)
+    priorities[is_alarm] = Priority.CRITICAL
     return priorities
 
 
+def median_dissemination(updates: Records) -> dict[str, float | None]:
+    """Return the median seconds to each share of the nodes, or None if half never got there."""
+    return {
+        f"t{share * 100:g}": finite_or_none(median(times))
+        for share, times in zip(SHARES, updates["reached"].T, strict=True)
+    }
+
+
 def dissemination_by_priority(
-    tracked: Iterable[TrackedUpdate], publications: Publications, metrics: Sequence[Metric]
+    updates: Records, metrics: Sequence[Metric]
 ) -> dict[str, dict[str, float | None]]:
     """Return the median dissemination times, in seconds, for each priority."""
-    updates = list(tracked)
-    origins = np.array([update.origin for update in updates], np.int64)
-    versions = np.array([update.version for update in updates], np.int64)
-    priorities = priorities_of_updates(publications, metrics, origins, versions).tolist()
-    times = {
-        wanted: [
-            update.reached
-            for update, priority in zip(updates, priorities, strict=True)
-            if priority == wanted
-        ]
-        for wanted in priorities_of(metrics)
-    }
     return {
-        priority.name.lower(): {
-            f"t{share * 100:g}": finite_or_none(
-                median([update_times[i] for update_times in reached])
-            )
-            for i, share in enumerate(SHARES)
-        }
-        for priority, reached in times.items()
+        priority.name.lower(): median_dissemination(updates[updates["priority"] == priority])
+        for priority in priorities_of(metrics)
     }
 
 
-def alarm_delays(
-    tracked: Iterable[TrackedUpdate],
-    publications: Publications,
-    metrics: Sequence[Metric],
-    now: int,
-    within: int,
-) -> dict[str, float | None]:
-    """Return the seconds from crossing an alarm threshold until 99% of the nodes have the update.
+def alarm_delays(delays: Floats, waited: Floats, within: float) -> dict[str, float | None]:
+    """Summarise the `delays` of alarms. `in_time` is the share that took at most `within` seconds.
 
-    `in_time` is the share of the alarms that took at most `within` ns. Alarms that are still
-    spreading at `now` are censored observations (see `kaplan_meier_weights`).
+    An alarm that is still spreading has the delay NaN, and has `waited` so far. It is a censored
+    observation (see `kaplan_meier_weights`).
     """
-    crossed = alarm_crossings(publications, metrics)
-    alarms = [update for update in tracked if crossed[update.origin, update.version]]
-    delays, counts = kaplan_meier_weights(
-        [update.reached[SHARES.index(0.99)] for update in alarms],
-        [(now - update.published_at) / 1e9 for update in alarms],
-    )
-    in_time = None
-    if alarms:
-        in_time = min(1.0, float(counts[delays <= within / 1e9].sum()) / len(alarms))
+    count = len(delays)
+    delays, weights = kaplan_meier_weights(delays, waited)
     return {
-        "count": len(alarms),
-        **percentiles(delays, counts),
-        "in_time": in_time,
-        "within": within / 1e9,
+        "count": count,
+        **percentiles(delays, weights),
+        "in_time": round(float(weights[delays <= within].sum()) / count, 12) if count else None,
+        "within": within,
     }
 
 
-def alarm_crossings(publications: Publications, metrics: Sequence[Metric]) -> NDArray[np.bool_]:
-    """Return which updates crossed an alarm threshold, upwards or downwards.
-
-    The result is a boolean matrix with a row per publishing node and a column per version.
-    """
-    nodes, depth = publications.levels.shape[:2]
-    origins, versions = np.mgrid[:nodes, :depth]
-    return _crosses_alarm(publications, metrics, origins, versions)
-
-
-def _crosses_alarm(
+def alarm_crossings(
     publications: Publications, metrics: Sequence[Metric], origins: Integers, versions: Integers
-) -> NDArray[np.bool_]:
-    """Return whether each update crossed an alarm threshold, given its origin and version."""
-    crossed = np.zeros(versions.shape, np.bool_)
-    for index, metric in enumerate(metrics):
-        if metric.alarm is not None:
-            crossed |= metric_crosses_alarm(publications, metric, index, origins, versions)
-    return crossed
-
-
-def metric_crosses_alarm(
-    publications: Publications, metric: Metric, index: int, origins: Integers, versions: Integers
-) -> NDArray[np.bool_]:
-    """Return whether each update crossed the alarm threshold of the `metric` at `index`."""
-    levels, last_change = publications.levels[:, :, index], publications.last_change[:, :, index]
-    old, new = levels[origins, versions - 1], levels[origins, versions]
-    was_measured = (versions > 1) & (last_change[origins, versions - 1] > 0) & (old < ABSENT)
-    is_measured = (last_change[origins, versions] > 0) & (new < ABSENT)
-    differs = (old >= metric.alarm_level) != (new >= metric.alarm_level)
-    return np.asarray(differs & was_measured & is_measured)
+) -> Booleans:
+    """Return whether each update (row) crossed the alarm threshold of each metric (column)."""
+    thresholds = [metric.alarm_level for metric in metrics]
+    old, new = publications.levels[origins, versions - 1], publications.levels[origins, versions]
+    was_measured = (publications.last_change[origins, versions - 1] > 0) & (old < ABSENT)
+    return np.asarray(((old >= thresholds) != (new >= thresholds)) & was_measured & (new < ABSENT))

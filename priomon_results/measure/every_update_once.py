@@ -3,7 +3,7 @@
 Every node except the origin receives each update once, as an entry of a push message in wire format
 1, which every strategy has. An entry has the origin, the version, an age code, a bit mask of the
 metrics, and the changed values. All datagrams are full, and nothing is lost, repeated, requested or
-acknowledged. The initial values and the updates of earlier generations are not counted.
+acknowledged. The initial values are not counted.
 
 This is not a lower bound. A node does not need a version that has been superseded, so a slow
 strategy can send less, especially if nodes publish several times per round. The true minimum

@@ -15,11 +15,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import Priority
+from priomon_results.measure.arrays import Floats
 from priomon_results.stats.histogram import Histogram
 
-Floats = NDArray[np.float64]
 EPSILON = 1e-9
-REACTION_PREFIX = "reaction "  # of the series that have reaction times instead of latencies
+# The prefixes of the series that start at the first sample of a change, and at the true change.
+REACTION_PREFIX = "reaction "
+TRUE_PREFIX = "true reaction "
 
 
 @dataclass(slots=True)
@@ -28,11 +30,6 @@ class Latencies:
 
     complete: Histogram = field(default_factory=Histogram)
     pending: Histogram = field(default_factory=Histogram)
-
-    def add(self, seconds: Floats, complete: bool) -> None:
-        """Add durations to the `complete` histogram, or to `pending` if `complete` is false."""
-        histogram = self.complete if complete else self.pending
-        histogram.add(seconds, np.ones(len(seconds), np.int64))
 
     def merge(self, other: Latencies) -> None:
         """Merge the histograms of `other` into this latency distribution."""
@@ -89,17 +86,6 @@ def combine_latencies(parts: Iterable[Latencies]) -> Latencies:
     for part in parts:
         total.merge(part)
     return total
-
-
-def add_latencies(
-    totals: LatenciesByPriority, priority: Priority, seconds: Floats, complete: bool
-) -> None:
-    """Add durations, if there are any, to the distribution of one priority."""
-    if not len(seconds):
-        return
-    if priority not in totals:
-        totals[priority] = Latencies()
-    totals[priority].add(seconds, complete)
 
 
 def series_name(priority: Priority, complete: bool, prefix: str = "") -> str:

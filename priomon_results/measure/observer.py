@@ -7,7 +7,6 @@ The simulator and the orchestrator of real agents both pass `ClusterSnapshot` ob
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from itertools import count
 from typing import Any
 
@@ -15,72 +14,38 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric
-from priomon_results.measure.delivery import DeliveryTracker
+from priomon_results.measure.delivery import Start
 from priomon_results.measure.detection import DetectionTracker
-from priomon_results.measure.dissemination import (
-    SHARES,
-    Arrivals,
-    DisseminationTracker,
-    alarm_crossings,
-)
-from priomon_results.measure.latency import REACTION_PREFIX, named_histograms
+from priomon_results.measure.dissemination import SHARES
+from priomon_results.measure.intervals import Arrivals, Sample
+from priomon_results.measure.intervals import ClusterSnapshot as ClusterSnapshot
+from priomon_results.measure.latency import REACTION_PREFIX, TRUE_PREFIX, named_histograms
 from priomon_results.measure.queries import Query
+from priomon_results.measure.stages import Workload
 from priomon_results.measure.staleness import (
     Distributions,
     Publications,
-    Versions,
     count_known,
     measure_staleness,
 )
-from priomon_results.measure.waiting import Sample, WaitTracker
+from priomon_results.measure.tracking import Tracking
 from priomon_results.measure.warmup import SampleCounts, Traffic, WarmupSplit, Window, Windows
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import finite_or_none, median
 from priomon_results.store import RunWriter
 
 
-@dataclass(frozen=True, slots=True)
-class ClusterSnapshot:
-    """The state of all nodes at the time `now` (ns).
-
-    - `versions[i, j]`: the version that node i has of node j's data. Both axes list the nodes
-      in the same order, and no version exceeds `publications.newest`.
-    - `live[i]`: whether node i is running and not paused.
-    - `instances[i]`: an ID that changes when node i restarts. None if no node ever restarts.
-    - `believed_alive[i]`: how many nodes node i considers alive; None without a detector.
-    """
-
-    now: int
-    versions: Versions
-    publications: Publications
-    live: NDArray[np.bool_]
-    instances: NDArray[np.int64] | None = None
-    believed_alive: NDArray[np.int64] | None = None
-
-    def live_only(self) -> ClusterSnapshot:
-        """Return the snapshot without the nodes that are down."""
-        if self.live.all():
-            return self  # avoid copying up to millions of pairs
-        among = np.flatnonzero(self.live)
-        return ClusterSnapshot(
-            self.now,
-            self.versions[np.ix_(among, among)],
-            self.publications.select(among),
-            self.live[among],
-        )
-
-
 class Observer:
     """Measures a run from snapshots of the cluster, without affecting the nodes.
 
-    The observer tracks the updates of a sample of nodes until those nodes restart. The argument
-    `followed` is the size of the sample, which is spaced evenly among the `nodes`. The caller
-    reports failure detection events to the `detection` attribute.
+    `tracking` follows the values of `followed` nodes, which are spaced evenly among the `nodes`,
+    and compares them with the `workload`. The caller reports failure detection events to the
+    `detection` attribute.
 
-    The attribute `publications` comes from the latest snapshot, and `coverage` (the share of node
-    pairs that know each other) from the latest call to `probe`. `windows` holds the distributions
-    from all such calls. `converged_at` is the first time (ns) at which at least two nodes were live
-    and all of them knew each other.
+    The attributes `publications` (by node) and `history` (by slot) come from the latest snapshot,
+    and `coverage` (the share of node pairs that know each other) from the latest call to `probe`.
+    `windows` holds the distributions from all such calls. `converged_at` is the first time (ns) at
+    which at least two nodes were live and all of them knew each other.
     """
 
     def __init__(
@@ -91,29 +56,25 @@ class Observer:
         followed: int,
         detection: DetectionTracker | None = None,
         windows: Windows | None = None,
+        workload: Workload | None = None,
     ) -> None:
         self.metrics = metrics
         self.converged_at: int | None = None
         self.publications: Publications | None = None
+        self.history: Publications | None = None
         self.coverage = 0.0
         self.coverage_curve: list[list[float]] = []
         """The [seconds, coverage] pairs from `record_coverage`."""
         self.windows = windows or Windows(len(metrics))
         origins = np.linspace(0, nodes - 1, min(nodes, followed)).round().astype(int)
-        self.dissemination = DisseminationTracker(origins.tolist(), nodes)
-        self.waits = WaitTracker(origins.tolist(), nodes, metrics)
-        self._deliveries = DeliveryTracker(origins.tolist(), nodes, metrics, self.waits)
+        self.tracking = Tracking(origins.tolist(), nodes, metrics, self.windows, workload)
         self.detection = detection
         self.queries: list[Query] = []
         self.unconverged_node = 0
         """A node that did not know all others in the latest snapshot."""
         self._false_positive_ids = count()
-        self._instances: NDArray[np.int64] | None = None
         self._writer = writer
-        self._followed_share = len(origins) / nodes
-        self._probed_at = 0
         self._recovered_at = 0
-        self._had_exact_lags = False
 
     def track_updates(
         self,
@@ -124,29 +85,12 @@ class Observer:
         """Record how far updates have spread, from a snapshot and the `arrivals` since the last.
 
         The interval between two calls is the resolution of the convergence time. Without
-        `arrivals`, it is also the resolution of dissemination times. Reaction times need the
-        `samples` that the tracked nodes have taken since the last call.
+        `arrivals`, it is also the resolution of all other times. `samples` are those that the
+        tracked nodes have taken since the last call. Also call this when a node starts or stops.
         """
-        if snapshot.instances is not None:
-            if self._instances is not None:
-                for restarted in np.flatnonzero(snapshot.instances != self._instances).tolist():
-                    self.dissemination.drop(restarted)
-                    self._deliveries.drop(restarted)
-                    self.waits.drop(restarted)
-            self._instances = snapshot.instances
         self.publications = snapshot.publications
-        self.dissemination.update(
-            snapshot.versions,
-            snapshot.publications.newest,
-            snapshot.publications.times,
-            snapshot.live,
-            snapshot.now,
-            arrivals,
-        )
-        self.waits.update(samples, snapshot.publications)
-        self._deliveries.update(
-            snapshot.versions, snapshot.publications, snapshot.live, snapshot.now, arrivals
-        )
+        self.history = snapshot.history or snapshot.publications
+        self.tracking.add(snapshot, arrivals, samples)
         if self.converged_at is None and self._has_converged(snapshot):
             self.converged_at = snapshot.now
 
@@ -187,11 +131,8 @@ class Observer:
         self._write_sample(seconds, len(live.versions), measured, traffic)
         self._note_recovery(snapshot, measured.lag.maximum)
 
-        # The row above has the lag at this instant; the summary needs it over the whole interval.
-        measured.lag = self._lags_since_last_probe(snapshot.now, measured.lag)
         downtime = 0 if self.detection is None else self.detection.downtime(snapshot.now)
         self.windows.add(Window(snapshot.now, measured, traffic, downtime))
-        self._collect_deliveries()
 
         self._write_node_samples(seconds, snapshot, measured, traffic)
         self._write_metric_samples(seconds, measured, traffic)
@@ -266,35 +207,13 @@ class Observer:
 
     def split(self) -> WarmupSplit:
         """Return the measurements so far, split into the warm-up and the steady state."""
-        self._collect_deliveries()
+        self.tracking.flush()
         split = self.windows.split(self.converged_at)
-        self._deliveries.add_pending(split.steady, split.steady_since)
+        _use_exact_lag(split.steady, self.tracking.lags.between(split.steady_since))
+        if split.warmup is not None:
+            lags = self.tracking.lags.between(0, split.steady_since)
+            _use_exact_lag(split.warmup.distributions, lags)
         return split
-
-    def _collect_deliveries(self) -> None:
-        for batch in self._deliveries.take():
-            self.windows.add_deliveries(batch)
-
-    def _lags_since_last_probe(self, now: int, probed: Histogram) -> Histogram:
-        """Return the lag distribution since the previous periodic measurement (`probe`).
-
-        Use the exact, time-weighted lags of the tracked nodes if available. Otherwise use `probed`,
-        the lags in the snapshot taken at `now`.
-        """
-        elapsed = now - self._probed_at
-        self._probed_at = now
-        exact = self.dissemination.take_lags()
-        if exact is not None:
-            self._had_exact_lags = True
-            # The probe covers all origins, so it may have seen a longer lag.
-            if probed.maximum > exact.maximum:
-                exact.add(np.array([probed.maximum]), np.ones(1, np.int64))
-            return exact
-        if self._had_exact_lags:
-            # Exact lags (one count per microsecond) ended at a restart. Give the sampled lags
-            # the same weight, or the rest of the run would hardly count.
-            probed.counts *= max(1, round(elapsed / 1000 * self._followed_share))
-        return probed
 
     def record_queries(self, queries: Sequence[Query]) -> None:
         """Write finished quorum reads to the store, and keep them for the run's summary."""
@@ -323,9 +242,17 @@ class Observer:
                 counts.append((node, metric.name, published, filtered))
         self._writer.add("metric_count", counts)
         self._write_distributions()
-        self._write_tracked_updates()
+        dissemination = self.tracking.dissemination
+        self._writer.add("update_spread", dissemination.rows())
+        alarms = [
+            (number, at / 1e9, node, self.metrics[metric].name, outcome, finite_or_none(seconds))
+            for number, (at, node, metric, outcome, seconds) in enumerate(
+                self.tracking.list_alarms()
+            )
+        ]
+        self._writer.add("alarm", alarms)
 
-        first_contact = map(finite_or_none, self.dissemination.first_contact.tolist())
+        first_contact = map(finite_or_none, dissemination.first_contact.tolist())
         nodes = enumerate(zip(names, places, first_contact, strict=True))
         self._writer.add(
             "node", [(node, name, x, y, reached) for node, (name, (x, y), reached) in nodes]
@@ -339,40 +266,30 @@ class Observer:
         )
 
     def _write_distributions(self) -> None:
-        def write(measure: str, series: str, histogram: Histogram) -> None:
-            self._writer.add("distribution", [(measure, series, *row) for row in histogram.bins()])
+        def write(
+            measure: str, series: str, histogram: Histogram, table: str = "distribution"
+        ) -> None:
+            self._writer.add(table, [(measure, series, *row) for row in histogram.bins()])
 
         split = self.split()
-        steady = split.steady
+        steady, since, tracking = split.steady, split.steady_since, self.tracking
         write("lag", "", steady.lag)
         write("age", "", steady.age)
         for index, metric in enumerate(self.metrics):
             write("error", metric.name, steady.error_in_units[index])
             write("error_in_bounds", metric.name, steady.error_in_bounds[index])
             write("settled_error", metric.name, steady.settled_error[index])
+            for measure, errors in (
+                ("error", tracking.accuracy.in_units[index]),
+                ("error_in_bounds", tracking.accuracy.in_bounds[index]),
+            ):
+                write(measure, metric.name, errors.histogram.between(since), "true_error")
         for share in SHARES:
-            write(
-                "spread",
-                f"t{share * 100:g}",
-                self.dissemination.histogram(share, split.steady_since),
-            )
-        for name, histogram in named_histograms(steady.deliveries):
-            write("spread", name, histogram)
-        for name, histogram in named_histograms(steady.reactions, REACTION_PREFIX):
-            write("spread", name, histogram)
-
-    def _write_tracked_updates(self) -> None:
-        if self.publications is None:
-            return
-        crossed = alarm_crossings(self.publications, self.metrics)
-        rows = []
-        for update in self.dissemination.updates():
-            reached = map(finite_or_none, update.reached)
-            is_alarm = bool(crossed[update.origin, update.version])
-            rows.append(
-                (update.origin, update.version, update.published_at / 1e9, *reached, is_alarm)
-            )
-        self._writer.add("update_spread", rows)
+            write("spread", f"t{share * 100:g}", tracking.dissemination.histogram(share, since))
+        prefixes = {Start.PUBLICATION: "", Start.SAMPLE: REACTION_PREFIX, Start.CHANGE: TRUE_PREFIX}
+        for start, prefix in prefixes.items():
+            for name, histogram in named_histograms(tracking.by_priority(start, since), prefix):
+                write("spread", name, histogram)
 
     def _write_false_positives(self) -> None:
         if self.detection is None or not self.detection.false_positives:
@@ -383,3 +300,11 @@ class Observer:
         ]
         self.detection.false_positives = []
         self._writer.add("false_positive", rows)
+
+
+def _use_exact_lag(probed: Distributions, exact: Histogram) -> None:
+    """Replace the lags at the probes with those of the tracked origins at all times, if any."""
+    if exact.total:
+        if probed.lag.maximum > exact.maximum:  # the probes cover all origins
+            exact.add(np.array([probed.lag.maximum]), np.ones(1, np.int64))
+        probed.lag = exact

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping
 from typing import Any
 
-from priomon_results.measure.dissemination import priorities_of
-from priomon_results.measure.latency import Latencies
+from priomon_results.measure.delivery import Start
 from priomon_results.measure.observer import Observer
+from priomon_results.measure.truth import summarise_reactions
 from priomon_results.measure.warmup import SampleCounts, WarmupSplit
 
 
@@ -22,17 +21,16 @@ def summarise_priorities(
     a more urgent change.
     """
     result = {}
-    for priority in priorities_of(observer.metrics):
+    tracking, since = observer.tracking, split.steady_since
+    for priority, reactions in tracking.by_priority(Start.SAMPLE, since).items():
         names = [metric.name for metric in observer.metrics if metric.priority == priority]
-        updates, shared = observer.waits.count_updates(priority, split.steady_since)
-        reaction = split.steady.reactions.get(priority, Latencies()).summary(math.inf)
-        del reaction["rate"]
+        updates, shared = tracking.deliveries.count_updates(priority, since)
         result[priority.name.lower()] = {
             "metrics": names,
             "sent": sum(samples[name][0] for name in names),
             "skipped": sum(samples[name][1] for name in names),
             "updates": updates,
             "shared": shared,
-            "reaction_seconds": reaction,
+            "reaction_seconds": summarise_reactions([reactions]),
         }
     return result

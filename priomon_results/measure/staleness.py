@@ -16,7 +16,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric, Priority
-from priomon_results.measure.latency import Latencies, LatenciesByPriority
 from priomon_results.stats.histogram import Histogram
 
 Versions = NDArray[np.unsignedinteger | np.int64]
@@ -63,8 +62,6 @@ class Distributions:
     - `within_bound`: the number of pairs whose error is within the metric's error bound.
     - `beyond_by_filter`: the number of values that are beyond their bound, and would be even if
       every update had arrived.
-    - `deliveries`: the latencies of the updates that were published in the same period.
-    - `reactions`: the reaction times of those updates; see waiting.py.
     - `lag_by_observer`: each observer's mean lag. It is valid only for a single snapshot.
     """
 
@@ -77,9 +74,7 @@ class Distributions:
     error_in_units: list[Histogram] = field(default_factory=list)
     lag_by_observer: NDArray[np.float64] | float = 0.0
     within_bound: list[int] = field(default_factory=list)
-    deliveries: LatenciesByPriority = field(default_factory=dict)
     beyond_by_filter: int = 0
-    reactions: LatenciesByPriority = field(default_factory=dict)
 
     @staticmethod
     def empty(metrics: int) -> Distributions:
@@ -102,9 +97,6 @@ class Distributions:
             *self.error_in_units,
         ):
             histogram.compact()
-        for latencies in (*self.deliveries.values(), *self.reactions.values()):
-            latencies.complete.compact()
-            latencies.pending.compact()
 
     def add(self, later: Distributions) -> None:
         """Merge the distributions of a `later` interval into this object.
@@ -125,10 +117,6 @@ class Distributions:
         for index, count in enumerate(later.within_bound):
             self.within_bound[index] += count
         self.beyond_by_filter += later.beyond_by_filter
-        for priority, latencies in later.deliveries.items():
-            self.deliveries.setdefault(priority, Latencies()).merge(latencies)
-        for priority, latencies in later.reactions.items():
-            self.reactions.setdefault(priority, Latencies()).merge(latencies)
 
 
 def count_known(versions: Versions) -> NDArray[np.int64]:
@@ -235,17 +223,17 @@ def measure_staleness(
         result.age.add((now - publications.times[origins, changed_in])[known] / 1e9, pairs[known])
         known &= np.isfinite(truth[origins, index])
         true_values = truth[origins, index][known]
-        levels = levels[known]
+        views = levels[known] / STEPS_PER_BOUND
         weights = pairs[known]
         positions = to_positions(metric, true_values)
-        errors = np.abs(positions - levels / STEPS_PER_BOUND)
+        errors = np.abs(positions - views)
         newest_levels = publications.levels[origins, publications.newest[origins], index][known]
         filter_errors = np.abs(positions - newest_levels / STEPS_PER_BOUND)
         result.beyond_by_filter += int(weights[(errors > 1) & (filter_errors > 1)].sum())
         result.error_in_bounds[index].add(errors, weights)
         result.within_bound[index] = int(weights[errors <= 1].sum())
         result.settled_error[index].add(errors, np.where(behind[known], 0, weights))
-        result.error_in_units[index].add(np.abs(true_values - _to_values(metric, levels)), weights)
+        result.error_in_units[index].add(np.abs(true_values - to_values(metric, views)), weights)
     return result
 
 
@@ -258,12 +246,8 @@ def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.floa
     return values / metric.bound
 
 
-def _to_values(metric: Metric, levels: NDArray[np.int64]) -> NDArray[np.float64]:
-    """Convert quantized values back to the metric's unit, like a vectorized `Metric.value`.
-
-    On a log scale, the quantized value 0 maps to 0.
-    """
-    positions = levels / STEPS_PER_BOUND
+def to_values(metric: Metric, positions: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Convert multiples of the error bound back to the metric's unit. 0 stays 0 on a log scale."""
     if metric.scale == "log":
-        return np.where(levels > 0, metric.floor * metric.bound**positions, 0.0)
+        return np.where(positions > 0, metric.floor * metric.bound**positions, 0.0)
     return np.asarray(positions * metric.bound)

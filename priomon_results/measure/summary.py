@@ -19,19 +19,22 @@ from priomon_results.measure.bottleneck import (
     find_bottleneck,
 )
 from priomon_results.measure.catalog import spreads_metrics
+from priomon_results.measure.delivery import Start
 from priomon_results.measure.dissemination import (
-    SHARES,
+    ALARM_SHARE,
     alarm_delays,
     dissemination_by_priority,
+    median_dissemination,
     priorities_of,
 )
 from priomon_results.measure.every_update_once import every_update_once
-from priomon_results.measure.latency import Latencies, combine_latencies
+from priomon_results.measure.latency import combine_latencies
 from priomon_results.measure.observer import Observer
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.queries import summarise_queries
 from priomon_results.measure.saving import prototype_binary_traffic, prototype_json_traffic
 from priomon_results.measure.staleness import Distributions
+from priomon_results.measure.truth import summarise_truth
 from priomon_results.measure.warmup import Traffic, Window
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import PERCENTILES, finite_or_none, median
@@ -91,14 +94,11 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
     datagrams = sum(traffic.datagrams_sent)
     needed = traffic.published * (facts.nodes - 1)  # deliveries, if each update arrives once
     names = [metric.name for metric in observer.metrics]
-    dissemination = {
-        f"t{share * 100:g}": finite_or_none(observer.dissemination.median(share, since))
-        for share in SHARES
-    }
+    dissemination = median_dissemination(observer.tracking.dissemination.updates(since))
     once_traffic = None
-    if observer.publications is not None and seconds:
+    if observer.history is not None and seconds:
         once_traffic = every_update_once(
-            observer.publications, observer.metrics, facts.nodes, seconds, since
+            observer.history, observer.metrics, facts.nodes, seconds, since
         )
     detection = None
     if observer.detection is not None and facts.detects:
@@ -131,6 +131,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
             observer, facts
         ),
         "redundancy": traffic.delivered / needed if needed else None,
+        "truth": summarise_truth(observer, since, facts.alarm_within),
         "lag_seconds": _percentiles(steady.lag, with_maximum=True),
         "age_seconds": _percentiles(steady.age),
         "error_in_bounds": _percentiles_by_metric(names, steady.error_in_bounds),
@@ -140,7 +141,7 @@ def summarise(observer: Observer, facts: RunFacts) -> Summary:
         "published": {name: traffic.samples[name][0] for name in names},
         "filtered": {name: traffic.samples[name][1] for name in names},
         "dissemination_seconds": dissemination,
-        "delivery": _delivery_summary(observer, steady, facts.deadline / 1e9),
+        "delivery": _delivery_summary(observer, since, facts.deadline / 1e9),
         "priorities": summarise_priorities(observer, split, traffic.samples),
         "bottleneck": _bottleneck_summary(observer, facts, traffic, since),
         "narrowest_line": None if facts.narrowest_line is None else facts.narrowest_line._asdict(),
@@ -257,15 +258,15 @@ def _accuracy_summary(names: Sequence[str], steady: Distributions) -> Summary | 
     }
 
 
-def _delivery_summary(observer: Observer, steady: Distributions, deadline: float) -> Summary:
+def _delivery_summary(observer: Observer, since: int, deadline: float) -> Summary:
     """Return the delivery rate and latency, overall and by priority."""
+    latencies = observer.tracking.by_priority(Start.PUBLICATION, since)
     by_priority = {
-        priority.name.lower(): steady.deliveries.get(priority, Latencies()).summary(deadline)
-        for priority in priorities_of(observer.metrics)
+        priority.name.lower(): each.summary(deadline) for priority, each in latencies.items()
     }
     return {
         "deadline": deadline,
-        **combine_latencies(steady.deliveries.values()).summary(deadline),
+        **combine_latencies(latencies.values()).summary(deadline),
         "by_priority": by_priority,
     }
 
@@ -284,16 +285,18 @@ def _priority_and_alarm_summary(
     """Return the per-priority lag and dissemination times and the alarm delays, if applicable."""
     publications = observer.publications
     metrics = observer.metrics
-    updates = observer.dissemination.updates(since)
+    tracker = observer.tracking.dissemination
     lags = dissemination = alarms = None
     if publications is not None and len(priorities_of(metrics)) > 1:
         lags = {
             priority.name.lower(): _percentiles(lag, with_maximum=True)
             for priority, lag in steady.lag_by_priority.items()
         }
-        dissemination = dissemination_by_priority(updates, publications, metrics)
+        dissemination = dissemination_by_priority(tracker.updates(since), metrics)
     if publications is not None and any(metric.alarm is not None for metric in metrics):
-        alarms = alarm_delays(updates, publications, metrics, facts.now, facts.alarm_within)
+        updates = tracker.updates(since, "is_alarm")
+        waited = (facts.now - updates["published_at"]) / 1e9
+        alarms = alarm_delays(updates["reached"][:, ALARM_SHARE], waited, facts.alarm_within / 1e9)
     return {
         "lag_seconds_by_class": lags,
         "dissemination_seconds_by_class": dissemination,

@@ -22,14 +22,13 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from priomon_results.measure.delivery import Batch
+from priomon_core.config import NEVER
 from priomon_results.measure.staleness import Distributions
 from priomon_results.stats.quantiles import median, quantiles
 
 MIN_HALF_RUN_ROUNDS = 4  # a run needs twice this many rounds for its warm-up to be detected
 MAX_DRIFT = 0.2  # the share by which traffic may still change in the steady state
 EPSILON = 1e-12
-RECENT_WINDOWS = 8  # these windows are compacted again, as late deliveries can expand them
 MAX_WINDOWS = 64  # beyond this, neighbouring windows are merged
 
 SampleCounts = tuple[int, int]  # published and filtered samples
@@ -158,15 +157,20 @@ class Windows:
         ):
             windows[0].extend(window)
             return
-        for recent in windows[-RECENT_WINDOWS:]:
-            recent.distributions.compact()
+        if windows:
+            windows[-1].distributions.compact()
         windows.append(window)
         if len(windows) > MAX_WINDOWS:
-            first = 0 if self._fixed_warmup is None else 1  # keep a fixed warm-up separate
-            for earlier, later in zip(windows[first::2], windows[first + 1 :: 2], strict=False):
-                earlier.extend(later)
-                earlier.distributions.compact()
-            del windows[first + 1 :: 2]
+            # Keep the latest edge at which the warm-up can end.
+            latest = self._fixed_warmup
+            if latest is None:
+                latest = NEVER if self._first_fault is None else self._first_fault // 2
+            cut = 1 + sum(each.end < latest for each in windows)
+            self._windows = _merge_pairs(windows[:cut]) + _merge_pairs(windows[cut:])
+
+    def edges(self) -> list[int]:
+        """Return the times (ns) at which the windows start, including the one under way."""
+        return [0, *(window.end for window in self._windows)]
 
     def periods(self, since: int, length: float) -> Iterator[tuple[int, int, Traffic]]:
         """Yield the start, end and traffic of each shortest run of windows that lasts `length` ns.
@@ -178,32 +182,25 @@ class Windows:
             if last := next((each for each in windows if each.end - first.end >= length), None):
                 yield first.end, last.end, last.traffic.since(first.traffic)
 
-    def add_deliveries(self, batch: Batch) -> None:
-        """Add each delivery to the window in which its update was published."""
-        if not self._windows:
-            return
-        ends = [window.end for window in self._windows[:-1]]
-        indexes = np.searchsorted(ends, batch.published, side="right")
-        for index in np.flatnonzero(np.bincount(indexes)).tolist():
-            batch.add_to(self._windows[index].distributions, indexes == index)
-
     def split(self, converged: int | None = 0) -> WarmupSplit:
         """Split the windows at the end of the warm-up. `converged` is the convergence time (ns)."""
+        limit = NEVER  # rounding up to the end of a window must not hide a fault
         if self._fixed_warmup is None:
             end, settled = self._find_warmup_end(converged)
+            limit = self._first_fault or NEVER
         else:
             end, settled = self._fixed_warmup, None
         warmup = Distributions.empty(self._metrics)
         steady = Distributions.empty(self._metrics)
         last = None  # the last window of the warm-up
         for window in self._windows:
-            if end > 0 and (last is None or last.end < end):
+            if end > 0 and (last is None or last.end < end) and window.end <= limit:
                 warmup.add(window.distributions)
                 last = window
             else:
                 steady.add(window.distributions)
         if last is None:
-            return WarmupSplit(None, steady, settled)
+            return WarmupSplit(None, steady, settled and not end)
         if last is self._windows[-1]:  # nothing would be left, so exclude nothing
             return WarmupSplit(None, warmup, settled)
         return WarmupSplit(Window(last.end, warmup, last.traffic, last.downtime), steady, settled)
@@ -234,6 +231,13 @@ class Windows:
         late = median(rates[middle:])
         settled = abs(early - late) <= MAX_DRIFT * max(early, late)
         return min(latest_end, max(int(times[cut]), converged)), settled
+
+
+def _merge_pairs(windows: list[Window]) -> list[Window]:
+    for earlier, later in zip(windows[::2], windows[1::2], strict=False):
+        earlier.extend(later)
+        earlier.distributions.compact()
+    return windows[::2]
 
 
 def mser_truncation(values: NDArray[np.float64]) -> int:

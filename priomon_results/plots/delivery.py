@@ -11,8 +11,14 @@ import numpy as np
 
 from priomon_core.metrics import Priority
 from priomon_results.formatting import format_percent, format_seconds
+from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.measure.delivery import comparable_priorities, reacting_priorities
-from priomon_results.measure.latency import REACTION_PREFIX, delivery_curve, series_name
+from priomon_results.measure.latency import (
+    REACTION_PREFIX,
+    TRUE_PREFIX,
+    delivery_curve,
+    series_name,
+)
 from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, format_percent_tick
 from priomon_results.plots.colours import PRIORITY_COLOURS
 from priomon_results.plots.groups import (
@@ -53,7 +59,7 @@ LATENCY = Timing(
 REACTION = Timing(
     "Reaction time by priority: the share of changes that another node knows",
     "time since the value left its bound or crossed its alarm threshold (s)",
-    REACTION_PREFIX,
+    TRUE_PREFIX,
     reacting_priorities,
 )
 
@@ -85,6 +91,11 @@ def plot_priorities(runs: Sequence[RunRows], timing: Timing = LATENCY) -> Chart:
 
 def plot_compared_priorities(groups: Groups, timing: Timing = LATENCY) -> Chart:
     """Plot each priority with its colour and marker: solid for one group, dashed for a second."""
+    if timing is REACTION:
+        summaries = [rows.run.summary for runs in groups.values() for rows in runs]
+        timing = timing._replace(axis=timing.axis + describe_yardstick(summaries))
+        if not all("truth" in summary for summary in summaries):
+            timing = timing._replace(series_prefix=REACTION_PREFIX)
     names = timing.select([rows.run for rows in min(groups.values(), key=len)])
     curves = {
         (name, group): found

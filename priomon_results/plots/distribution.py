@@ -14,6 +14,7 @@ from typing import Literal
 
 import numpy as np
 
+from priomon_results.measure.catalog import describe_yardstick
 from priomon_results.plots.chart import (
     MUTED,
     PALETTE,
@@ -34,7 +35,7 @@ from priomon_results.plots.groups import (
     metric_unit,
     rows_after_warmup,
 )
-from priomon_results.schema import RunRows
+from priomon_results.schema import Rows, RunRows
 from priomon_results.stats.quantiles import kaplan_meier_weights, median
 
 TITLES = {
@@ -77,6 +78,7 @@ def plot_errors_in_bounds(run: RunRows) -> Chart:
     An extra curve combines all metrics, but counts only nodes that had received every update.
     """
     title = "Error of the nodes' values, in multiples of the error bound"
+    title += describe_yardstick([run.run.summary])
     metrics = _stored_metrics(run, "error_in_bounds")
     if not metrics:
         return make_chart(title, {"": [run]}, reason=NO_ERRORS)
@@ -85,7 +87,7 @@ def plot_errors_in_bounds(run: RunRows) -> Chart:
         if curve := _tail_curve(run, "error_in_bounds", name):
             panel.series(*curve, PALETTE[index % len(PALETTE)], name)
     if settled := _tail_curve(run, "settled_error", None):
-        panel.line(*settled, TEXT, "all metrics, up-to-date nodes only", 2.5, "2 3")
+        panel.line(*settled, TEXT, "all metrics, the filter alone", 2.5, "2 3")
     panel.line([1, 1], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((1.0, 0.6, "the bound"))
     _add_tail_axis(panel)
@@ -95,6 +97,7 @@ def plot_errors_in_bounds(run: RunRows) -> Chart:
 def plot_errors(run: RunRows) -> Chart:
     """Plot the error of each metric in its own unit, with one panel per metric."""
     title = "Error of the nodes' values, in each metric's unit"
+    title += describe_yardstick([run.run.summary])
     panels = []
     for index, name in enumerate(_stored_metrics(run, "error")):
         values, share_above = _tail_curve(run, "error", name) or (np.zeros(1), np.ones(1))
@@ -148,6 +151,7 @@ def plot_dissemination(groups: Groups) -> Chart:
 def plot_alarms(groups: Groups) -> Chart:
     """Plot the distribution of the time that alarms take to reach 99% of the nodes."""
     title = "Time until an alarm reaches 99% of the nodes"
+    title += describe_yardstick(run.run.summary for run in chain(*groups.values()))
     curves = {}
     deadline = 0.0
     for label, members in groups.items():
@@ -170,13 +174,15 @@ def plot_alarms(groups: Groups) -> Chart:
     draw_bands(panel, curves)
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((deadline, 0.1, f"deadline: {deadline:g} s"))
-    note = "alarms still spreading at the end count for as long as they were observed"
+    note = "missed alarms never arrive; those still spreading count for as long as observed"
     return make_chart(title, groups, [panel], note)
 
 
 def has_alarms(runs: Iterable[RunRows]) -> bool:
     """Return whether a value crossed an alarm threshold in any of the runs."""
-    return any((run.run.summary.get("alarm_seconds") or {}).get("count") for run in runs)
+    summaries = (run.run.summary for run in runs)
+    alarms = (each.get("truth", {}).get("alarms", each.get("alarm_seconds")) for each in summaries)
+    return any(each and each.get("count") for each in alarms)
 
 
 def plot_queries(groups: Groups) -> Chart:
@@ -205,9 +211,15 @@ def plot_queries(groups: Groups) -> Chart:
     return make_chart(title, groups, panels, note, columns=3, height=260)
 
 
+def _histogram_rows(run: RunRows, measure: str) -> Rows:
+    """Return the table that has a measure. Older results have errors only against the samples."""
+    is_true = measure in ("error", "error_in_bounds") and "truth" in run.run.summary
+    return run.rows("true_error" if is_true else "distribution")
+
+
 def _stored_metrics(run: RunRows, measure: str) -> list[str]:
     """Return the metrics that have a stored distribution of `measure`."""
-    rows = run.rows("distribution")
+    rows = _histogram_rows(run, measure)
     selected = (rows["measure"] == measure) & (rows["count"] > 0)
     return list(dict.fromkeys(rows["metric"][selected].tolist()))
 
@@ -217,7 +229,7 @@ def _tail_curve(run: RunRows, measure: str, metric: str | None = "") -> Curve | 
 
     If `metric` is None, the histograms of all metrics are combined.
     """
-    rows = run.rows("distribution")
+    rows = _histogram_rows(run, measure)
     selected = (rows["measure"] == measure) & (rows["count"] > 0)
     if metric is not None:
         selected &= rows["metric"] == metric
@@ -242,13 +254,18 @@ def _add_tail_axis(panel: Panel) -> None:
 
 def _alarm_curve(run: RunRows) -> Curve | None:
     """Return the CDF of a run's alarm delivery times, or None if the run had no alarms."""
-    rows = rows_after_warmup(run, "update_spread", "published_t")
-    is_alarm = rows["alarm"] == 1
-    if not is_alarm.any():
-        return None
-    observed_for = (run.run.virtual_seconds or math.inf) - rows["published_t"][is_alarm]
-    delays, weights = kaplan_meier_weights(rows["t99"][is_alarm], observed_for)
+    if "truth" in run.run.summary:
+        rows = rows_after_warmup(run, "alarm")
+        began, is_followed = rows["t"], np.isin(rows["outcome"], ["delivered", "pending"])
+        seen = np.count_nonzero(rows["outcome"] != "missed") / max(len(began), 1)
+    else:
+        rows = rows_after_warmup(run, "update_spread", "published_t")
+        began, is_followed, seen = rows["published_t"], rows["alarm"] == 1, 1.0
+    if not is_followed.any():
+        return (np.zeros(1), np.zeros(1)) if len(began) and not seen else None
+    observed_for = (run.run.virtual_seconds or math.inf) - began[is_followed]
+    delays, weights = kaplan_meier_weights(rows["t99"][is_followed], observed_for)
     delivered = np.isfinite(delays)
     times = np.append(0.0, delays[delivered])
-    shares = np.append(0.0, np.cumsum(weights)[delivered] / weights.sum())
+    shares = np.append(0.0, seen * np.cumsum(weights)[delivered] / weights.sum())
     return np.repeat(times, 2)[1:], np.repeat(shares, 2)[:-1]

@@ -116,7 +116,7 @@ PLOTS = (
         "reaction",
         (
             "The further left a curve is, the sooner other nodes know of a change. "
-            "This includes the time for which the filter holds back a low-priority change."
+            "This includes the waits for a sample and for the filter. Missed changes are left out."
         ),
         lambda runs: plot_priorities(runs, REACTION),
         lambda runs: has_several_priorities(runs[-1], REACTION),
@@ -265,8 +265,8 @@ PLOTS = (
     Plot(
         "error_in_bounds",
         (
-            "The solid lines cover all node pairs. The dotted line covers only nodes that had "
-            "every update, so it shows the error caused by the filter alone. "
+            "The solid lines show the whole error. The dotted line compares nodes that had "
+            "every update with the samples, so it shows the error caused by the filter alone. "
             "By default, that error stays below one bound, or five for a low-priority metric."
         ),
         lambda runs: plot_errors_in_bounds(runs[-1]),

@@ -53,38 +53,37 @@ class Histogram:
         if not present.any():
             return
         values, weights = values[present], weights[present]
-        positions = np.log(np.maximum(values, MIN_VALUE) / MIN_VALUE) / _LOG_RATIO
-        bins = 1 + np.minimum(positions, BIN_COUNT - 1).astype(np.int64)
-        bins[values < MIN_VALUE] = 0
-        self.counts += np.bincount(bins, weights, BIN_COUNT + 1).astype(np.int64)
+        self.counts += np.bincount(bin_indexes(values), weights, BIN_COUNT + 1).astype(np.int64)
         self.maximum = float(np.fmax(self.maximum, values.max()))
 
-    def add_spans(self, low: NDArray[np.float64], high: NDArray[np.float64], whole: float) -> None:
+    def add_spans(self, ends: NDArray[np.float64], counts: NDArray[np.int64], whole: float) -> None:
         """Add spans of steadily growing values, weighted by the time spent in each bin.
 
-        In span i, a value such as a lag grows by one second per second from `low[i]` to `high[i]`.
-        Each microsecond of a span adds one count. `whole` is the total observed time in seconds.
-        Time that the spans do not cover is counted as the value 0.
+        In a span, a value such as a lag grows by one second per second. `counts[i]` spans end at
+        the value `ends[i]`, or begin there if the count is negative. Each microsecond above 0 adds
+        one count. The rest of `whole`, the total observed time in seconds, counts as the value 0.
         """
+        if whole <= 0:
+            return
+        present = np.flatnonzero((ends > 0) & (counts != 0))
+        ends, counts = ends[present], counts[present]
+        bins = bin_indexes(ends)
+        # The time that the spans spend below an edge is the sum of `counts * min(ends, edge)`.
+        below = np.bincount(bins, counts * ends, 1).cumsum(dtype=np.float64)
+        above = counts.sum() - np.bincount(bins, counts, 1).cumsum()
+        below[:-1] += above[:-1] * _UPPER_EDGES[: len(below) - 1]
+        # Rounding must not make a count negative.
+        spent = np.maximum.accumulate(np.rint(1e6 * below).astype(np.int64))
+        self.counts[1 : len(spent)] += spent[1:] - spent[:-1]
+        self.counts[0] += max(0, round(1e6 * whole) - int(spent[-1] - spent[0]))
+        self.maximum = float(np.fmax(self.maximum, ends.max(initial=0.0)))
 
-        def clipped_sums(ends: NDArray[np.float64]) -> NDArray[np.float64]:
-            """Return, for each bin, the sum of `min(end, bin's upper edge)` over all `ends`."""
-            ends = np.sort(ends)
-            edges = _UPPER_EDGES[1:-1]  # the last bin has no upper edge
-            sums = np.concatenate([[0.0], np.cumsum(ends)])
-            below = np.searchsorted(ends, edges)
-            return np.append(sums[below] + edges * (len(ends) - below), sums[-1])
-
-        if len(high):
-            # The microseconds that the spans spend below each bin's upper edge.
-            spent = np.rint(1e6 * (clipped_sums(high) - clipped_sums(low))).astype(np.int64)
-            spent = np.maximum.accumulate(spent)  # rounding must not make a count negative
-            self.counts[1:] += np.diff(spent, prepend=0)
-            self.counts[0] += max(0, round(1e6 * whole) - int(spent[-1]))
-            self.maximum = float(np.fmax(self.maximum, high.max()))
-        elif whole > 0:
-            self.counts[0] += round(1e6 * whole)
-            self.maximum = float(np.fmax(self.maximum, 0.0))
+    def representatives(self) -> tuple[NDArray[np.float64], NDArray[np.int64]]:
+        """Return a value from each non-empty bin and its count, which give this histogram again."""
+        filled = np.flatnonzero(self.counts)
+        values = _UPPER_EDGES[filled] / math.sqrt(BIN_RATIO)
+        values[-1:] = self.maximum * (filled[-1:] > 0)
+        return values, self.counts[filled]
 
     def merge(self, other: Histogram) -> None:
         """Merge the counts of another histogram into this one."""
@@ -125,6 +124,12 @@ class Histogram:
         for index in np.nonzero(self.counts)[0].tolist():
             low, high = (0.0, 0.0) if index == 0 else (_edge(index - 1), _edge(index))
             yield low, high, int(self.counts[index])
+
+
+def bin_indexes(values: NDArray[np.float64]) -> NDArray[np.int64]:
+    """Return the bin of each value."""
+    positions = np.log(np.maximum(values, MIN_VALUE) / MIN_VALUE) / _LOG_RATIO
+    return np.minimum(positions, BIN_COUNT - 1).astype(np.int64) + (values >= MIN_VALUE)
 
 
 def _edge(index: int) -> float:

@@ -23,7 +23,13 @@ from statistics import fmean
 
 from priomon_results.compare import CompareError
 from priomon_results.formatting import Findings, Section
-from priomon_results.measure.catalog import Summary, warmup_mismatch_warning
+from priomon_results.measure.catalog import (
+    Summary,
+    custom_entries,
+    measures_in,
+    truth_entries,
+    warmup_mismatch_warning,
+)
 from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, holm_correction, t_test_p_value
 from priomon_results.store import Store
 from priomon_results.sweep.store import Sweep, find_sweep, parse_axes
@@ -83,6 +89,7 @@ class SweepComparison:
     """The result of comparing two sweeps.
 
     The fields `points` and `runs` count the parameter combinations and runs that both sweeps have.
+    `true_differences` has the measures against the true values, which do not decide the verdict.
     """
 
     a: Sweep
@@ -91,10 +98,11 @@ class SweepComparison:
     runs: int
     differences: Sequence[Difference]
     warning: str = ""
+    true_differences: Sequence[Difference] = ()
 
     @property
     def significant(self) -> list[Difference]:
-        """The significant differences."""
+        """The significant differences that decide the verdict."""
         return [difference for difference in self.differences if difference.is_significant]
 
     def findings(self) -> Findings:
@@ -106,10 +114,11 @@ class SweepComparison:
         ]
         if self.warning:
             sentences.append(self.warning)
-        if not self.significant:
+        shown = self.significant + [each for each in self.true_differences if each.is_significant]
+        if not shown:
             sentences.append("no measure differs significantly")
 
-        ordered = sorted(self.significant, key=lambda difference: -abs(difference.relative))
+        ordered = sorted(shown, key=lambda difference: -abs(difference.relative))
         overall = [difference.cells() for difference in ordered if difference.point == ALL_POINTS]
         by_point = [difference.cells() for difference in ordered if difference.point != ALL_POINTS]
         headings = ("measure", "point", "mean of A", "mean of B", "difference", "p-value")
@@ -120,7 +129,7 @@ class SweepComparison:
         ]
 
         rows = []
-        for difference in self.significant:  # JSON has no NaN
+        for difference in shown:  # JSON has no NaN
             values = asdict(difference).items()
             rows.append({key: None if value is math.nan else value for key, value in values})
         document = {
@@ -159,14 +168,18 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
         if key in shared and key[:2] in reached:
             measure, point, _ = key
             pairs[measure][point].append((values_a[key], values_b[key]))
-    warning = warmup_mismatch_warning(_load_summaries(first, a.id), _load_summaries(second, b.id))
+    summaries = _load_summaries(first, a.id)
+    warning = warmup_mismatch_warning(summaries, _load_summaries(second, b.id))
+    true = {each.name for summary in summaries for each in measures_in(truth_entries([summary]))}
+    true -= {each.name for each in measures_in(custom_entries(summaries))}
     return SweepComparison(
         a,
         b,
         len({key[1] for key in shared}),
         len({key[1:] for key in shared}),
-        find_differences(pairs),
+        find_differences({name: points for name, points in pairs.items() if name not in true}),
         warning,
+        find_differences({name: points for name, points in pairs.items() if name in true}),
     )
 
 

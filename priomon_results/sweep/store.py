@@ -162,9 +162,7 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
 
 def _add_units(store: Store, units: Mapping[str, str]) -> None:
     """Store the unit of each measure."""
-    store.db.table("measure").insert_all(
-        ({"name": name, "unit": unit} for name, unit in units.items()), replace=True
-    )
+    store.connection.executemany("INSERT OR REPLACE INTO measure VALUES (?, ?)", units.items())
 
 
 def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
@@ -186,6 +184,7 @@ def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
 def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
     _declare_custom_measures(store, point, summary)
     measures = measures_in(common_entries([summary]))
+    _add_units(store, {measure.name: measure.unit for measure in measures})
     measures += [metric_error_measure(metric, "") for metric in metrics_of(summary)]
     rows = (
         {"point": point, "measure": measure.name, "value": measure.read(summary)}
@@ -197,7 +196,6 @@ def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> Non
 def _declare_custom_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
     """Add a run's custom measures to its sweep, so that the runs that lack them count too."""
     measures = measures_in(custom_entries([summary]))
-    _add_units(store, {measure.name: measure.unit for measure in measures})
     store.connection.executemany(
         "INSERT OR IGNORE INTO sweep_measure SELECT sweep, ?, ? FROM point WHERE id = ?",
         [(measure.name, measure.read({}), point) for measure in measures],

@@ -10,6 +10,7 @@ cdef int AGE_BYTES, MAX_VERSION
 cdef class PublicationLog(Values):
     cdef readonly tuple identities, declared
     cdef readonly object newest, times, last_change, levels
+    cdef public object on_alarm
     cdef object _widths, _crossings
     cdef list _metrics_with_alarm
     cdef LongRow _newest

@@ -8,7 +8,7 @@ loops share this memory.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import numpy as np
@@ -42,6 +42,7 @@ class PublicationLog(Values):
     - `times`: int64 [origins, depth], the time of each sample in ns.
     - `last_change`: int32 [origins, depth, metrics], the version that last changed each metric.
     - `levels`: int64 [origins, depth, metrics], the quantised values.
+    - `on_alarm`: if set, it is called with the slot and version when a value crosses a threshold.
     """
 
     def __init__(
@@ -57,6 +58,7 @@ class PublicationLog(Values):
         self.has_critical = any(metric.priority == Priority.CRITICAL for metric in metrics)
         self.identities = tuple(identities)
         self.declared = tuple(metrics)
+        self.on_alarm: Callable[[int, int], None] | None = None
         self.newest: Any = np.zeros(count, np.int64)
         self._newest = LongRow(count, self.newest)
         if younger is not None:
@@ -113,6 +115,8 @@ class PublicationLog(Values):
             if alarm is not None and alarm.is_above(levels[cell]) != alarm.is_above(level):
                 self.crossed.cells[row] = version
                 self.has_crossed = True
+                if self.on_alarm is not None:
+                    self.on_alarm(slot, version)
             self.set_level(cell, level, version)
             total += width[cell]
         self.cache_sizes(slot, version)

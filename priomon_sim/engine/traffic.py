@@ -130,7 +130,7 @@ class DeliveryLog:
         self._tracks = row_of(tracks)
         self._held = Row(held.size, held)
         self._consume = consume
-        self._buffer = np.zeros((LOG_BUFFER_ROWS, 6), np.int64)
+        self._buffer = np.zeros((min(max(held.size, 256), LOG_BUFFER_ROWS), 6), np.int64)
         self._cells = LongRow(self._buffer.size, self._buffer)
         self._count = 0
 
@@ -142,7 +142,7 @@ class DeliveryLog:
             version = versions.cells[tracks[track]]
             previous = held[first + track]
             if version != previous:
-                if self._count == LOG_BUFFER_ROWS:
+                if 6 * self._count == self._cells.length:
                     self.flush()
                 offset = 6 * self._count
                 cells[offset], cells[offset + 1], cells[offset + 2] = now, observer, source

@@ -1,11 +1,8 @@
 """Feeds a running simulation to the `Observer`, which measures it and stores the results.
 
-A probe is a snapshot of the whole cluster, taken at a fixed interval. That interval is deliberately
-out of step with the gossip rounds, because updates are in flight at the same moments of every
-round. In 30 s of quick.yaml, the p99 lag was 0 s with one probe per second, 0.22 s with twenty per
-second, and 0.56 s with the default interval of 900 ms, where each of the few probes has more
-weight. Random probe times would avoid this bias, but simulated and live runs could then not be
-compared probe by probe.
+A probe is a snapshot of the whole cluster, taken at a fixed interval, so that simulated and live
+runs can be compared probe by probe. Probes see only a few phases of a gossip round. The headline
+measures therefore rest on the samples and arrivals between them, which are logged with their times.
 """
 
 from __future__ import annotations
@@ -20,18 +17,19 @@ import simpy
 from numpy.typing import NDArray
 
 from priomon_results.measure.bottleneck import Bandwidth, Line
+from priomon_results.measure.intervals import Sample
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
 from priomon_results.measure.summary import RunFacts, Summary, summarise
-from priomon_results.measure.waiting import Sample
 from priomon_results.measure.warmup import Traffic, Windows
 from priomon_results.store import RunWriter
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.measuring import MeasureHooks
-from priomon_sim.engine.traffic import DeliveryLog
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.faults.actions import Action, PauseNode, ResumeNode, StartNode, StopNode
 from priomon_sim.network import topology
 from priomon_sim.protocol import Protocol
+from priomon_sim.runner.arrivals import ArrivalLogs
 from priomon_sim.runner.build import ClusterPlan, Simulation
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.scenario.document import Scenario
@@ -49,17 +47,20 @@ def create_observer(
     plan: ClusterPlan,
     dispatcher: EventDispatcher,
     writer: RunWriter,
+    workload: TrueValues | None,
 ) -> ObserverT:
     """Create the `Observer` that measures a run.
 
     Simulated and live runs both use this function, so they are measured in the same way.
     """
-    actions = plan.timeline.actions
-    first_fault = actions[0][0] if actions else None
-    windows = Windows(len(plan.metrics), scenario.measure.after, first_fault)
+    faults = [at for at, _ in plan.timeline.actions[:1]]
+    faults += [fault.at for fault, _, _ in plan.timeline.spikes]
+    windows = Windows(len(plan.metrics), scenario.measure.after, min(faults, default=None))
+    if workload is not None and workload.is_sampled:
+        workload = None
     tracked = scenario.measure.spread_origins
     return observer_class(
-        writer, plan.metrics, scenario.nodes, tracked, dispatcher.verdicts, windows
+        writer, plan.metrics, scenario.nodes, tracked, dispatcher.verdicts, windows, workload
     )
 
 
@@ -70,7 +71,9 @@ class Prober:
         self, simulation: Simulation, writer: RunWriter, progress: Callable[[], None]
     ) -> None:
         scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
-        self.observer = create_observer(Observer, scenario, plan, simulation.dispatcher, writer)
+        self.observer = create_observer(
+            Observer, scenario, plan, simulation.dispatcher, writer, driver.workload
+        )
         self._simulation = simulation
         self._writer = writer
         self._progress = progress
@@ -80,14 +83,10 @@ class Prober:
         driver.measures.start(lambda: driver.now, scenario.measure.custom_after)
 
         # Between probes, log every sample and delivery of the origins that the observer tracks.
-        origins = self.observer.dissemination.origins
-        self._origins = np.array(origins)
-        self._tracks = [driver.generations.slots[origin][0] for origin in origins]
-        self._versions: NDArray[np.int32] = np.zeros((scenario.nodes, len(origins)), np.int32)
-        self._arrivals: list[NDArray[np.int64]] = []
-        self._log = DeliveryLog(self._tracks, self._versions, self._buffer_arrivals)
-        driver.delivery_logs.append(self._log)
-        self._samples: list[Sample] = []
+        origins = self.observer.tracking.origins
+        self._arrivals = ArrivalLogs(driver, origins, self.observer.tracking.alarms.untracked)
+        first = driver.true_values()  # nodes that start known have sampled already
+        self._samples: list[Sample] = [(0, node, 0, first[node].tolist()) for node in origins]
         driver.sample_logs.update(dict.fromkeys(origins, self._samples))
         self._track_updates()
 
@@ -133,25 +132,14 @@ class Prober:
         driver = self._simulation.driver
         self.observer.windows.record_bytes_sent(driver.now, sum(driver.traffic.bytes_sent))
 
-    def _buffer_arrivals(self, rows: NDArray[np.int64]) -> None:
-        """Buffer delivery log rows until the next snapshot, in the format of `Observer`."""
-        at, observer, _, version, track, previous = rows.T
-        origin = self._origins[track]
-        self._arrivals.append(np.column_stack((at, observer, origin, previous, version)))
-
     def _track_updates(self) -> ClusterSnapshot:
         """Pass a new cluster snapshot to the observer for update tracking, and return the snapshot.
 
         The observer also receives the deliveries and the samples since the previous snapshot.
         """
-        driver = self._simulation.driver
         snapshot = take_snapshot(self._simulation)
-        self._log.flush()
-        self.observer.track_updates(snapshot, np.concatenate(self._arrivals), self._samples)
+        self.observer.track_updates(snapshot, self._arrivals.take(snapshot), self._samples)
         self._samples.clear()
-        self._arrivals.clear()
-        # A node loses its versions when it restarts, and the delivery log does not see that.
-        self._versions[:] = driver.versions[np.ix_(driver.slots, self._tracks)]
         return snapshot
 
     def _await_convergence(self) -> Generator[simpy.Event, Any, None]:
@@ -317,7 +305,9 @@ def take_snapshot(simulation: Simulation) -> ClusterSnapshot:
         return ClusterSnapshot(driver.now, driver.versions, publications, awake)
     slots = np.array(driver.slots)
     versions = driver.versions[np.ix_(slots, slots)]
-    return ClusterSnapshot(driver.now, versions, publications.select(slots), awake, slots)
+    return ClusterSnapshot(
+        driver.now, versions, publications.select(slots), awake, slots, history=publications
+    )
 
 
 def live_counts(driver: Driver) -> NDArray[np.int64] | None:

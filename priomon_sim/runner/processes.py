@@ -287,6 +287,8 @@ class Cluster(BaseCluster):
         index = self._index(node)
         column = self._metric_column(metric)
         self._driver.workload.spikes_of(index).set_value(column, value, self._driver.now)
+        if self._simulation.plan.metrics[column].alarm is not None:
+            self._prober.observer.windows.note_fault(self._driver.now)
 
     def _apply(self, action: Action) -> None:
         """Apply a fault action now, and log the action for the fault table and the replay."""

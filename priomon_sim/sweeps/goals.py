@@ -48,7 +48,9 @@ def available_measures(scenario: Scenario) -> dict[str, Measure]:
     for priority in sorted({metric.priority for metric in metrics}):
         entries += catalog.priority_entries(priority.name.lower())
         entries.append(catalog.reaction_entry(priority.name.lower()))
-    if any(metric.alarm is not None for metric in metrics):
+    has_alarms = any(metric.alarm is not None for metric in metrics)
+    entries += catalog.truth_entries_for({each.name: each.unit for each in metrics}, has_alarms)
+    if has_alarms:
         entries += catalog.ALARM_ENTRIES
     if scenario.detection.detector != "none":
         entries += catalog.DETECTION_ENTRIES

@@ -101,6 +101,8 @@ def tables(
         for metric, share in shares.items()
     ]
     first = random.gamma(9, 0.5, 200)
+    rows["alarm"] = [(0, 1.5, 1, "cpu", "delivered", 0.7), (1, 2.5, 1, "cpu", "missed", None)]
+    rows["true_error"] = [("error", "cpu", 1.0, 1.02, 500)]
     rows["update_spread"] = [
         (
             index % 8,

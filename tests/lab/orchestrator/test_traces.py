@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -31,7 +30,6 @@ class FakeObserver:
         self.follows: list[dict[str, Any]] = []
         self.probes: list[dict[str, Any]] = []
         self.samples: list[Any] = []
-        self.dissemination = SimpleNamespace(origins=[0, 1])
 
     def track_updates(self, snapshot: ClusterSnapshot, arrivals, samples) -> None:
         self.samples.append(samples)

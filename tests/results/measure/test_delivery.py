@@ -6,6 +6,7 @@ import pytest
 from priomon_core.metrics import Metric, Priority
 from priomon_results.formatting import format_percent
 from priomon_results.measure.bottleneck import Bandwidth, find_bottleneck
+from priomon_results.measure.delivery import Start
 from priomon_results.measure.latency import Latencies
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.staleness import Publications
@@ -31,13 +32,13 @@ def observe(
     """
     versions = np.zeros((3, 3), np.int64)
     versions[:, 0] = node_versions
-    times = np.tile(np.array([0, SECOND, 4 * SECOND]), (3, 1))
-    last_change = np.tile(np.array([[0, 0], [0, 1], [2, 1]]), (3, 1, 1))
-    publications = Publications(
-        np.array([node_versions[0], 0, 0]), times, last_change, np.zeros((3, 3, 2), np.int64)
-    )
+    times = np.tile(np.array([0, SECOND, 4 * SECOND]), (4, 1))
+    last_change = np.tile(np.array([[0, 0], [0, 1], [2, 1]]), (4, 1, 1))
+    slots, newest = np.array(instances), np.array([1, 0, 0, 0])
+    newest[slots[0]] = node_versions[0]
+    history = Publications(newest, times, last_change, np.zeros((4, 3, 2), np.int64))
     snapshot = ClusterSnapshot(
-        now * SECOND, versions, publications, np.array(live), np.array(instances)
+        now * SECOND, versions, history.select(slots), np.array(live), slots, history=history
     )
     observer.track_updates(snapshot, None if arrivals is None else np.array(arrivals))
     observer.probe(snapshot, np.zeros((3, 2)), TRAFFIC)
@@ -47,18 +48,23 @@ def new_observer(warm_up=0):
     return Observer(NoStore(), METRICS, 3, 1, windows=Windows(2, warm_up * SECOND))
 
 
+def latencies_of(observer):
+    return observer.tracking.by_priority(Start.PUBLICATION, observer.split().steady_since)
+
+
 def counts(observer):
     """Return (complete, pending) by priority."""
     return {
         priority.name: (found.complete.total, found.pending.total)
-        for priority, found in observer.split().steady.deliveries.items()
+        for priority, found in latencies_of(observer).items()
+        if found.complete.total or found.pending.total
     }
 
 
 def test_older_versions_count_as_delivered_when_a_newer_version_arrives():
     observer = new_observer()
     observe(observer, 9, [2, 2, 0], arrivals=[[5 * SECOND, 1, 0, 0, 2]])
-    deliveries = observer.split().steady.deliveries
+    deliveries = latencies_of(observer)
     assert (
         deliveries[Priority.LOW].complete.maximum,
         deliveries[Priority.LOW].pending.maximum,
@@ -88,15 +94,25 @@ def test_delivery_rate_excludes_updates_published_while_the_receiver_is_down():
 def test_deliveries_stay_pending_when_their_origin_restarts():
     observer = new_observer()
     observe(observer, 2, [1, 1, 0])
+    observe(observer, 3, [0, 0, 0], instances=(3, 1, 2))
+    assert counts(observer) == {"LOW": (1, 1)}
     observe(observer, 9, [2, 2, 2], instances=(3, 1, 2))
+    assert counts(observer) == {"LOW": (3, 1), "CRITICAL": (2, 0)}
+    assert [row.version for row in observer.tracking.dissemination.rows()] == [1, 2, 3]
+
+
+def test_update_that_a_node_forgets_and_gets_again_is_delivered_once():
+    observer = new_observer()
+    for now, version in ((2, 1), (3, 0), (4, 1)):
+        observe(observer, now, [1, version, 0])
     assert counts(observer) == {"LOW": (1, 1)}
 
 
 @pytest.mark.parametrize(("waited", "rate", "median"), [(0.5, 1.0, 1.0), (20.0, 0.25, None)])
 def test_pending_deliveries_lower_the_rate_only_if_they_are_overdue(waited, rate, median):
     latencies = Latencies()
-    latencies.add(np.array([1.0]), complete=True)
-    latencies.add(np.full(3, waited), complete=False)
+    latencies.complete.add(np.array([1.0]), np.array([1]))
+    latencies.pending.add(np.array([waited]), np.array([3]))
     summary = latencies.summary(deadline=5.0)
     assert (summary["count"], summary["rate"], summary["p50"]) == (4, rate, median)
 

@@ -7,7 +7,8 @@ import pytest
 
 from priomon_core.metrics import ABSENT, Metric, Priority
 from priomon_results.measure.dissemination import (
-    TrackedUpdate,
+    UPDATE,
+    alarm_crossings,
     alarm_delays,
     dissemination_by_priority,
     priorities_of,
@@ -26,11 +27,7 @@ TABLE = Publications(
     np.array([[[0, 0], [1, 1], [2, 1], [2, 3]], [[0, 0], [1, 1], [0, 0], [0, 0]]]),
     np.array([[[0, 0], [10, 10], [30, 10], [30, 60]], [[0, 0], [10, 60], [0, 0], [0, 0]]]),
 )
-UPDATES = [
-    TrackedUpdate(0, 1, SECOND, [0.5, 1.0, 1.5]),
-    TrackedUpdate(0, 2, 2 * SECOND, [1.0, 2.0, math.nan]),
-    TrackedUpdate(0, 3, 3 * SECOND, [1.0, 1.5, 2.0]),
-]
+UPDATES = np.zeros(3, np.int64), np.array([1, 2, 3])  # the origins and versions
 
 
 def test_priorities_are_listed_most_urgent_first() -> None:
@@ -38,57 +35,40 @@ def test_priorities_are_listed_most_urgent_first() -> None:
 
 
 def test_update_has_the_priority_of_its_most_urgent_change() -> None:
-    assert dissemination_by_priority(UPDATES, TABLE, METRICS) == {
+    updates = np.zeros(3, UPDATE)
+    updates["priority"] = priorities_of_updates(TABLE, METRICS, *UPDATES)
+    updates["reached"] = [[0.5, 1.0, 1.5], [1.0, 2.0, math.nan], [1.0, 1.5, 2.0]]
+    assert dissemination_by_priority(updates, METRICS) == {
         "critical": {"t50": 0.75, "t99": 1.25, "t100": 1.75},
         "low": {"t50": 1.0, "t99": 2.0, "t100": None},
     }
 
 
-def test_alarm_delay_is_the_time_to_reach_99_percent() -> None:
-    found = alarm_delays(UPDATES, TABLE, METRICS, 9 * SECOND, 2 * SECOND)
+def test_alarm_is_in_time_if_its_delay_is_within_the_target() -> None:
+    found = alarm_delays([1.5], [6.0], 2.0)
     assert found == {"count": 1, "p50": 1.5, "p99": 1.5, "max": 1.5, "in_time": 1.0, "within": 2.0}
-    assert alarm_delays(UPDATES, TABLE, METRICS, 9 * SECOND, SECOND)["in_time"] == 0
+    assert alarm_delays([1.5], [6.0], 1.0)["in_time"] == 0
 
 
 def test_alarms_just_before_the_end_do_not_count_as_undelivered() -> None:
-    crossings = Publications(
-        *(
-            np.repeat(table[:1], 100, axis=0)
-            for table in (TABLE.newest, TABLE.times, TABLE.last_change, TABLE.levels)
-        )
-    )
-    updates = [
-        TrackedUpdate(origin, 3, 3 * SECOND, [1.0, 1.0 + origin / 100, 2.0]) for origin in range(97)
-    ]
-    # Half a second before the end.
-    updates += [TrackedUpdate(origin, 3, 8 * SECOND, [math.nan] * 3) for origin in range(97, 100)]
-    found = alarm_delays(updates, crossings, METRICS, 8 * SECOND + SECOND // 2, 2 * SECOND)
+    delays = [1.0 + origin / 100 for origin in range(97)] + [math.nan] * 3
+    found = alarm_delays(delays, [0.5] * 100, 2.0)
     assert (found["p99"], found["max"]) == (pytest.approx(1.95, abs=0.01), pytest.approx(1.96))
     assert found["in_time"] == pytest.approx(1)
     # These alarms have waited longer than any that arrived.
-    late = [
-        *updates,
-        *(TrackedUpdate(origin, 3, 3 * SECOND, [math.nan] * 3) for origin in range(97, 100)),
-    ]
-    assert (
-        alarm_delays(late, crossings, METRICS, 8 * SECOND + SECOND // 2, 2 * SECOND)["max"] is None
-    )
+    assert alarm_delays(delays, [5.5] * 100, 2.0)["max"] is None
 
 
 def test_first_value_of_a_metric_does_not_count_as_an_alarm_threshold_crossing() -> None:
-    assert (
-        alarm_delays(
-            [TrackedUpdate(1, 1, SECOND, [0.1, 0.2, 0.3])], TABLE, METRICS, 9 * SECOND, SECOND
-        )["count"]
-        == 0
-    )
+    assert not alarm_crossings(TABLE, METRICS, np.array([1]), np.array([1])).any()
 
 
 def test_absent_value_does_not_count_as_an_alarm_threshold_crossing() -> None:
     levels = TABLE.levels.copy()
     levels[0, 3, 1] = ABSENT + 5
     table = Publications(TABLE.newest, TABLE.times, TABLE.last_change, levels)
-    assert alarm_delays(UPDATES, table, METRICS, 9 * SECOND, SECOND)["count"] == 0
+    assert np.argwhere(alarm_crossings(TABLE, METRICS, *UPDATES)).tolist() == [[2, 1]]
+    assert not alarm_crossings(table, METRICS, *UPDATES).any()
 
 
 def test_lag_by_priority_counts_only_updates_of_that_priority() -> None:

@@ -182,7 +182,7 @@ def test_unknown_live_node_delays_convergence() -> None:
 @pytest.mark.parametrize(("followed", "origins"), [(1, [0]), (3, [0, 4, 8]), (50, list(range(9)))])
 def test_tracked_origins_are_evenly_spaced(followed: int, origins: list[int]) -> None:
     observer, _ = make_observer(9, followed)
-    assert observer.dissemination.origins == origins
+    assert observer.tracking.origins == origins
 
 
 def final_rows(show: Callable[[Observer], None]) -> dict[str, list[tuple[Any, ...]]]:
@@ -218,7 +218,7 @@ def test_final_tables_have_counts_distributions_updates_and_topology() -> None:
         for name in {row[:2] for row in rows["distribution"]}
     }
     assert totals == {
-        ("lag", ""): 6,
+        ("lag", ""): 2_000_000,  # microseconds
         ("spread", "complete high"): 1,
         ("spread", "pending high"): 1,
         ("age", ""): 2,  # one pair with knowledge, of two metrics
@@ -236,22 +236,13 @@ def test_final_tables_list_the_nodes_even_without_snapshots() -> None:
     assert len(rows["node"]) == 3
     assert {row[4] for row in rows["node"]} == {None}
     assert rows["distribution"] == []
-    assert "update_spread" not in rows
+    assert rows["update_spread"] == []
 
 
 def test_filtering_a_snapshot_to_live_nodes_makes_no_copy_if_all_are_live() -> None:
     shown = snapshot([[1, 1], [1, 1]])
     assert shown.live_only() is shown
     assert math.prod(snapshot([[1, 1], [1, 1]], [True, False]).live_only().versions.shape) == 1
-
-
-def test_restarted_origin_is_no_longer_tracked() -> None:
-    observer, _ = make_observer(3, followed=3)
-    first = snapshot([[1, 1, 1]] * 3)
-    observer.track_updates(replace(first, instances=np.array([0, 1, 2])))
-    assert observer.dissemination.origins == [0, 1, 2]
-    observer.track_updates(replace(first, instances=np.array([0, 3, 2])))
-    assert observer.dissemination.origins == [0, 2]
 
 
 def test_alive_counts_are_stored_as_range_and_median() -> None:

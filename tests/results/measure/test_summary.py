@@ -72,7 +72,7 @@ def test_summary_reports_observations_in_seconds_and_rounds() -> None:
     assert summary["convergence_seconds"] == 3
     assert summary["convergence_rounds"] == 6
     assert summary["coverage_final"] == 1
-    assert summary["lag_seconds"]["max"] == 1.0
+    assert summary["lag_seconds"]["max"] == 2.0
     assert summary["age_seconds"]["p99"] == pytest.approx(2, rel=0.02)
     assert summary["error"]["cpu"]["max"] == pytest.approx(2.5)
     assert summary["error_in_bounds"]["cpu"]["max"] == pytest.approx(2.5 / CPU.bound)

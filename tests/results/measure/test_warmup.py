@@ -100,6 +100,11 @@ def test_long_run_keeps_a_bounded_number_of_windows() -> None:
     assert settled
 
 
+def test_merged_windows_do_not_extend_the_warmup_over_an_early_fault() -> None:
+    warmup = run(rounds([6000, 900, 400], 220, 1_000), disturbed=10 * SECOND).split().warmup
+    assert warmup.end == 5.4 * SECOND
+
+
 def test_warmup_notes_describe_what_was_excluded() -> None:
     left_out: dict[str, Any] = {"start_up": {"seconds": 10.8}, "settled": True}
     too_short: dict[str, Any] = {"start_up": None, "settled": False}

@@ -95,7 +95,7 @@ def test_rounding_of_time_weighted_values_never_gives_negative_or_misplaced_coun
         low, lasts = random.integers(0, 10**9, (2, 300))
         lasts[0] += (500 - lasts.sum()) % 1000
         histogram = Histogram()
-        histogram.add_spans(low / 1e9, (low + lasts) / 1e9, 1000.0)
+        histogram.add_spans(np.append(low, low + lasts) / 1e9, np.repeat([-1, 1], 300), 1000.0)
         assert all(edge <= histogram.maximum and count > 0 for edge, _, count in histogram.bins())
         assert histogram.total == 10**9
 

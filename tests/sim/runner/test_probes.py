@@ -289,7 +289,7 @@ def test_traffic_and_samples_of_stopped_generations_stay_counted(
     assert (sample["coverage"] <= 1).all()
 
 
-def test_update_tracking_stops_when_the_origin_restarts(
+def test_update_tracking_goes_on_when_the_origin_restarts(
     run_with: Callable[..., ProbedRun],
 ) -> None:
     restart = "[{kind: crash, at: 10 s, nodes: node3, back_after: 1 s}]"
@@ -297,8 +297,8 @@ def test_update_tracking_stops_when_the_origin_restarts(
     spread = run.rows("update_spread")
     node = run.rows("node")["name"].tolist().index("node3")
     of_node = spread["origin"] == node
-    assert spread["published_t"][of_node].max() < 11
-    assert spread["published_t"][~of_node].max() > 50
+    assert spread["published_t"][of_node].max() > 50
+    assert np.isfinite(spread["t100"][of_node]).mean() > 0.9
 
 
 def test_paused_node_is_not_counted_as_live(run_with: Callable[..., ProbedRun]) -> None:

@@ -13,7 +13,6 @@ from priomon_core.metrics import Metric, Priority
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.priorities import summarise_priorities
 from priomon_results.measure.staleness import Publications
-from priomon_results.measure.waiting import WaitTracker
 from priomon_results.measure.warmup import Traffic, Windows
 from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog
@@ -26,7 +25,7 @@ LATENCY_SECONDS = 0.25
 TRAFFIC = Traffic([0] * 2, [0] * 2, [0] * 2, 0, 0, 0, {"cpu": (1, 2), "disk": (3, 4)})
 
 
-def measure(rows, snapshot_every=1, warmup=0):
+def measure(rows, snapshot_every=1, warmup=0, stops=False):
     """Pass (cpu, disk) samples through the default filter, and return the results by priority."""
     store = SimpleNamespace(add=lambda table, rows: None)
     observer = Observer(store, METRICS, 2, 1, windows=Windows(2, warmup * SECOND))
@@ -42,7 +41,8 @@ def measure(rows, snapshot_every=1, warmup=0):
         if second % snapshot_every == 0 or second == len(rows):
             published = Publications(log.newest.copy(), log.times, log.last_change, log.levels)
             versions = np.array([[version, 0]] * 2)
-            snapshot = ClusterSnapshot(now + SECOND // 2, versions, published, np.ones(2, bool))
+            live = np.array([not stops or second < len(rows), True])
+            snapshot = ClusterSnapshot(now + SECOND // 2, versions, published, live)
             observer.track_updates(snapshot, np.array(arrivals, np.int64).reshape(-1, 5), samples)
             observer.probe(snapshot, np.zeros((2, 2)), TRAFFIC)
             samples, arrivals = [], []
@@ -74,15 +74,9 @@ def test_change_that_still_waits_is_pending():
     assert measure_disk(12, 12, 10)["reaction_seconds"]["count"] == 0
 
 
-@pytest.mark.parametrize(("is_live", "waits"), [(True, [8]), (False, [])])
-def test_change_stops_waiting_when_its_node_is_down(is_live, waits):
-    log = PublicationLog(Generations.of([1]).origins, METRICS)
-    log.publish(0, 1, [(0, 0), (1, 0)], SECOND)
-    published = Publications(log.newest, log.times, log.last_change, log.levels)
-    tracker = WaitTracker([0], 1, METRICS)
-    tracker.update([(2 * SECOND, 0, 1, (0, 2))], published)
-    waiting = dict(tracker.unpublished(published, np.array([is_live]), 10 * SECOND))
-    assert waiting[Priority.LOW].tolist() == waits
+def test_change_stops_waiting_when_its_node_is_down():
+    low = measure([(0, 0), (0, 10), (0, 12), (0, 12)], warmup=2, stops=True)["low"]
+    assert low["reaction_seconds"]["count"] == 0
 
 
 def test_first_values_and_refreshes_have_no_reaction_time():

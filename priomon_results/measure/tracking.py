@@ -1,0 +1,149 @@
+"""Passes each interval of a run to the measures that follow values from event to event."""
+
+from __future__ import annotations
+
+import signal
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+import numpy as np
+
+from priomon_core.config import NEVER
+from priomon_core.metrics import Metric, Priority
+from priomon_results.measure.accuracy import AccuracyTracker
+from priomon_results.measure.alarms import Alarm, AlarmTracker
+from priomon_results.measure.arrays import Integers
+from priomon_results.measure.changes import ChangeTracker
+from priomon_results.measure.delivery import DeliveryTracker, Start
+from priomon_results.measure.dissemination import DisseminationTracker, priorities_of
+from priomon_results.measure.holders import Holders
+from priomon_results.measure.intervals import (
+    Arrivals,
+    ClusterSnapshot,
+    Interval,
+    IntervalBuffer,
+    Sample,
+)
+from priomon_results.measure.latency import Latencies, LatenciesByPriority
+from priomon_results.measure.stages import Stages, StageTracker, Workload
+from priomon_results.measure.warmup import Windows
+from priomon_results.measure.windowed import WindowedHistogram
+
+
+@contextmanager
+def _uninterrupted() -> Iterator[None]:
+    """Put off Ctrl-C, so that an interrupted run can still be summarised."""
+    is_main = threading.current_thread() is threading.main_thread()
+    if not is_main or signal.getsignal(signal.SIGINT) is not signal.default_int_handler:
+        yield
+        return
+    received: list[int] = []
+    signal.signal(signal.SIGINT, lambda number, frame: received.append(number))
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+    if received:
+        raise KeyboardInterrupt
+
+
+class Tracking:
+    """The measures of the tracked `origins` and of all alarms, up to the time `now` (ns).
+
+    Call `flush` before reading any of them.
+    """
+
+    def __init__(
+        self,
+        origins: Sequence[int],
+        nodes: int,
+        metrics: Sequence[Metric],
+        windows: Windows,
+        workload: Workload | None,
+    ) -> None:
+        self.origins = origins
+        self.has_workload = workload is not None
+        self.now = 0
+        self.lags = WindowedHistogram(windows)
+        self.accuracy = AccuracyTracker(metrics, windows)
+        self.changes = ChangeTracker(len(origins), len(metrics), windows)
+        self.alarms = AlarmTracker(nodes, metrics, workload)
+        self.deliveries = DeliveryTracker(metrics, windows)
+        self.dissemination = DisseminationTracker(nodes, metrics, len(self.deliveries.timings))
+        self._sampled_changes = ChangeTracker(len(origins), len(metrics), windows)
+        self._buffer = IntervalBuffer(origins, nodes, NEVER if workload is None else workload.step)
+        self._stages = StageTracker(len(origins), metrics, workload)
+        self._metrics = metrics
+        self._windows = windows
+        self._receivers = 0
+
+    @_uninterrupted()
+    def add(
+        self, snapshot: ClusterSnapshot, arrivals: Arrivals | None, samples: Sequence[Sample]
+    ) -> None:
+        """Add a snapshot, and the events since the previous one."""
+        if self._buffer.add(snapshot, arrivals, samples):
+            self.flush()
+
+    @_uninterrupted()
+    def flush(self) -> None:
+        """Bring the measures up to the latest snapshot."""
+        interval = self._buffer.take()
+        if interval is None:
+            return
+        edges = np.array(self._windows.edges())
+        edges = edges[(edges > interval.start) & (edges < interval.end)]
+        stages = self._stages.advance(interval, edges)
+        self._integrate(interval, stages, edges)
+
+        sampled = self._sampled_changes.advance(interval, stages, stages.sampled)
+        true = self.changes.advance(interval, stages, stages.true)
+        updates, crossed_at = self.alarms.advance(interval, self.dissemination.find_new(interval))
+        starts = self.deliveries.begin(updates, sampled, true, crossed_at)
+        self.deliveries.add(*self.dissemination.advance(interval, updates, starts))
+        self.now, self._receivers = interval.end, max(int(interval.live_next.sum()) - 1, 0)
+
+    def _integrate(self, interval: Interval, stages: Stages, edges: Integers) -> None:
+        holders = Holders(interval)
+        self.accuracy.add(holders, stages, interval.publications)
+        for start, lags in holders.lags(edges):
+            values, weights = lags.representatives()
+            self.lags.add(np.full(len(values), start), values, weights)
+
+    def latencies(self, start: Start, since: int) -> dict[int, Latencies]:
+        """Return the durations of the deliveries from `since` (ns) on, by priority or metric.
+
+        A change that still waits to be published is pending at every other node.
+        """
+        pending = self.dissemination.pending()
+        result = {
+            timing[1]: self.deliveries.latencies(timing, since, pending)
+            for timing in self.deliveries.timings
+            if timing[0] is start
+        }
+        for index, metric in enumerate(self._metrics):
+            if start is Start.SAMPLE:
+                self._add_waiting(result[metric.priority], self._sampled_changes.waiting(index, 0))
+            elif start is Start.CHANGE:
+                self._add_waiting(result[index], self.changes.waiting(index, since))
+        return result
+
+    def _add_waiting(self, latencies: Latencies, began: Integers) -> None:
+        latencies.pending.add((self.now - began) / 1e9, self._receivers * (began < self.now))
+
+    def by_priority(self, start: Start, since: int) -> LatenciesByPriority:
+        """Return `latencies` by priority. From `Start.CHANGE`, alarms are added as critical."""
+        result = {priority: Latencies() for priority in priorities_of(self._metrics)}
+        for key, latencies in self.latencies(start, since).items():
+            priority = self._metrics[key].priority if start is Start.CHANGE else Priority(key)
+            result[priority].merge(latencies)
+        if start is Start.CHANGE:
+            for latencies in self.latencies(Start.ALARM, since).values():
+                result[Priority.CRITICAL].merge(latencies)
+        return result
+
+    def list_alarms(self, since: int = 0) -> list[Alarm]:
+        """Return the alarms from `since` (ns) on, in time order."""
+        alarms = self.alarms.list_alarms(self.dissemination.updates(flag="is_alarm"))
+        return [alarm for alarm in alarms if alarm.at >= since]

@@ -1,0 +1,91 @@
+"""Summarises accuracy and reaction times against the values that the machines really had."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+import numpy as np
+
+from priomon_core.metrics import Priority
+from priomon_results.measure.delivery import Start
+from priomon_results.measure.dissemination import alarm_delays
+from priomon_results.measure.latency import Latencies, combine_latencies
+from priomon_results.measure.observer import Observer
+from priomon_results.measure.tracking import Tracking
+
+
+def summarise_truth(observer: Observer, since: int, alarm_within: int) -> dict[str, Any]:
+    """Return the key `truth` of a summary, from `since` (ns) on; see docs/reference/measures.md."""
+    tracking, metrics = observer.tracking, observer.metrics
+    tracking.flush()
+    accuracy, counts = tracking.accuracy, tracking.changes.count(since)
+    reactions = tracking.latencies(Start.CHANGE, since)
+
+    def count_changes(indexes: Sequence[int]) -> dict[str, Any]:
+        return {name: int(each[[*indexes]].sum()) for name, each in counts._asdict().items()}
+
+    def describe(indexes: Sequence[int]) -> dict[str, Any]:
+        return {
+            **accuracy.durations(indexes, since).summary(),
+            **count_changes(indexes),
+            "reaction_seconds": summarise_reactions(reactions[index] for index in indexes),
+        }
+
+    by_metric = {
+        metric.name: {
+            "priority": metric.priority.name.lower(),
+            "unit": metric.unit,
+            **describe([index]),
+            "error": accuracy.in_units[index].summary(since),
+            "error_in_bounds": accuracy.in_bounds[index].summary(since),
+        }
+        for index, metric in enumerate(metrics)
+    }
+    by_priority = {
+        priority: {
+            **count_changes([i for i, metric in enumerate(metrics) if metric.priority == priority]),
+            "reaction_seconds": summarise_reactions([latencies]),
+        }
+        for priority, latencies in tracking.by_priority(Start.CHANGE, since).items()
+    }
+    alarms = None
+    if any(metric.alarm is not None for metric in metrics):
+        alarms = _summarise_alarms(tracking, since, alarm_within / 1e9)
+        by_priority[Priority.CRITICAL]["changes"] += alarms["count"]
+        by_priority[Priority.CRITICAL]["missed"] += alarms["missed"]
+    return {
+        "against": "workload" if tracking.has_workload else "samples",
+        "origins": len(tracking.origins),
+        **describe(range(len(metrics))),
+        "metrics": by_metric,
+        "priorities": {priority.name.lower(): each for priority, each in by_priority.items()},
+        "alarms": alarms,
+    }
+
+
+def summarise_reactions(parts: Iterable[Latencies]) -> dict[str, Any]:
+    """Return the `count`, `p50`, `p99` and `longest` of some reaction times together."""
+    summary = combine_latencies(parts).summary(math.inf)
+    del summary["rate"]
+    return summary
+
+
+def _summarise_alarms(tracking: Tracking, since: int, within: float) -> dict[str, Any]:
+    alarms = tracking.list_alarms(since)
+    outcomes = Counter(alarm.outcome for alarm in alarms)
+    followed = [alarm for alarm in alarms if alarm.outcome in ("delivered", "pending")]
+    delays = np.array([alarm.seconds for alarm in followed])
+    waited = np.array([(tracking.now - alarm.at) / 1e9 for alarm in followed])
+    # The followed alarms stand for the untracked ones too.
+    in_time = alarm_delays(delays, waited, within)["in_time"] or 0.0
+    return {
+        "count": len(alarms),
+        "missed": outcomes["missed"],
+        "untracked": outcomes["untracked"],
+        "within": within,
+        "in_time": in_time * (1 - outcomes["missed"] / len(alarms)) if alarms else None,
+        "reaction_seconds": summarise_reactions(tracking.latencies(Start.ALARM, since).values()),
+    }
