@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
 import priomon_sim as sim
+from priomon_sim.protocols.recording import record
 
 HEADER_BYTES = 4
 ENTRY_BYTES = 10  # an address, a port and an age
@@ -95,4 +96,4 @@ class Cyclon(sim.Protocol):
         self.record_distribution("in-degree", in_degrees, snapshot=True)
         if links:
             dead = 1 - sum(in_degrees) / links.total()
-            self.record_value("dead links", 100 * dead, "%", headline="last")
+            record(self, "dead links", 100 * dead, "%", headline="last")

@@ -8,14 +8,17 @@ The workload and the measures use the true time, so clock skew affects only the 
 from __future__ import annotations
 
 import math
+from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
 import priomon_sim as sim
+from priomon_core.subclassing import shadowable
 from priomon_sim import Protocol, RunEvent
 from priomon_sim.outgoing import OutgoingMessage
 from priomon_sim.protocols.ledger import BroadcastLedger
+from priomon_sim.protocols.recording import record
 
 HEADER_BYTES = 16  # the kind of message, and its fixed fields
 ID_BYTES = 8  # each item in a list of nodes or messages
@@ -28,6 +31,7 @@ class Flood(sim.Protocol):
     """A node that forwards each new message on all of its other links."""
 
     has_replica = False
+    __copies: defaultdict[int, Counter[int]] | None = None
 
     sources: int = sim.parameter(1, ge=1)
     start: sim.Seconds = sim.parameter("5 s")
@@ -74,9 +78,9 @@ class Flood(sim.Protocol):
 
     def on_payload(self, peer: int, number: int, hops: int) -> None:
         """Deliver and forward a message, unless it is a duplicate."""
-        # Called on the class, because subclasses may use this name for something else.
-        Protocol.report_event(self, (COPY, number, number in self.seen))
         age = self.age_of(number)
+        # Called on the class, because subclasses may use this name for something else.
+        Protocol.report_event(self, (COPY, number, number in self.seen, age < self.within))
         if age < self.within:
             self.arrivals.append(number)
         if number not in self.seen:
@@ -106,9 +110,16 @@ class Flood(sim.Protocol):
 
     @sim.hook
     def measure(self) -> Report:
-        """Report each copy of a message that has arrived in time, for a subclass's measures."""
+        """Report each copy of a message that has arrived in time."""
         arrivals, self.arrivals = self.arrivals, []
         return self.started, arrivals
+
+    @shadowable
+    def copies(self) -> defaultdict[int, Counter[int]]:
+        """The copies that `measure_cluster` has counted, by message and node."""
+        if self.__copies is None:
+            self.__copies = defaultdict(Counter)
+        return self.__copies
 
     @cached_property
     def _ledger(self) -> BroadcastLedger:
@@ -120,8 +131,8 @@ class Flood(sim.Protocol):
         ledger = self._ledger
         ledger.advance(self.now)
         match event:
-            case (str(kind), number, is_duplicate) if kind == COPY:
-                ledger.count_copy(node, number, is_duplicate)
+            case (str(kind), number, is_duplicate, is_timely) if kind == COPY:
+                ledger.count_copy(node, number, is_duplicate, is_timely)
             case RunEvent.NODE_STOPPED:
                 ledger.stop_node(node)
             case RunEvent.NODE_RESTARTED:
@@ -129,17 +140,23 @@ class Flood(sim.Protocol):
             case RunEvent.WARMED_UP:
                 ledger.start_judging()
             case RunEvent.ENDED:
+                ledger.take_verdicts()  # in case a subclass has replaced `measure_cluster`
                 for duplicates in ledger.duplicates_per_delivery():
-                    self.record_value("duplicates per delivery", duplicates, headline="mean")
+                    record(self, "duplicates per delivery", duplicates, headline="mean")
                 self.count_event("unjudged messages", ledger.count_unjudged())
                 if unfinished := ledger.count_unfinished():
                     self.count_event("unfinished messages", unfinished)
 
     @sim.hook
     def measure_cluster(self, reports: Mapping[int, Report]) -> None:
-        """Record the reliability and the redundancy of each message whose time is up."""
+        """Record the reliability and the redundancy of each message whose time is up.
+
+        A running node that is missing from `reports` does not count.
+        """
         self._ledger.advance(self.now)
+        self._ledger.accept_reports(reports)
+        self.__copies = self._ledger.timely
         for reliability, redundancy in self._ledger.take_verdicts():
-            self.record_value("reliability", reliability, "%", headline="mean")
+            record(self, "reliability", reliability, "%", headline="mean")
             if redundancy is not None:
-                self.record_value("relative redundancy", redundancy, headline="none")
+                record(self, "relative redundancy", redundancy, headline="none")

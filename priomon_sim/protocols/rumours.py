@@ -13,6 +13,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 import priomon_sim as sim
+from priomon_sim.protocols.recording import record
 
 Nodes = NDArray[np.intp]
 
@@ -42,7 +43,7 @@ class Rumour(sim.ArrayProtocol):
         self.__straggler = int(is_waiting.argmax())
         if not is_waiting.any() and self.running.any():
             self.has_reached_all = True
-            self.record_value("time to inform all", self.now / 1e9, "s", headline="last")
+            record(self, "time to inform all", self.now / 1e9, "s", headline="last")
 
     def restarted(self, nodes: Nodes) -> None:
         """Forget the rumour."""
@@ -52,7 +53,7 @@ class Rumour(sim.ArrayProtocol):
         """Record the share of the running nodes that know the rumour."""
         if running := np.count_nonzero(self.running):
             informed = np.count_nonzero(self.informed & self.running)
-            self.record_value("informed", 100 * informed / running, "%", headline="last")
+            record(self, "informed", 100 * informed / running, "%", headline="last")
 
     def tell(self, nodes: Nodes, peers: Nodes) -> None:
         """Send the rumour from each node that knows it to its peers."""

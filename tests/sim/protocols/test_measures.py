@@ -98,3 +98,37 @@ def test_rumour_is_complete_when_the_last_uninformed_node_crashes(protocol):
     result = run(protocol, nodes=20, duration=20, faults=faults, measure={"every": 20})
     assert result.custom_measures["informed"]["last"] == 100
     assert 15 <= result.custom_measures["time to inform all"]["last"] < 15.5
+
+
+class OneHop(Flood):
+    def on_payload(self, peer, number, hops):
+        self.arrivals.append(number)
+        self.seen[number] = hops
+        if not hops:
+            self.forward(number, peer)
+            self.forward(number, peer)
+
+    def record_value(self, name, value, unit=""):
+        super().record_value(name, value, unit)
+
+
+class WithoutNode5(OneHop):
+    def measure_cluster(self, reports):
+        super().measure_cluster({node: reports[node] for node in reports.keys() - {5}})
+
+
+@pytest.mark.parametrize(("protocol", "audience"), [(OneHop, 10), (WithoutNode5, 9)])
+def test_measures_follow_the_reports_of_a_subclass(protocol, audience):
+    measures = run(protocol, duration=10.5, **RING).custom_measures
+    assert measures["reliability"]["mean"] == 100 * 3 / audience
+    assert measures["relative redundancy"]["mean"] == 1
+    assert measures["duplicates per delivery"]["mean"] == 1
+
+
+class OwnReports(Flood):
+    def measure(self):
+        return len(self.seen)
+
+
+def test_subclass_with_reports_of_its_own_is_still_measured():
+    assert run(OwnReports, duration=10.5, **RING).custom_measures["reliability"]["mean"] == 100
