@@ -121,10 +121,13 @@ def median_interval(values: Values) -> tuple[float, float]:
     ordered = sorted(math.inf if math.isnan(number) else number for number in numbers)
     count = len(ordered)
     rank = 0
-    tail_probability = 0.5**count  # P(at most `rank` values are below the median)
-    while 2 * tail_probability <= 0.05 and rank < count:
+    # Count the outcomes, of 2**count, with exactly and with at most `rank` values below the median.
+    # Their probabilities would be too small for floats.
+    exactly = at_most = 1
+    while 40 * at_most <= 1 << count:  # 2.5% on each side
         rank += 1
-        tail_probability += math.comb(count, rank) * 0.5**count
+        exactly = exactly * (count - rank + 1) // rank
+        at_most += exactly
     rank = max(rank, 1)
     return ordered[rank - 1], ordered[count - rank]
 

@@ -384,3 +384,9 @@ def test_heat_map_cells_tile_the_grid_and_darken_with_the_value(make_sweep: Make
         assert (legend, notes) == ([], [(0, 0, "10"), (0, 1, "10.5"), (1, 0, "20"), (1, 1, "20.5")])
     else:
         assert (legend, notes) == (["10", "310"], [])
+
+
+@pytest.mark.parametrize("count", [1100, 10_000])
+def test_interval_of_many_seeds_matches_the_normal_approximation(count):
+    low, high = median_interval(range(count))
+    assert high - low == pytest.approx(1.96 * count**0.5, abs=2)
