@@ -1,23 +1,28 @@
-"""Measures what keeping runs apart adds to the CPU time of a sweep of 100 small runs.
+"""Measures what a sweep adds to the CPU time of its runs: keeping them apart, and planning them.
 
 python benchmarks/sweep_overhead.py
 """
 
+import json
 import os
+import time
 from contextlib import closing
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
+from timeit import repeat
 from typing import ClassVar
 
 import priomon_sim as sim
 from priomon_results.sweep.store import Point
 from priomon_sim.protocols import Cyclon
 from priomon_sim.runner.pools import Pool
-from priomon_sim.sweeps.plan import BaseScenario
+from priomon_sim.sweeps.plan import BaseScenario, load_plan
 from priomon_sim.sweeps.run import make_pool
 from priomon_sim.sweeps.worker import run_point
 
 RUNS = 100
+POINTS = 300
 
 
 class Stateless(Cyclon):
@@ -25,7 +30,7 @@ class Stateless(Cyclon):
 
 
 class Stateful(Cyclon):
-    """A protocol that changes a class attribute, and so needs a new process for each run."""
+    """A protocol that changes a class attribute, which is restored after each run."""
 
     seen: ClassVar[set[int]] = set()
 
@@ -44,7 +49,26 @@ def measure_seconds(pool, runs=RUNS):
     return sum(os.times()[:4]) - started
 
 
-def main():
+def measure_planning(sweep):
+    """Return the shortest of three CPU times for reading and planning a sweep."""
+    with TemporaryDirectory() as folder:
+        path = Path(folder, "sweep.yaml")
+        path.write_text(json.dumps({"nodes": 3, "duration": "2 s", "sweep": sweep}))
+        return min(repeat(partial(load_plan, path), timer=time.process_time, repeat=3, number=1))
+
+
+def compare_planning():
+    """Print the time for planning the same points as `list` and as `zip`."""
+    points = [
+        {"network.loss": n / 1000, "network.latency": f"{n} ms", "metrics.cpu.bound": n / 10}
+        for n in range(1, POINTS + 1)
+    ]
+    zipped = measure_planning({"zip": {key: [each[key] for each in points] for key in points[0]}})
+    listed = measure_planning({"list": points})
+    print(f"list / zip: {listed:.2f} s / {zipped:.2f} s = {listed / zipped:.2f}")
+
+
+def compare_isolation():
     """Print the time of each protocol with and without isolation."""
     for protocol in (Stateful, Stateless):
         scenario = sim.load(nodes=20, duration="10 s", gossip={"strategy": protocol})
@@ -58,4 +82,5 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    compare_isolation()
+    compare_planning()

@@ -15,7 +15,7 @@ from __future__ import annotations
 import reprlib
 from collections.abc import Callable
 from functools import cache
-from inspect import signature
+from inspect import isfunction, signature
 from numbers import Real
 from typing import Any
 
@@ -31,18 +31,32 @@ from priomon_sim.hooks import find_method
 from priomon_sim.message_checks import check_peer
 
 
+def _call(protocol: Adapted, name: str, *arguments: Any) -> Any:
+    """Call a protocol's method. Raises `SettingError` if it was not written as an override."""
+    method = find_method(protocol, name)
+    try:
+        return method(*arguments)
+    except TypeError:
+        if not isfunction(getattr(method, "__func__", None)) or accepts(method, len(arguments)):
+            raise
+    raise SettingError(
+        f"{type(protocol).__name__}.{name}{signature(method)} replaces a method of Strategy, which "
+        "the simulator calls with other arguments; rename the method"
+    )
+
+
 def _forward_input(name: str) -> Any:
     """Return a method that calls the protocol for the node, and checks what it has done."""
 
     def method(self: Adapter, *arguments: Any) -> None:
-        find_method(self.protocol, name)(*arguments)
+        _call(self.protocol, name, *arguments)
         self.collect_outputs()
 
     return method
 
 
 def _forward(name: str) -> Any:
-    return lambda self, *arguments: find_method(self.protocol, name)(*arguments)
+    return lambda self, *arguments: _call(self.protocol, name, *arguments)
 
 
 def _forward_if_override(name: str) -> Any:
@@ -89,7 +103,7 @@ class Adapter(Scuttlebutt):
 
     def step(self, due: int) -> int:
         """See `Strategy.step`."""
-        chosen = find_method(self.protocol, "step")(due)
+        chosen = _call(self.protocol, "step", due)
         if not isinstance(chosen, int | Real):
             raise SettingError(
                 f"{type(self.protocol).__name__}.step() returned {reprlib.repr(chosen)}, but the "

@@ -17,7 +17,7 @@ from __future__ import annotations
 import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import replace
 from html import escape
 from inspect import isclass
@@ -51,7 +51,7 @@ from priomon_results.sweep.table import point_section, read_runs, read_table, ta
 from priomon_sim.array_protocol import ArrayProtocol as ArrayProtocol
 from priomon_sim.hooks import hook as hook
 from priomon_sim.protocol import Protocol as Protocol
-from priomon_sim.runner.experiment import execute
+from priomon_sim.runner.experiment import execute, seeded_like_a_sweep
 from priomon_sim.runner.processes import Process, Processes
 from priomon_sim.runner.progress import print_notes, run_progress
 from priomon_sim.runner.replay import ReplayRecorder
@@ -66,7 +66,7 @@ from priomon_sim.scenario.yaml_source import Location, Source, read_yaml
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.sweeps.inputs import current_code, save_inputs
 from priomon_sim.sweeps.plan import Plan, make_plan
-from priomon_sim.sweeps.run import FailedRunsError, describe_failures, run_plan
+from priomon_sim.sweeps.run import FailedRunsError, describe_counts, describe_failures, run_plan
 
 MAX_NOTEBOOK_POINTS = 50  # rows in the table that a notebook displays for a sweep
 
@@ -309,6 +309,7 @@ def run(
     with (
         _open_store(folder, f"{scenario.name}.db") as store,
         run_progress(scenario, quiet) as progress,
+        nullcontext() if processes else seeded_like_a_sweep(scenario),
     ):
         user_processes = Processes(processes, restarts) if processes else None
         states: list[Any] = []
@@ -331,8 +332,8 @@ def sweep(
     file: str | Path | Scenario | None = None,
     /,
     *,
-    grid: Mapping[str, Sequence[Any]],
-    seeds: int = 6,
+    grid: Mapping[str, Sequence[Any]] | None = None,
+    seeds: int | None = None,
     jobs: int = 1,
     folder: str | Path | None = None,
     quiet: bool = False,
@@ -340,13 +341,15 @@ def sweep(
 ) -> Sweep:
     """Simulate every combination of the settings in `grid`, such as `{"gossip.fanout": [1, 2]}`.
 
-    `file` and `settings` are as for `load`. Each combination runs `seeds` times; with six or more,
-    medians have 95% confidence intervals.
+    `file` and `settings` are as for `load`, and can have a whole section `sweep`. `grid` and
+    `seeds` are merged into that section, like other settings. Each combination runs `seeds`
+    times, by default six; with six or more, medians have 95% confidence intervals.
 
     With `folder`, the sweep is saved there and can be loaded again with `reopen`. The same call
     then computes only the missing runs, for example after an interruption.
 
-    Each run has its own copy of your global variables and class attributes.
+    Your global variables and class attributes are restored after each run, and your random number
+    generators are seeded for it, unless you pass `shared_state=True`.
 
     With `jobs` above 1, the runs are spread over worker processes. The workers import the calling
     script, so put the call under `if __name__ == "__main__":`. They cannot use classes that are
@@ -355,22 +358,29 @@ def sweep(
     Failed runs are reported on stderr and left out of the result. Raises `PriomonError` if all runs
     fail, or if the scenario is invalid.
     """
-    yaml_grid = {path: [_to_yaml_value(value) for value in values] for path, values in grid.items()}
-    source, base_folder = _merge_settings(
-        file, settings | {"sweep": {"grid": yaml_grid, "seeds": seeds}}
-    )
+    section = dict(settings.pop("sweep", None) or {})
+    if grid is not None:
+        section["grid"] = dict(section.get("grid", {})) | {
+            path: values if isinstance(values, Mapping) else list(values)
+            for path, values in grid.items()
+        }
+    if seeds is not None:
+        section["seeds"] = seeds
+    source, base_folder = _merge_settings(file, settings | ({"sweep": section} if section else {}))
     with current_code(source.data):
         return _run_sweep(make_plan(source, base_folder), jobs, folder, quiet)
 
 
 def _run_sweep(plan: Plan, jobs: int, folder: str | Path | None, quiet: bool) -> Sweep:
-    for note in plan.notes():
+    for note in [*plan.notes(), *plan.describe_merged_points()]:
         warnings.warn(note, ScenarioWarning, stacklevel=3)
     with _open_store(folder, f"{plan.scenario.name}-sweep.db") as store:
         if folder is not None:
             save_inputs(plan, Path(folder))
         on = "processes" if jobs > 1 else "serial"
         sweep_id, counts = run_plan(plan, store, on, jobs, quiet=quiet)
+        if counts.reused:
+            print(describe_counts(counts), file=sys.stderr)
         if failures := planned_points(store, sweep_id, ["failed"]):
             heading = f"{counts.failed:,} of {counts.total:,} runs failed:"
             message = "\n".join([heading, *describe_failures(failures)])

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from inspect import getmembers_static, isfunction
 from typing import Any, TypeVar
 
 from priomon_core.errors import SettingError
@@ -56,15 +55,3 @@ def find_method(protocol: object, name: str) -> Any:
     members = (vars(cls).get(name) for cls in type(protocol).__mro__)
     method: Any = next(filter(callable, members))
     return method.__get__(protocol)
-
-
-def describe_unmarked_hooks(protocol: type) -> list[str]:
-    """Return a note for each unmarked method that has a hook's name and that no method uses."""
-    methods = dict(getmembers_static(protocol, isfunction))
-    used = {name for method in methods.values() for name in method.__code__.co_names}
-    return [
-        f"the simulator did not call {protocol.__name__}.{name}(); mark it with @sim.hook if it is "
-        "meant as a hook"
-        for name in HOOK_NAMES
-        if name in methods and name not in used and not find_hook(protocol, name)
-    ]

@@ -20,11 +20,15 @@ from __future__ import annotations
 
 import reprlib
 import typing
+import warnings
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from copy import copy
 from dataclasses import dataclass, field
 from functools import lru_cache
 from random import Random
+from types import GeneratorType
 from typing import Any
 
 from numpy.typing import ArrayLike
@@ -274,7 +278,7 @@ class Protocol(Adapted):
     def set_timer(
         self,
         delay: float | str,
-        callback: Callable[..., None],
+        callback: Callable[..., object],
         *arguments: Any,
         true_time: bool = False,
     ) -> ProtocolTimer:
@@ -288,7 +292,13 @@ class Protocol(Adapted):
         def fire(now: int) -> None:
             if not timer.cancelled:
                 self.now = now
-                callback(*arguments)
+                if type(result := callback(*arguments)) is GeneratorType:
+                    warnings.warn(
+                        f"the timer's callback {result.__name__}() uses `yield`, so its code never "
+                        "runs; to wait, set another timer",
+                        RuntimeWarning,
+                        stacklevel=1,
+                    )
 
         host = self.__simulator()
         if true_time and host.clock is not None:
@@ -304,7 +314,7 @@ class Protocol(Adapted):
 
     def report_event(self, event: Any) -> None:
         """Pass a value to the hook `measure_event`, even if this node stops before a probe."""
-        self.__simulator().measures.add_event(self.__me, event)
+        self.__simulator().measures.add_event(self.__me, _copy_value(event))
 
     def record_value(
         self, name: str, value: float, unit: str = "", *, headline: Headline = "both"
@@ -463,6 +473,20 @@ class Protocol(Adapted):
         )
         adapter.replica.learn(delta, now)
         find_method(self, "pushed")(source, nodes, updated, message.content)
+
+
+def _copy_value(value: Any) -> Any:
+    """Copy lists, dicts, arrays and other mutable values, but not the objects that they name."""
+    try:
+        hash(value)
+    except TypeError:
+        if type(value) in (list, tuple):
+            return type(value)(map(_copy_value, value))
+        if type(value) is dict:
+            return {key: _copy_value(item) for key, item in value.items()}
+        with suppress(TypeError):  # such as a view of a dict
+            return copy(value)
+    return value
 
 
 def _merge_versions(replica: Replica, digest: Digest) -> tuple[Row, Row]:

@@ -82,7 +82,8 @@ class Point:
 class Outcome(NamedTuple):
     """The result of one run of a sweep: a JSON summary and curves, or an error.
 
-    The field `point` is the id of the planned run (a `Point`).
+    The field `point` is the id of the planned run (a `Point`). `notes` are about the user's code,
+    and are not stored.
     """
 
     point: int
@@ -91,6 +92,7 @@ class Outcome(NamedTuple):
     summary: bytes = b"{}"
     error: str = ""
     curves: Sequence[MeasureCurve] = ()
+    notes: Sequence[str] = ()
 
 
 def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
@@ -168,7 +170,7 @@ def _add_units(store: Store, units: Mapping[str, str]) -> None:
 def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
     """Store the results of some points in one transaction. Raises `StoreError`."""
     with store.transaction():
-        for point, status, wall_seconds, summary, error, curves in outcomes:
+        for point, status, wall_seconds, summary, error, curves, _ in outcomes:
             result = {
                 "status": status,
                 "wall_seconds": wall_seconds,
@@ -255,6 +257,15 @@ def reset_failed_points(store: Store, sweep: int) -> None:
         connection.execute(
             "UPDATE point SET (status, error) = ('pending', '')"
             " WHERE sweep = ? AND status = 'failed'",
+            (sweep,),
+        )
+
+
+def retire_sweep(store: Store, sweep: int) -> None:
+    """Keep a sweep's results, but mark its hash so that it never resumes. Raises `StoreError`."""
+    with store.transaction() as connection:
+        connection.execute(
+            "UPDATE sweep SET scenario_hash = scenario_hash || '-outdated-' || id WHERE id = ?",
             (sweep,),
         )
 

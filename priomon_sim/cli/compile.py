@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable, Sequence
 from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -33,16 +34,20 @@ def compile_(quiet: bool = False) -> None:
         click.echo(f"compiled {count} modules in {ROOT}")
 
 
-def compile_if_quicker(scenario: Scenario, runs: int = 1, quiet: bool = False) -> None:
+def compile_if_quicker(
+    scenario: Scenario | Callable[[], Sequence[Scenario]], runs: int = 1, quiet: bool = False
+) -> None:
     """Compile the simulator and restart the command, if that shortens these runs.
 
+    If the runs differ, `scenario` is a function that returns a sample of their scenarios.
     Call this before the command writes anything. If compiling fails, it says why and returns.
     """
     from priomon_sim.runner.plain_python import describe_compile_time, is_compiling_quicker
 
     if IS_COMPILED or os.environ.get("PRIOMON_PURE"):
         return
-    if not (is_compiling_quicker(scenario, runs) and _can_restart()):
+    scenarios = scenario() if callable(scenario) else [scenario]
+    if not (is_compiling_quicker(scenarios, runs) and _can_restart()):
         return
     if not quiet:
         click.echo(

@@ -9,7 +9,9 @@ import os
 import sys
 import warnings
 from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from dataclasses import asdict
+from functools import partial
 from math import ceil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -38,14 +40,17 @@ from priomon_sim.cli.options import (
     make_folder,
     parse_overrides,
     parse_seed_range,
+    start_workers,
 )
 from priomon_sim.cli.play import play
 from priomon_sim.cli.sweep import points, saving, sweep, sweep_plot, tournament
 from priomon_sim.cli.tune import tune
 from priomon_sim.cli.why import why
+from priomon_sim.runner.host import usable_cores
 from priomon_sim.suggestions import did_you_mean, suggest_scenario
 
 if TYPE_CHECKING:
+    from priomon_sim.runner.experiment import Progress, Workers
     from priomon_sim.scenario.document import Scenario
 
 MANY_NODES = 1000
@@ -175,6 +180,11 @@ def main(debug: bool) -> None:
     "--seeds", metavar="FIRST..LAST", help="Run once for each seed in a range, such as 1..5."
 )
 @click.option(
+    "--jobs",
+    type=click.IntRange(min=1),
+    help="Number of seeds to run at once. [default: one per core; 1 with your own classes]",
+)
+@click.option(
     "--baseline",
     type=click.Path(path_type=Path),
     help="Scenario to compare traffic, lag and error with. It runs first, unless it is stored.",
@@ -193,6 +203,7 @@ def run(
     as_json: bool,
     quiet: bool,
     details: bool = False,
+    jobs: int | None = None,
 ) -> None:
     """Run a scenario (the default subcommand).
 
@@ -209,15 +220,20 @@ def run(
     scenarios = load_scenarios(scenario, overrides, seeds)
     compile_if_quicker(scenarios[0], len(scenarios), quiet)
 
-    from priomon_sim.cli.huge_pages import in_huge_pages
-    from priomon_sim.runner.experiment import run_all
-    from priomon_sim.runner.garbage import gc_disabled
-    from priomon_sim.runner.progress import run_progress
     from priomon_sim.scenario.document import load
 
     baselines = []
     if baseline is not None:
         baselines = [load(baseline, [("seed", str(each.seed))]) for each in scenarios]
+    if jobs is None and not any(each.has_user_code for each in (scenarios[0], *baselines[:1])):
+        jobs = usable_cores()
+    workers = _prepare_workers(
+        [scenarios[0], *baselines[:1]], min(jobs or 1, len(scenarios)), quiet
+    )
+
+    from priomon_sim.runner.experiment import run_all
+    from priomon_sim.runner.garbage import gc_disabled
+
     folder = output or Path("results") / scenarios[0].name
     make_folder(folder)
 
@@ -232,13 +248,8 @@ def run(
             command += ["--seeds", seeds]
 
     with gc_disabled():
-        summaries = run_all(
-            scenarios,
-            baselines,
-            folder,
-            lambda each: in_huge_pages(each.nodes, run_progress(each, quiet)),
-            command,
-        )
+        watch = partial(_watch_run, quiet=quiet)
+        summaries = run_all(scenarios, baselines, folder, watch, command, workers)
         if scenarios[-1].nodes >= MANY_NODES:
             gc.freeze()  # the process is about to exit, so do not spend seconds on freeing them
     if as_json:
@@ -254,16 +265,40 @@ def run(
         click.echo(f"report: {summaries[0]['report']}")
 
 
+def _watch_run(scenario: Scenario, quiet: bool = True) -> AbstractContextManager[Progress]:
+    from priomon_sim.cli.huge_pages import in_huge_pages
+    from priomon_sim.runner.progress import run_progress
+
+    return in_huge_pages(scenario.nodes, run_progress(scenario, quiet))
+
+
+def _prepare_workers(scenarios: Sequence[Scenario], jobs: int, quiet: bool) -> Workers | None:
+    """Return up to `jobs` workers for runs like these, or None to run them in this process."""
+    if jobs == 1:
+        return None
+    start_workers("processes")
+    from priomon_sim.sweeps.seeds import fit_into_memory, run_in_workers
+
+    jobs = fit_into_memory(scenarios, jobs, quiet)
+    if jobs == 1 and not any(each.has_user_code for each in scenarios):
+        return None  # a user's code still gets a worker, so that free memory changes no result
+    return partial(run_in_workers, jobs=jobs, watch=_watch_run, quiet=quiet)
+
+
 def load_scenarios(path: Path, overrides: Sequence[str], seeds: str | None) -> list[Scenario]:
     """Load a scenario once, or once per seed if `seeds` is a range FIRST..LAST.
 
     Raises `ScenarioError` and `click.UsageError`.
     """
     from priomon_sim.scenario.document import load
+    from priomon_sim.scenario.sweep import MAX_POINTS
 
     if not seeds:
         return [load(path, parse_overrides(overrides))]
-    return [load(path, parse_overrides(overrides, seed)) for seed in parse_seed_range(seeds)]
+    chosen = parse_seed_range(seeds)
+    if chosen.stop - chosen.start > MAX_POINTS:
+        raise click.UsageError(f"--seeds {seeds}: expected at most {MAX_POINTS:,} seeds")
+    return [load(path, parse_overrides(overrides, seed)) for seed in chosen]
 
 
 @main.command()

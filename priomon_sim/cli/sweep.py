@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from priomon_results.plots.chart import Chart
     from priomon_results.store import Store
     from priomon_results.sweep.table import SweepTable
-    from priomon_sim.runner.progress import RunCounts
     from priomon_sim.sweeps.plan import Plan
 
 EXIT_RUNS_FAILED = 3
@@ -85,9 +84,11 @@ def sweep(
     """
     if not dry_run:
         start_workers(options["on"])
+    from priomon_sim.runner.progress import print_notes
     from priomon_sim.sweeps.plan import load_plan
 
     plan = load_plan(scenario, parse_overrides(overrides), limit)
+    print_notes(plan.describe_merged_points())
     if dry_run:
         _dry_run(plan, count_workers(options["on"], options["jobs"]), options["as_json"])
     else:
@@ -160,7 +161,7 @@ def _run_and_report(
 ) -> None:
     """Compute the missing or failed runs of a sweep, write its report, and print its results."""
     if not on.startswith("dask://"):
-        compile_if_quicker(plan.scenario, plan.count_runs(), quiet)
+        compile_if_quicker(plan.sample_variants, plan.count_runs(), quiet)
     folder = output or Path("results") / plan.scenario.name
     make_folder(folder)
     from priomon_results.formatting import Findings, format_count
@@ -169,7 +170,7 @@ def _run_and_report(
     from priomon_results.sweep.store import planned_points
     from priomon_results.sweep.table import congestion_notes, point_section, read_table
     from priomon_sim.sweeps.inputs import save_inputs
-    from priomon_sim.sweeps.run import describe_failures, run_plan
+    from priomon_sim.sweeps.run import describe_counts, describe_failures, run_plan
 
     subcommand = context.info_name
     report = folder / f"{subcommand}.html"
@@ -203,13 +204,14 @@ def _run_and_report(
             "sweep": sweep_id,
             "points": sum(not point.is_baseline for point in plan.points),
             "runs": counts.total,
+            "reused": counts.reused,
             "failures": [
                 {"axes": point.axes, "seed": point.seed, "error": point.error} for point in failures
             ],
             "database": str(store.path),
             "report": str(report),
         }
-        sentences = [*findings.sentences, _describe_counts(plan, counts)]
+        sentences = [*findings.sentences, describe_counts(counts)]
         sentences += [f"plot: {file}" for file in pictures if file.suffix != ".svg"]
         sentences.append(f"report: {report}")
         sections = findings.sections or [point_section(table, MAX_LISTED_POINTS)]
@@ -248,15 +250,6 @@ def _analyse(
         ranking = rank_strategies(table, plan.goals)
         return ranking.findings(), tournament_charts(ranking)
     return NO_FINDINGS, {}
-
-
-def _describe_counts(plan: Plan, counts: RunCounts) -> str:
-    parts = [f"{counts.total - counts.failed:,} completed"]
-    if counts.failed:
-        parts.append(f"{counts.failed:,} failed")
-    if reused := plan.count_runs() - counts.total:
-        parts.append(f"{reused:,} reused from the database")
-    return f"runs: {', '.join(parts)}"
 
 
 def _dry_run(plan: Plan, jobs: int, as_json: bool) -> None:

@@ -131,7 +131,7 @@ def tune(
     from priomon_sim.cli.tables import print_findings
     from priomon_sim.runner.progress import sweep_progress
     from priomon_sim.sweeps.resume import print_restart_note
-    from priomon_sim.sweeps.run import make_pool
+    from priomon_sim.sweeps.run import make_pool, retire_if_outdated
     from priomon_sim.tune.report import TuningResult
     from priomon_sim.tune.samplers import propose_candidates
     from priomon_sim.tune.search import load_problem, search
@@ -152,6 +152,7 @@ def tune(
             closing(make_pool(problem.plan.base, on, count_workers(on, jobs))) as pool,
             sweep_progress(original.name, quiet) as progress,
         ):
+            retire_if_outdated(problem.plan, store, pool)
             ranked, runs = search(
                 problem,
                 lambda scores: propose_candidates(

@@ -16,7 +16,6 @@ from priomon_sim.runner.experiment import code_version
 from priomon_sim.runner.pools import Pool, WorkerDiedError
 
 CONNECT_TIMEOUT_SECONDS = 10
-WORKER_TIMEOUT_SECONDS = 60  # how long to wait for the first worker
 QUEUED_RUNS = 1000  # these wait at the scheduler, which also gives them to workers that join later
 INSTALL_ADVICE = (
     "a worker cannot run PrioMon; on each worker, in a clone of PrioMon: pip install '.[sim,dask]'"
@@ -73,18 +72,12 @@ class DaskPool(Pool[Point, Outcome]):
                 )
             stack.enter_context(self._client)
 
-            advice = (
-                f"the scheduler has no workers after {WORKER_TIMEOUT_SECONDS} s; "
-                "start some with `dask worker`"
-            )
-            with self._translate_errors(TimeoutError, advice):
-                self._client.wait_for_workers(1, timeout=WORKER_TIMEOUT_SECONDS)
-
             with self._translate_errors(Exception, INSTALL_ADVICE):
                 self._client.run(_check_version, version)
 
             super().__init__(work)
-            self.slots = sum(self._client.nthreads().values()) + QUEUED_RUNS
+            self._threads = sum(self._client.nthreads().values())
+            self.slots = self._threads + QUEUED_RUNS
             self._executor: Executor = self._client.get_executor(pure=False)
             self._resources = stack.pop_all()
 
@@ -103,6 +96,8 @@ class DaskPool(Pool[Point, Outcome]):
 
     def submit(self, task: Point) -> Future[Outcome]:
         """Queue a run at the scheduler. Raises `ClusterError` if the scheduler is lost."""
+        if not self._threads:  # submit anyway: an adaptive cluster starts workers only for tasks
+            self.print_note(f"waiting for workers to join {self._on}; press Ctrl-C to stop")
         with self._translate_errors(Exception, RESUME_ADVICE):
             return self._executor.submit(_run_on_worker, self._version, self.work, task)
 

@@ -13,13 +13,14 @@ import shlex
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import cache, partial
 from hashlib import blake2b
 from importlib.metadata import version
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from pathlib import Path
+from threading import current_thread, main_thread
 from typing import TYPE_CHECKING, Any, Literal
 from uuid import uuid4
 
@@ -34,20 +35,20 @@ from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
 from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.engine.workload import find_implied_step
-from priomon_sim.hooks import describe_unmarked_hooks
 from priomon_sim.network.topology import layout
-from priomon_sim.protocol import Protocol
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import Series, Simulation, build_simulation
 from priomon_sim.runner.garbage import gc_disabled, watch_for_garbage
 from priomon_sim.runner.inputs import InputCopies
 from priomon_sim.runner.lean_build import LeanSimulation, build_lean_simulation
 from priomon_sim.runner.lean_probes import LeanProber
+from priomon_sim.runner.mistakes import describe_mistakes
 from priomon_sim.runner.processes import Cluster, LeanCluster, Processes
 from priomon_sim.runner.progress import print_notes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.workload import Workload
+from priomon_sim.user_code.generators import seeded_globally
 
 if TYPE_CHECKING:
     from priomon_results.compare import Comparison
@@ -68,6 +69,9 @@ BASELINE_SETTINGS = (
 
 Progress = Callable[[int], None]  # called at each probe with the simulation time (ns)
 ProgressDisplay = Callable[[Scenario], AbstractContextManager[Progress]]
+# Stores a scenario's run, and returns its ID and summary. See `execute` for `baseline` and `begun`.
+Execute = Callable[[Scenario, Summary | None, Callable[[], None]], tuple[int, Summary]]
+Workers = Callable[[Sequence[Scenario], Store], AbstractContextManager[Execute]]
 
 
 class InterruptedRunError(PriomonError):
@@ -81,12 +85,14 @@ def run_all(
     folder: Path,
     watch: ProgressDisplay,
     command: Sequence[str],
+    workers: Workers | None = None,
 ) -> list[Summary]:
     """Run the scenarios in order, and return their summaries.
 
     If a scenario has a baseline, the baseline runs first, unless the database already has a run of
     it from the same code version. All runs are stored in one database in `folder`, and plots and a
-    report are written at the end. Raises `PriomonError`.
+    report are written at the end. `workers` computes the runs in other processes. Raises
+    `PriomonError`.
     """
     for scenario, baseline in zip(scenarios, baselines, strict=False):
         check_baseline(scenario, baseline)
@@ -94,36 +100,52 @@ def run_all(
     summaries: list[Summary] = []
     runs: list[int] = []
     with Store(folder / f"{scenarios[0].name}.db") as store:
-        for scenario, baseline in zip_longest(scenarios, baselines):
-            baseline_summary = None
-            if baseline is not None:
-                stored = find_stored_run(baseline, store)
-                run, baseline_summary = stored or _execute_with_progress(baseline, store, watch)
+        stored = [find_stored_run(baseline, store) for baseline in baselines]
+        steps = list(zip_longest(scenarios, baselines, stored))
+        missing: list[Scenario] = []
+        for scenario, baseline, found in steps:
+            missing += [baseline, scenario] if baseline and not found else [scenario]
+        here: Execute = partial(_execute_with_progress, store, watch)
+        with workers(missing, store) if workers else nullcontext(here) as execute_next:
+            for scenario, baseline, found in steps:
+                baseline_summary = None
+                if baseline is not None:
+                    run, baseline_summary = found or execute_next(baseline, None, lambda: None)
+                    runs.append(run)
+                run, summary = execute_next(scenario, baseline_summary, save)
                 runs.append(run)
-            run, summary = _execute_with_progress(scenario, store, watch, baseline_summary, save)
-            runs.append(run)
-            notes = list(store.run(run).notes)
-            if baseline is not None:
-                notes += note_different_speeds(scenario.dump(), baseline.dump())
-            outputs = {
-                "database": str(store.path),
-                "report": str(folder / "report.html"),
-                "notes": notes,
-            }
-            summaries.append(summary | outputs)
+                notes = list(store.run(run).notes)
+                if baseline is not None:
+                    notes += note_different_speeds(scenario.dump(), baseline.dump())
+                outputs = {
+                    "database": str(store.path),
+                    "report": str(folder / "report.html"),
+                    "notes": notes,
+                }
+                summaries.append(summary | outputs)
         write_outputs(store, runs, folder, command)
     return summaries
 
 
 def _execute_with_progress(
-    scenario: Scenario,
     store: Store,
     display: ProgressDisplay,
-    baseline: Summary | None = None,
-    begun: Callable[[], None] = lambda: None,
+    scenario: Scenario,
+    baseline: Summary | None,
+    begun: Callable[[], None],
 ) -> tuple[int, Summary]:
-    with display(scenario) as progress:
+    with display(scenario) as progress, seeded_like_a_sweep(scenario):
         return execute(scenario, store, progress, baseline, begun=begun, witness=ReplayRecorder())
+
+
+def seeded_like_a_sweep(scenario: Scenario) -> AbstractContextManager[None]:
+    """Seed the global generators for a single run of the user's code, and restore them after it.
+
+    A run in a thread leaves them alone, because other threads may be using them.
+    """
+    if scenario.has_user_code and not scenario.shared_state and current_thread() is main_thread():
+        return seeded_globally(scenario.seed)
+    return nullcontext()
 
 
 @gc_disabled()
@@ -167,7 +189,7 @@ def execute(
             witness.attach(simulation)
     else:
         simulation = build_lean_simulation(scenario)
-    notes = [*simulation.plan.notes, *_describe_hooks(scenario)]
+    notes = [*chain(simulation.plan.notes, *map(describe_mistakes, scenario.classes.values()))]
     header = (describe or run_header)(known_as or scenario, "sim", notes)
     if processes is not None:
         header = _mark_processes(header, processes)
@@ -208,14 +230,6 @@ def _describe_coverage(simulation: Simulation | LeanSimulation) -> list[str]:
         *driver.measures.describe_warmup(),
         *departures.describe_unsettled(int(driver.clock.now)),
     ]
-
-
-def _describe_hooks(scenario: Scenario) -> list[str]:
-    """Return notes about the methods of a `Protocol` that may lack `@sim.hook`."""
-    protocol = scenario.classes.get(scenario.gossip.strategy)
-    if isinstance(protocol, type) and issubclass(protocol, Protocol):
-        return describe_unmarked_hooks(protocol)
-    return []
 
 
 def _start_measuring(
@@ -339,7 +353,12 @@ def _pin_speed(scenario: Scenario) -> Workload | None:
 
 
 def find_stored_run(scenario: Scenario, store: Store) -> tuple[int, Summary] | None:
-    """Return the ID and summary of a complete simulation of the same scenario, seed and code."""
+    """Return the ID and summary of a complete simulation of the same scenario, seed and code.
+
+    A run of the user's code is never returned, because it may have read values that have changed.
+    """
+    if scenario.has_user_code:
+        return None
     wanted = ("sim", scenario.hash, scenario.seed, code_version(), "complete")
     for run in reversed(store.runs()):
         if (run.mode, run.scenario_hash, run.seed, run.code_version, run.status) == wanted:

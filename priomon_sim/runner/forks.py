@@ -20,6 +20,7 @@ from multiprocessing.connection import Connection, Pipe
 from threading import Thread
 from typing import Any, Generic, NamedTuple, NoReturn, TypeVar
 
+from priomon_core.errors import PriomonError
 from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError, serve_tasks
 
 T = TypeVar("T")
@@ -60,7 +61,9 @@ class Fork(Generic[T, R]):
                     remaining = started + timeout - time.monotonic()
                     if remaining <= 0 or not self._pipe.poll(remaining):
                         raise RunTimeoutError.after(timeout)
-                answer: R | _Output = self._pipe.recv()
+                answer: R | _Output | PriomonError = self._pipe.recv()
+                if isinstance(answer, PriomonError):
+                    raise answer
                 if not isinstance(answer, _Output):
                     return answer
                 print(answer.text, end="", file=getattr(sys, answer.stream), flush=True)
@@ -77,19 +80,13 @@ class Fork(Generic[T, R]):
 
 
 def _run_child(pipe: Connection, work: Callable[[Any], Any], parent: int) -> NoReturn:
-    def work_and_flush(task: Any) -> Any:
-        result = work(task)
-        sys.stdout.flush()
-        sys.stderr.flush()
-        return result
-
     try:
         gc.freeze()  # the parent's garbage may own files, which only the parent must clean up
         signal.set_wakeup_fd(-1)  # it belongs to the parent's event loop
         Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
         with redirect_stdout(_forward(pipe, "stdout")), redirect_stderr(_forward(pipe, "stderr")):
             try:
-                serve_tasks(pipe, work_and_flush)
+                serve_tasks(pipe, work)
             except BaseException:
                 traceback.print_exc()
     finally:

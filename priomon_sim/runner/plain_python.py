@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import sys
+from collections.abc import Sequence
 from functools import cache
 from math import ceil
 from pathlib import Path
@@ -31,15 +32,19 @@ def estimate_slowdown(nodes: int) -> int:
     return round(float(f"{max(2, 1 + nodes / NODES_PER_ADDED_FACTOR):.1g}"))
 
 
-def is_compiling_quicker(scenario: Scenario, runs: int = 1) -> bool:
-    """Return whether compiling takes less time than it saves in these runs."""
+def is_compiling_quicker(scenarios: Sequence[Scenario], runs: int = 1) -> bool:
+    """Return whether compiling takes less time than it saves in `runs` runs like these."""
+    saved = runs * sum(map(_estimate_saved_seconds, scenarios)) / max(1, len(scenarios))
+    return saved > COMPILE_SECONDS / count_compile_jobs()
+
+
+def _estimate_saved_seconds(scenario: Scenario) -> float:
     saved_per_round = {
         "replica": REPLICA_ROUND_SECONDS * (estimate_slowdown(scenario.nodes) - 1),
         "lean": LEAN_ROUND_SAVED_SECONDS,
         "array": 0,  # numpy does the work
     }
-    saved = runs * _count_node_rounds(scenario) * saved_per_round[scenario.level]
-    return saved > COMPILE_SECONDS / count_compile_jobs()
+    return _count_node_rounds(scenario) * saved_per_round[scenario.level]
 
 
 def describe_compile_time() -> str:

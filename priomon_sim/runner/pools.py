@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import signal
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed
 from contextlib import closing, suppress
@@ -63,6 +64,13 @@ class Pool(Generic[T, R]):
 
     def __init__(self, work: Callable[[T], R]) -> None:
         self.work = work
+        self._printed: set[str] = set()
+
+    def print_note(self, note: str) -> None:
+        """Print a note on stderr, unless this pool has printed it before."""
+        if note not in self._printed:
+            self._printed.add(note)
+            print(f"note: {note}", file=sys.stderr)
 
     def compute(self, task: T) -> R:
         """Run a task and return its result. Raises `WorkerDiedError` and `RunTimeoutError`."""
@@ -82,9 +90,7 @@ class Pool(Generic[T, R]):
         return future.result()
 
     def close(self) -> None:
-        """Stop all running tasks, and close `work` if it has such a method."""
-        if hasattr(self.work, "close"):
-            self.work.close()
+        """Stop all running tasks."""
 
 
 class WorkerPool(Pool[T, R]):
@@ -153,9 +159,9 @@ class ProcessPool(WorkerPool[T, R]):
             pipe.send(task)
             if self.timeout is not None and not pipe.poll(self.timeout):
                 raise RunTimeoutError.after(self.timeout)
-            result: R | WorkerDiedError = pipe.recv()
+            result: R | PriomonError = pipe.recv()
             answered = True
-            if isinstance(result, WorkerDiedError):
+            if isinstance(result, PriomonError):
                 raise result
             return result
         except (EOFError, OSError):
@@ -201,6 +207,9 @@ def serve_tasks(pipe: Connection, work: Callable[[Any], Any]) -> None:
     with suppress(EOFError, OSError):
         while True:
             try:
-                pipe.send(work(pipe.recv()))
-            except WorkerDiedError as error:  # `work` has a process of its own
-                pipe.send(error)
+                result = work(pipe.recv())
+            except PriomonError as error:
+                result = error
+            for stream in filter(None, (sys.stdout, sys.stderr)):
+                stream.flush()  # the worker may be killed once it has answered
+            pipe.send(result)

@@ -25,6 +25,8 @@ class RunCounts:
     total: int
     done: int = 0
     failed: int = 0
+    reused: int = 0  # stored earlier, and not part of `total`
+    under_way: float = 0  # the sum of the finished shares of the running runs, if that is known
 
 
 @contextmanager
@@ -40,7 +42,7 @@ def sweep_progress(
             failed = f" ({counts.failed:,} failed)" if counts.failed else ""
             update(
                 total=counts.total,
-                completed=counts.done,
+                completed=counts.done + counts.under_way,
                 description=name + failed,
                 status=f"{counts.done:,} of {counts.total:,}",
             )

@@ -18,6 +18,8 @@ from unicodedata import normalize
 from pydantic import ValidationError
 from pydantic.json_schema import GenerateJsonSchema
 
+from priomon_core.config import CLASS_PATH
+from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.consistency import find_conflicts
 from priomon_sim.scenario.error_messages import TAG_KEYS, explain_errors, fix_quotes_and_case
 from priomon_sim.scenario.errors import Problem, ScenarioError, ScenarioWarning
@@ -25,6 +27,7 @@ from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
 from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar, read_yaml
 from priomon_sim.shipped import locate_scenario
+from priomon_sim.user_code.copies import offer_copies
 
 # The folder next to a run's scenario.yaml with copies of its input files and custom classes.
 INPUTS_FOLDER = "inputs"
@@ -115,9 +118,9 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
 
     Raises `ScenarioError` with all problems, including the earlier ones in `problems`.
     """
-    inputs = folder / INPUTS_FOLDER
-    if inputs.is_dir() and str(inputs) not in sys.path:
-        sys.path.append(str(inputs))  # at the end, so that an installed module wins over its copy
+    if (folder / INPUTS_FOLDER).is_dir():
+        classes = [name for _, name in find_plugins(source.data) if CLASS_PATH.fullmatch(name)]
+        offer_copies(folder / INPUTS_FOLDER, {name.partition(":")[0] for name in classes})
 
     problems = list(problems)
     data = source.data

@@ -109,8 +109,8 @@ class MetricSettings(Settings):
     signed: bool = False
     """Whether values can be negative, as with temperatures. Default: false."""
     silence: OrPriority[PositiveDuration] = yaml_default("priority")
-    """The maximum time between two publications of an unchanged value. priority: 10 s, 30 s, 1 min
-    or 5 min, from critical to low.
+    """The maximum time between two publications of an unchanged value. priority: 10 s if critical,
+    1 min if high or medium, and 5 min if low.
 
     Default: priority.
     """

@@ -17,6 +17,7 @@ from pydantic import Field, PrivateAttr, ValidationInfo, field_validator
 
 from priomon_core.config import DETECTORS, FILTERS
 from priomon_core.metrics import DEFAULT_FILTER, Metric
+from priomon_core.subclassing import is_built_in
 from priomon_sim.faults.targets import NumberedNames, parse_targets
 from priomon_sim.network.links import MAX_LEAN_NODES
 from priomon_sim.scenario.budget import DataOrBudget
@@ -171,6 +172,12 @@ class Scenario(Settings):
 
     The summary compares the run with it. Default: none.
     """
+    shared_state: bool = False
+    """Whether the runs of a sweep keep their changes to your global variables and class attributes.
+
+    Runs in the calling process then also leave your random number generators as they are. Results
+    can depend on the order of the runs. Default: false.
+    """
     plots: dict[PlotName, Plot] = yaml_default({})
     """Your own plots, by file name. Changing them does not repeat a sweep's runs. Default: none."""
     # The sweep does not affect a single run, so dumps and the hash exclude it.
@@ -180,7 +187,7 @@ class Scenario(Settings):
     A single run ignores this section. Default: none.
     """
 
-    _omit_unused = omit_if_empty("filter_parameters", "measured")
+    _omit_unused = omit_if_empty("filter_parameters", "measured", "shared_state")
     _folder: Path = PrivateAttr(default=Path())
     _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
 
@@ -274,6 +281,11 @@ class Scenario(Settings):
         plugins = [(ALL_STRATEGIES, self.gossip.strategy), (DETECTORS, self.detection.detector)]
         plugins += [(FILTERS, metric.filter) for metric in self.metrics.values()]
         return {name: kind.load(name) for kind, name in plugins if name not in kind.built_in}
+
+    @property
+    def has_user_code(self) -> bool:
+        """Whether a class of the scenario is not part of PrioMon, and so may read anything."""
+        return not all(map(is_built_in, self.classes.values()))
 
     @property
     def hash(self) -> str:

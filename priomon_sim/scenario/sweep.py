@@ -8,6 +8,7 @@ Cartesian product.
 from __future__ import annotations
 
 import math
+from bisect import bisect
 from collections.abc import Iterator
 from itertools import combinations, product
 from random import Random
@@ -19,6 +20,7 @@ from priomon_core.errors import SettingError
 from priomon_sim.scenario.errors import describe_value
 from priomon_sim.scenario.fields import OrNone, Settings, Shorthand, yaml_default
 from priomon_sim.scenario.units import (
+    RANGE_DIGITS,
     PositiveDuration,
     Values,
     interpolate,
@@ -31,6 +33,7 @@ FIXED_KEYS = {
     "seed": "use sweep.seeds instead",
     "sweep": "it defines the sweep itself",
     "plots": "it does not affect the results",
+    "shared_state": "it applies to all runs",
     "name": "it does not affect the results",
 }
 MAX_POINTS = 1_000_000  # the limit for one range or one random sample
@@ -101,21 +104,46 @@ class Axis(Settings):
             return interpolate(self.start, self.stop, fraction, self.scale)
         return self.values[int(fraction * len(self.values))]
 
-    def steps(self) -> list[Any]:
-        """Return all distinct values in order.
-
-        Raises `SettingError` for a range without `points`.
-        """
+    def count_steps(self) -> int:
+        """Return the number of values before rounding. Raises `SettingError` if there is none."""
         if not self.is_range:
-            return list(self.values)
+            return len(self.values)
         if self.points is None:
             raise SettingError(
                 f"found a range from {describe_value(self.start)} to {describe_value(self.stop)} "
                 "without points; set points to the number of values"
             )
         _check_count(self.points)
-        values = (self.value_at(step / (self.points - 1)) for step in range(self.points))
-        return list(dict.fromkeys(values))
+        return self.points
+
+    def steps(self) -> list[Any]:
+        """Return all distinct values in order. Raises `SettingError` as `count_steps` does."""
+        if not self.is_range:
+            return list(self.values)
+        last = self.count_steps() - 1
+
+        def value_of(step: int) -> Any:
+            return self.value_at(step / last)
+
+        # Rounding leaves few of a million steps, so search for the end of each series of equals.
+        values = [value_of(0)]
+        step = 1
+        while step < last:
+            values.append(value_of(step))
+            step += 1
+            if values[-1] == values[-2]:
+                step = bisect(range(last), False, step, key=lambda at: value_of(at) != values[-1])
+        return list(dict.fromkeys([*values, value_of(last)]))
+
+    def describe_rounding(self, path: str, asked: int, found: int) -> str:
+        """Return a note for a range that has only `found` distinct values instead of `asked`."""
+        cause = f"values are rounded to {RANGE_DIGITS} digits; list them to keep them all"
+        if isinstance(self.start, int) and isinstance(self.stop, int):
+            cause = (
+                "both ends are integers; for fractions, write "
+                f"`from: {self.start}.0, to: {self.stop}.0`"
+            )
+        return f"The range of {path} has {found:,} values instead of {asked:,}, because {cause}."
 
 
 AxisOrList = Annotated[Axis, Shorthand("values", list[Any])]
@@ -222,6 +250,21 @@ class Space(Settings):
         if self.latin:
             parts.append(self.latin.draw(latin=True))
         return parts
+
+    def describe_merged_points(self) -> Iterator[str]:
+        """Yield a note for each range whose rounding makes some points equal."""
+        for path, axis in (self.grid | self.together).items():
+            if (found := len(axis.steps())) < axis.count_steps():
+                yield axis.describe_rounding(path, axis.count_steps(), found)
+        for sample in filter(None, (self.random, self.latin)):
+            points = sample.draw(latin=sample is self.latin)
+            if len(set(map(repr, points))) < len(points):
+                for path, axis in sample.over.items():
+                    if axis.is_range:
+                        found = len({point[path] for point in points})
+                        yield axis.describe_rounding(path, len(points), found)
+        for space in self.either:
+            yield from space.describe_merged_points()
 
     def size(self) -> int:
         """Return the number of points, without enumerating them."""

@@ -5,49 +5,23 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from priomon_core.config import DETECTORS, FILTERS
-from priomon_core.errors import SettingError
 from priomon_sim.runner.experiment import write_settings
 from priomon_sim.runner.inputs import InputCopies
+from priomon_sim.scenario.classes import find_classes, find_strings
 from priomon_sim.scenario.fields import hash_file
-from priomon_sim.scenario.gossip import ALL_STRATEGIES
 from priomon_sim.sweeps.plan import BaseScenario, Plan
 from priomon_sim.user_code.loading import importing_from, portable_sources, set_aside
 from priomon_sim.user_code.sources import (
     find_outdated,
     find_sources,
     hash_class,
+    hash_notebook_data,
     modules_without_file,
 )
-
-PLUGIN_KINDS = {"strategy": ALL_STRATEGIES, "detector": DETECTORS, "filter": FILTERS}
-
-
-def _find_strings(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
-    """Yield each string in nested mappings and lists, with the keys that lead to it."""
-    if isinstance(value, str):
-        yield path, value
-    elif isinstance(value, Mapping):
-        for key, inner in value.items():
-            yield from _find_strings(inner, (*path, *str(key).split(".")))
-    elif isinstance(value, list):
-        for inner in value:
-            yield from _find_strings(inner, path)
-
-
-def find_classes(settings: Mapping[str, Any]) -> dict[str, type]:
-    """Import the custom classes that a scenario or its sweep names, and return them by name."""
-    classes = {}
-    for path, name in _find_strings(settings):
-        kind = PLUGIN_KINDS.get(path[-1])
-        if kind and name not in kind.built_in and {"parameters", "plots"}.isdisjoint(path):
-            with suppress(SettingError):  # the validation or the run reports it
-                classes[name] = kind.load(name)
-    return classes
 
 
 class InputHashes:
@@ -56,7 +30,9 @@ class InputHashes:
     def __init__(self, base: BaseScenario) -> None:
         self._folder = base.folder
         classes = find_classes(base.source.data)
-        self._hashes = {name: hash_class(cls) for name, cls in classes.items()}
+        self._hashes = {
+            name: hash_class(cls) + hash_notebook_data(cls) for name, cls in classes.items()
+        }
 
     def of_name(self, text: str) -> str:
         """Return the hash of the class or file that `text` names, or else ""."""
@@ -69,7 +45,7 @@ class InputHashes:
 
     def of_values(self, values: Mapping[str, Any]) -> dict[str, str]:
         """Return the hashes of a point's inputs, by name."""
-        return {text: self.of_name(text) for _, text in _find_strings(values) if self.of_name(text)}
+        return {text: self.of_name(text) for _, text in find_strings(values) if self.of_name(text)}
 
 
 @contextmanager

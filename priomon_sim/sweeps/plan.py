@@ -6,8 +6,9 @@ The plan is validated before the first run starts, so that a typo does not surfa
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -20,6 +21,7 @@ from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PR
 from priomon_results.workload_speed import note_different_speeds
 from priomon_sim.runner.build import require_replicas
 from priomon_sim.runner.experiment import BASELINE_SETTINGS, code_version
+from priomon_sim.scenario.classes import find_strings
 from priomon_sim.scenario.consistency import max_fanout
 from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
@@ -28,49 +30,85 @@ from priomon_sim.scenario.units import Values, to_plain_value
 from priomon_sim.scenario.yaml_source import Location, Source
 from priomon_sim.sweeps.conditions import compile_condition
 from priomon_sim.sweeps.goals import available_measures, parse_goals
+from priomon_sim.user_code.sources import hash_notebook_data
 
 T = TypeVar("T")
+Locations = tuple[Location, Location]  # of a key and its value
 
 MAX_RUNS = 1_000_000  # a larger sweep needs --limit
+MAX_SAMPLED_POINTS = 500  # the duration of a larger sweep is estimated from a sample
+IN_SWEEP = Location("sweep"), Location("sweep")
 
 
 @dataclass(frozen=True, slots=True)
 class BaseScenario:
     """The scenario that all points of a sweep are variants of, as the user wrote it.
 
-    File paths in it are relative to `folder`. `time_limit` limits each run's wall time, in ns.
+    File paths in it are relative to `folder`, which is relative to `client_folder`.
+    `time_limit` limits each run's wall time, in ns.
     """
 
     source: Source
     folder: Path
     time_limit: int | None = None
     code_version: str = field(default_factory=code_version)
+    client_folder: Path = field(default_factory=Path.cwd)
+    _unswept: Source = field(init=False, repr=False)  # without the sweep, which may be long
+
+    def __post_init__(self) -> None:
+        unswept = Source(dict(self.source.data), dict(self.source.keys), dict(self.source.values))
+        if "sweep" in unswept.data:
+            unswept.remove("sweep")
+        object.__setattr__(self, "_unswept", unswept)
+
+    @property
+    def shares_state(self) -> bool:
+        """The setting `shared_state`."""
+        return self.source.data.get("shared_state") is True
+
+    def on_this_machine(self) -> BaseScenario:
+        """Return the scenario for a worker that may have started in another folder.
+
+        It reads the client's files if it can see them, and otherwise those below its own folder.
+        """
+        folder = self.client_folder / self.folder
+        names = [text for _, text in find_strings(self.source.data)]
+        sees_files = any(map(os.path.isfile, (folder / name for name in names)))
+        return replace(self, folder=folder) if sees_files else self
 
     def variant(self, values: Mapping[str, Any], seed: int) -> Scenario:
         """Return the scenario with the given values and seed.
 
         Raises `ScenarioError`, with the locations at which the sweep lists the invalid values.
         """
-        data = {key: deepcopy(value) for key, value in self.source.data.items() if key != "sweep"}
-        source = Source(data, dict(self.source.keys), dict(self.source.values))
+        try:
+            return self._validate(values, seed, lambda path, value: IN_SWEEP)
+        except ScenarioError:  # only an error is worth the search for locations
+            return self._validate(values, seed, self._locate)
+
+    def _validate(
+        self, values: Mapping[str, Any], seed: int, locate: Callable[[str, Any], Locations]
+    ) -> Scenario:
+        unswept = self._unswept
+        source = Source(deepcopy(unswept.data), dict(unswept.keys), dict(unswept.values))
         for path, value in values.items():
-            source.put(tuple(path.split(".")), deepcopy(value), *self._locate(path, value))
-        data["seed"] = seed
+            source.put(tuple(path.split(".")), deepcopy(value), *locate(path, value))
+        source.data["seed"] = seed
         return validate_source(source, self.folder)
 
-    def _locate(self, path: str, value: Any) -> tuple[Location, Location]:
+    def _locate(self, path: str, value: Any) -> Locations:
         """Return the file locations of the setting `path` and of its `value` in the sweep section.
 
         A value from a range is not listed, so it gets the location of the range.
         """
-        fallback = Location("sweep"), Location("sweep")
-        for axis, key_location in self.source.keys.items():
-            if axis[0] != "sweep" or axis[-1] != path:
-                continue
-            fallback = key_location, self.source.values[axis]
-            for inner, location in self.source.values.items():
-                if inner[: len(axis)] == axis and self.source.value_at(inner) == value:
+        fallback = IN_SWEEP
+        for inner, location in self.source.values.items():
+            if inner[:1] == ("sweep",) and path in inner:
+                axis = inner[: inner.index(path) + 1]
+                key_location = self.source.location_of(axis, key=True)
+                if self.source.value_at(inner) == value:
                     return key_location, location
+                fallback = key_location, self.source.location_of(axis)
         return fallback
 
 
@@ -102,6 +140,23 @@ class Plan:
     points: Sequence[Point]
     seeds: range
     goals: Sequence[Goal] = ()
+
+    @property
+    def hash(self) -> str:
+        """The hash under which the sweep is stored."""
+        return self.scenario.hash + "".join(map(hash_notebook_data, self.scenario.classes.values()))
+
+    def sample_variants(self) -> list[Scenario]:
+        """Return the scenarios of all valid points, or of a sample if there are many."""
+        variants = []
+        for point in sample_in_order(self.points, MAX_SAMPLED_POINTS):
+            with suppress(ScenarioError):  # the run will fail immediately
+                variants.append(self.base.variant(point.values, self.scenario.seed))
+        return variants
+
+    def describe_merged_points(self) -> list[str]:
+        """Return a note for each range that has fewer points than it asks for."""
+        return [*(self.scenario.sweep or Sweep()).describe_merged_points()]
 
     def runs(self) -> Iterator[tuple[Point, int]]:
         """Yield a (combination of settings, seed) pair for each run, ordered by seed."""

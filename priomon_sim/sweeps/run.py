@@ -1,16 +1,19 @@
 """Computes the missing runs of a sweep, and stores each result as soon as it arrives.
 
 A run fails if it raises an error or exceeds the time limit. If its worker dies, the run goes to the
-back of the queue, and fails after `MAX_WORKER_DEATHS` attempts. Complete runs are never repeated.
+back of the queue, and fails after `MAX_WORKER_DEATHS` attempts.
 """
 
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from contextlib import closing
+from dataclasses import replace
 from functools import partial
+from itertools import chain
+from statistics import fmean
 
 from priomon_core.errors import PriomonError
 from priomon_results.store import Store
@@ -22,6 +25,7 @@ from priomon_results.sweep.store import (
     begin_sweep,
     planned_points,
     record_outcomes,
+    retire_sweep,
 )
 from priomon_sim.runner.dask_pool import DaskPool
 from priomon_sim.runner.experiment import InterruptedRunError, machine_info
@@ -33,17 +37,17 @@ from priomon_sim.runner.pools import (
     WorkerDiedError,
 )
 from priomon_sim.runner.progress import RunCounts, sweep_progress
-from priomon_sim.scenario.errors import ScenarioError
+from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.units import to_plain_value
 from priomon_sim.sweeps.inputs import InputHashes
 from priomon_sim.sweeps.isolation import IsolatedRunner
-from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, sample_in_order
-from priomon_sim.sweeps.resume import print_restart_note
+from priomon_sim.sweeps.plan import BaseScenario, Plan, Point
+from priomon_sim.sweeps.recheck import find_change
+from priomon_sim.sweeps.resume import describe_restart, find_resumable, print_restart_note
 from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_WORKER_DEATHS = 3  # per run; after that, the run itself is assumed to be the cause
 MAX_LISTED_FAILURES = 20
-MAX_ESTIMATE_POINTS = 500  # the duration of a larger sweep is estimated from a sample
 
 ProgressCallback = Callable[[RunCounts], None]
 SweepPool = Pool[stored.Point, Outcome]
@@ -67,13 +71,31 @@ def run_plan(
     """
     if not quiet:
         print_restart_note(plan, store)
-    sweep = store_plan(plan, store)
     statuses: list[PointStatus] = ["failed"] if only_failed else ["pending", "failed"]
     with (
         closing(make_pool(plan.base, on, jobs)) as pool,
         sweep_progress(plan.scenario.name, quiet, plan.scenario) as progress,
     ):
-        return sweep, run_sweep(sweep, store, pool, progress, statuses)
+        # This is prepared first, because a run with `shared_state` can change what is hashed.
+        description, points = _describe_plan(plan)
+        if not only_failed:
+            retire_if_outdated(plan, store, pool)
+        sweep = begin_sweep(store, description, points)
+        reused = len(planned_points(store, sweep, ["complete"]))
+        return sweep, replace(run_sweep(sweep, store, pool, progress, statuses), reused=reused)
+
+
+def retire_if_outdated(plan: Plan, store: Store, pool: SweepPool) -> None:
+    """Keep a plan from reusing stored runs if one of them gives other results now."""
+
+    def run(point: stored.Point) -> Outcome:
+        [outcome] = chain.from_iterable(_compute([point], pool))
+        return outcome
+
+    sweep = find_resumable(plan, store)
+    if sweep and (change := find_change(plan.base, store, sweep, run)):
+        retire_sweep(store, sweep)
+        pool.print_note(describe_restart(change, store, sweep))
 
 
 def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
@@ -82,8 +104,7 @@ def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
     `on` is `serial`, `processes`, `dask` or `dask://host:port`, and `jobs` is the number of local
     workers. Raises `ClusterError` and `CodeMismatchError`.
     """
-    # A caller may expect serial runs to share its variables.
-    work = IsolatedRunner(base, warn=on == "serial")
+    work = IsolatedRunner(base, in_worker=on != "serial")
     timeout = None if base.time_limit is None else base.time_limit / 1e9 + GRACE_SECONDS
     if on == "serial":
         return Pool(work)
@@ -97,9 +118,13 @@ def store_plan(plan: Plan, store: Store) -> int:
 
     Raises `StoreError`.
     """
+    return begin_sweep(store, *_describe_plan(plan))
+
+
+def _describe_plan(plan: Plan) -> tuple[Sweep, Iterator[stored.Point]]:
     sweep = Sweep(
         scenario=plan.scenario.name,
-        scenario_hash=plan.scenario.hash,
+        scenario_hash=plan.hash,
         code_version=plan.base.code_version,
         units=plan.units(),
         parameters=plan.scenario.dump(),
@@ -116,7 +141,7 @@ def store_plan(plan: Plan, store: Store) -> int:
         axes = {path: to_plain_value(value)[0] for path, value in point.values.items()}
         return stored.Point(point.number, seed, parameters, axes, point.is_baseline, point.baseline)
 
-    return begin_sweep(store, sweep, (to_stored(point, seed) for point, seed in plan.runs()))
+    return sweep, (to_stored(point, seed) for point, seed in plan.runs())
 
 
 def run_sweep(
@@ -131,30 +156,11 @@ def run_sweep(
     Raises `StoreError` (for example on a full disk), `ClusterError`, `CodeMismatchError`, and
     `InterruptedRunError` on Ctrl-C. Results that were stored by then remain valid.
     """
-    queue = deque(planned_points(store, sweep, statuses))
-    running: dict[Future[Outcome], stored.Point] = {}
-    deaths: Counter[int] = Counter()
-    counts = RunCounts(len(queue))
+    points = planned_points(store, sweep, statuses)
+    counts = RunCounts(len(points))
     try:
         progress(counts)
-        while queue or running:
-            while queue and len(running) < pool.slots:
-                point = queue.popleft()
-                running[pool.submit(point)] = point
-            outcomes = []
-            for future in wait(running, return_when=FIRST_COMPLETED).done:
-                point = running.pop(future)
-                try:
-                    outcomes.append(pool.result(future))
-                except RunTimeoutError as error:
-                    outcomes.append(Outcome(point.id, "failed", error=str(error)))
-                except WorkerDiedError as error:
-                    deaths[point.id] += 1
-                    if deaths[point.id] < MAX_WORKER_DEATHS:
-                        queue.append(point)
-                    else:
-                        reason = f"the worker died {MAX_WORKER_DEATHS} times: {error}"
-                        outcomes.append(Outcome(point.id, "failed", error=reason))
+        for outcomes in _compute(points, pool):
             record_outcomes(store, outcomes)
             counts.done += len(outcomes)
             counts.failed += sum(outcome.status == "failed" for outcome in outcomes)
@@ -164,6 +170,45 @@ def run_sweep(
             f"interrupted; finished runs are saved in {store.path}, so repeat the command to resume"
         ) from None
     return counts
+
+
+def _compute(points: Sequence[stored.Point], pool: SweepPool) -> Iterator[list[Outcome]]:
+    """Compute runs, print their notes, and yield the outcomes that arrive together."""
+    queue = deque(points)
+    running: dict[Future[Outcome], stored.Point] = {}
+    deaths: Counter[int] = Counter()
+    while queue or running:
+        while queue and len(running) < pool.slots:
+            point = queue.popleft()
+            running[pool.submit(point)] = point
+        outcomes = []
+        for future in wait(running, return_when=FIRST_COMPLETED).done:
+            point = running.pop(future)
+            try:
+                outcomes.append(pool.result(future))
+            except RunTimeoutError as error:
+                outcomes.append(Outcome(point.id, "failed", error=str(error)))
+            except WorkerDiedError as error:
+                deaths[point.id] += 1
+                if deaths[point.id] < MAX_WORKER_DEATHS:
+                    queue.append(point)
+                else:
+                    reason = f"the worker died {MAX_WORKER_DEATHS} times: {error}"
+                    outcomes.append(Outcome(point.id, "failed", error=reason))
+        for outcome in outcomes:
+            for note in outcome.notes:
+                pool.print_note(note)
+        yield outcomes
+
+
+def describe_counts(counts: RunCounts) -> str:
+    """Return a line that says how many runs were completed, have failed and were reused."""
+    parts = [f"{counts.total - counts.failed:,} completed"]
+    if counts.failed:
+        parts.append(f"{counts.failed:,} failed")
+    if counts.reused:
+        parts.append(f"{counts.reused:,} reused from the database")
+    return f"runs: {', '.join(parts)}"
 
 
 def describe_failures(failures: Sequence[stored.Point]) -> list[str]:
@@ -184,23 +229,18 @@ def estimate_duration(plan: Plan, jobs: int) -> tuple[Point, float, float]:
     """
     pilot = plan.points[len(plan.points) // 2]
     task = stored.Point(pilot.number, plan.scenario.seed, pilot.values, {})
-    with closing(IsolatedRunner(plan.base)) as run:
-        run(task)  # a warm-up, which imports modules and fills caches
-        outcome = run(task)
+    run = IsolatedRunner(plan.base)
+    run(task)  # a warm-up, which imports modules and fills caches
+    outcome = run(task)
     if outcome.error:
         raise PilotError(f"the pilot run ({pilot}) failed: {outcome.error}")
     runs = plan.count_runs()
-    costs = [
-        _relative_cost(plan, point) for point in sample_in_order(plan.points, MAX_ESTIMATE_POINTS)
-    ]
-    mean_seconds = outcome.wall_seconds * (sum(costs) / len(costs) / _relative_cost(plan, pilot))
+    scenario = plan.base.variant(pilot.values, task.seed)
+    mean_cost = fmean(map(_relative_cost, plan.sample_variants() or [scenario]))
+    mean_seconds = outcome.wall_seconds * mean_cost / _relative_cost(scenario)
     return pilot, outcome.wall_seconds, mean_seconds * runs / min(jobs, runs)
 
 
-def _relative_cost(plan: Plan, point: Point) -> float:
+def _relative_cost(scenario: Scenario) -> float:
     """Return the number of exchanges in a run, to which its wall time is roughly proportional."""
-    try:
-        scenario = plan.base.variant(point.values, plan.scenario.seed)
-    except ScenarioError:
-        return 0.0  # the run will fail immediately
     return scenario.nodes * scenario.duration / scenario.gossip.period * scenario.gossip.fanout

@@ -18,8 +18,10 @@ from priomon_results.measure.curves import CURVE_TABLES, all_curves
 from priomon_results.schema import Rows, RunHeader
 from priomon_results.store import Store, column_types, to_arrays
 from priomon_results.sweep.store import Outcome, Point
+from priomon_sim.engine.workload import load_trace
 from priomon_sim.runner.experiment import InterruptedRunError, execute
 from priomon_sim.scenario.model import Scenario
+from priomon_sim.scenario.workload import Trace
 from priomon_sim.sweeps.plan import BaseScenario
 
 # The key in a stored point's parameters that holds the hashes of the files that it uses.
@@ -35,10 +37,13 @@ def values_of(point: Point) -> dict[str, Any]:
     return {path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY}
 
 
-def fill_caches() -> None:
+def fill_caches(base: BaseScenario, point: Point) -> None:
     """Do the work that only the first run of a process needs, so that its forks can skip it."""
     for table in CURVE_TABLES:
         column_types(table)
+    scenario = base.variant(values_of(point), point.seed)
+    if isinstance(scenario.workload, Trace):
+        load_trace(scenario, scenario.workload)
 
 
 def run_point(base: BaseScenario, point: Point) -> Outcome:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import spec_from_file_location
@@ -12,25 +12,34 @@ from types import CodeType, ModuleType
 from priomon_sim.user_code.imports import is_installed
 from priomon_sim.user_code.sources import ModuleSource, Sources
 
+ImportListener = Callable[[ModuleType], None]
+
 
 class _Loader(SourceFileLoader):
-    def __init__(self, module: str, source: ModuleSource) -> None:
+    def __init__(self, module: str, source: ModuleSource, on_import: ImportListener) -> None:
         super().__init__(module, str(source.file))
         self._content = source.content
+        self._on_import = on_import
 
     def get_code(self, fullname: str) -> CodeType:
         return self.source_to_code(self._content, self.path)
 
+    def exec_module(self, module: ModuleType) -> None:
+        super().exec_module(module)
+        self._on_import(module)
+
 
 class _Finder:
-    def __init__(self, sources: Sources) -> None:
+    def __init__(self, sources: Sources, on_import: ImportListener) -> None:
+        self._on_import = on_import
         self._sources = portable_sources(sources)
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
         if source := self._sources.get(name):
-            return spec_from_file_location(name, source.file, loader=_Loader(name, source))
+            loader = _Loader(name, source, self._on_import)
+            return spec_from_file_location(name, source.file, loader=loader)
         if any(module.startswith(f"{name}.") for module in self._sources):  # has no __init__.py
             return PathFinder.find_spec(name, path) or ModuleSpec(name, None, is_package=True)
         return None
@@ -46,9 +55,11 @@ def portable_sources(sources: Sources) -> Sources:
 
 
 @contextmanager
-def importing_from(sources: Sources) -> Iterator[None]:
+def importing_from(
+    sources: Sources, on_import: ImportListener = lambda module: None
+) -> Iterator[None]:
     """Take the modules that are not yet imported from `sources`. Their files need not exist."""
-    finder = _Finder(sources)
+    finder = _Finder(sources, on_import)
     sys.meta_path.insert(0, finder)
     try:
         yield

@@ -4,23 +4,32 @@ from __future__ import annotations
 
 from dis import get_instructions
 from functools import cached_property
+from hashlib import blake2b
 from inspect import unwrap
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
+
+import numpy as np
 
 
 class Definition:
     """The code of a class, with the functions, classes and constants of its module that it uses.
 
     `parts` changes when any of these is edited. `modules` names the other modules that it may use.
+    Mutable values such as dicts count only `with_data`, because a single run may fill them.
     """
 
-    def __init__(self, cls: type) -> None:
+    def __init__(self, cls: type, with_data: bool = False) -> None:
         self.parts: list[str] = []
         self.modules: set[str] = set()
         self._home = cls.__module__
         self._seen: set[object] = set()
+        self._with_data = with_data
+        self._seen_data: set[int] = set()
+        self._data: list[Any] = []
         self._add(cls)
+        while self._data:  # not by recursion, because objects can form long chains
+            self._add_data(self._data.pop())
 
     def _add(self, value: Any) -> None:
         match value:
@@ -41,6 +50,24 @@ class Definition:
                 self._add(unwrap(value))
             case _:
                 self._add((type(value), getattr(value, "default", None)))  # as in sim.parameter
+                if self._with_data and id(value) not in self._seen_data:
+                    self._seen_data.add(id(value))
+                    self._data.append(value)
+
+    def _add_data(self, value: Any) -> None:
+        match value:
+            case dict():
+                self._add((len(value), *value.items()))
+            case list():
+                self._add((len(value), *value))
+            case set():
+                self._add(frozenset(value))
+            case range():
+                self.parts.append(repr(value))
+            case np.ndarray() | np.generic() if not value.dtype.hasobject:
+                self._add((value.shape, blake2b(value.tobytes()).digest()))
+            case _ if isinstance(value, SimpleNamespace) or type(value).__module__ == self._home:
+                self._add(getattr(value, "__dict__", None))
 
     def _add_definition(self, value: type | FunctionType) -> None:
         if value in self._seen:

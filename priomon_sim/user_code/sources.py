@@ -90,6 +90,12 @@ def hash_class(cls: type) -> str:
     return "".join(blake2b(content, digest_size=6).hexdigest() for content in contents)
 
 
+def hash_notebook_data(cls: type) -> str:
+    """Hash the dicts, lists and arrays that a notebook's class uses. Return "" for any other."""
+    parts = [found.parts for found in _definitions_without_file(cls, with_data=True)]
+    return blake2b(repr(parts).encode(), digest_size=6).hexdigest() if parts else ""
+
+
 def find_outdated(sources: Sources) -> set[str]:
     """Return the imported modules that have since been edited, or that use such a module."""
     current = {module: _read(source.file) for module, source in sources.items()}
@@ -121,9 +127,9 @@ def _bases_of(cls: type) -> tuple[type, ...]:
     return getattr(cls, "__mro__", (cls,))  # a plug-in can also be a function
 
 
-def _definitions_without_file(cls: type) -> list[Definition]:
+def _definitions_without_file(cls: type, with_data: bool = False) -> list[Definition]:
     modules = modules_without_file(cls)
-    return [Definition(base) for base in _bases_of(cls) if base.__module__ in modules]
+    return [Definition(base, with_data) for base in _bases_of(cls) if base.__module__ in modules]
 
 
 def _spec_of(module: str) -> ModuleSpec | None:

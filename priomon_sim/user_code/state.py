@@ -1,151 +1,216 @@
-"""Detects and undoes changes to the global state of the user's modules."""
+"""Finds the global state of the user's code, and undoes the changes that a run makes to it.
+
+The state is everything that the user's classes and imported modules lead to. Of a script or a
+notebook, only the variables that the classes' code names count: the others belong to the caller.
+Files, connections, threads and the objects that own them are never touched.
+"""
 
 from __future__ import annotations
 
-import os
-import pickle
+import gc
+import sqlite3
 import sys
-import warnings
-from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager, suppress
-from copy import deepcopy
-from functools import cached_property
-from io import BytesIO, IOBase
-from types import FunctionType, MappingProxyType, ModuleType
-from typing import Any
+from argparse import Namespace
+from array import array
+from collections import Counter, deque
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from functools import cached_property, partial
+from io import IOBase
+from pathlib import Path
+from queue import Queue
+from threading import Thread
+from types import (
+    BuiltinMethodType,
+    CellType,
+    CodeType,
+    FunctionType,
+    GeneratorType,
+    MappingProxyType,
+    MethodType,
+    MethodWrapperType,
+    ModuleType,
+    SimpleNamespace,
+)
+from typing import Any, NamedTuple
 
-from priomon_sim.user_code.loading import unload
+import numpy as np
 
-MAX_FINGERPRINT_BYTES = 500_000  # comparing more would take longer than starting a new process
+from priomon_core.subclassing import is_built_in
+from priomon_sim.user_code.generators import is_generator
+from priomon_sim.user_code.saved import (
+    Saved,
+    SavedArray,
+    SavedAttributes,
+    SavedCache,
+    SavedGlobals,
+    SavedItems,
+    SavedPickle,
+)
+
+SCRIPTS = ("__main__", "__mp_main__")  # a worker process imports the script under the second name
+CONSTANTS = {type(None), bool, int, float, complex, str, bytes, object}
+NAMESPACES = (SimpleNamespace, Namespace, CellType)
+# These do not change, but can lead to objects that do.
+WRAPPERS = (
+    *(tuple, frozenset, MappingProxyType, partial, property, classmethod, staticmethod),
+    *(MethodType, BuiltinMethodType, MethodWrapperType),
+)
 
 
-def take_fingerprint(modules: Collection[str]) -> object:
-    """Return a value that equals an earlier one only if the modules' state is still the same.
+class Changes(NamedTuple):
+    """The variables that a run has changed, and those whose changes later runs can see."""
 
-    It covers everything that their variables lead to, such as class attributes, closures and
-    caches. State that is too large or cannot be inspected, such as a generator, equals nothing.
+    restored: set[str]
+    shared: set[str]
+
+
+class _Route(NamedTuple):
+    """How an object was reached."""
+
+    name: str  # of the global variable or class attribute
+    is_kept: bool = False  # its owner also has a resource, and must stay in step with that
+    is_fixed: bool = False  # its parent cannot be given a copy instead
+
+
+class Snapshot:
+    """The state that some classes and modules lead to. `modules` names all of the user's modules.
+
+    `generators` has the random number generators by name, and `iterators` names the iterators that
+    cannot be saved. Objects that an `earlier` snapshot has are left out.
     """
-    buffer = _LimitedBuffer()
-    roots = [sys.modules.get(name) for name in ("builtins", *modules)]
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            _StatePickler(buffer, modules).dump([roots, dict(os.environ), os.path.realpath("")])
-    except Exception:  # the user's objects can raise anything
-        return object()
-    return buffer.getvalue()
 
+    def __init__(
+        self, roots: Iterable[object], modules: Collection[str], earlier: Snapshot | None = None
+    ) -> None:
+        self.generators: dict[str, object] = {}
+        self.iterators: set[str] = set()
+        self._modules = {*modules, *(SCRIPTS if "__main__" in modules else ())}
+        self._files: list[IOBase] = []
+        self._restored: list[Saved] = []
+        self._watched: list[Saved] = []
+        self._generator_counts: Counter[str] = Counter()
+        self._seen: dict[int, object] = dict(earlier._seen) if earlier else {}
+        self._queue: deque[tuple[Any, _Route]] = deque()
+        for root in roots:
+            self._follow([root], _Route(""))
+            while self._queue:
+                self._visit(*self._queue.popleft())
 
-class _LimitedBuffer(BytesIO):
-    def write(self, data: Any) -> int:
-        if self.tell() + memoryview(data).nbytes > MAX_FINGERPRINT_BYTES:
-            raise OverflowError
-        return super().write(data)
+    def restore(self) -> Changes:
+        """Undo all changes. If there were any, the next run needs a new snapshot."""
+        changed = {saved: names for saved in self._restored if (names := saved.find_changes())}
+        copies = {id(each.value): each.load() for each in changed if isinstance(each, SavedPickle)}
+        for saved in self._restored:
+            if saved in changed or (copies and _holds_any(saved, copies)):
+                saved.restore(copies)
+        shared = self.iterators.union(*(saved.find_changes() for saved in self._watched))
+        return Changes(set().union(*changed.values()), shared)
 
+    def flush_files(self) -> None:
+        """Flush the open files."""
+        for file in self._files:
+            with suppress(OSError, ValueError):
+                file.flush()
 
-class _StatePickler(pickle.Pickler):
-    """A pickler that writes the content of modules, classes and functions, instead of their names.
+    def _follow(self, values: Iterable[Any], route: _Route) -> None:
+        for value in values:
+            if type(value) not in CONSTANTS and id(value) not in self._seen:
+                self._seen[id(value)] = value
+                self._queue.append((value, route))
 
-    The output is only compared, and cannot be loaded.
-    """
+    def _save(self, saved: Saved, is_kept: bool = False) -> None:
+        (self._watched if is_kept else self._restored).append(saved)
+        if isinstance(saved, SavedAttributes):
+            for key, item in saved.content.items():
+                self._follow([item], _Route(saved.name_of(key), is_kept))
+        elif isinstance(saved, SavedItems):
+            self._follow(saved.content, _Route(saved.name, is_kept))
 
-    def __init__(self, file: BytesIO, modules: Collection[str]) -> None:
-        super().__init__(file, pickle.HIGHEST_PROTOCOL)
-        self._modules = modules
-
-    def reducer_override(self, value: Any) -> Any:
-        content = None if value is int else self._content_of(value)
-        return NotImplemented if content is None else (int, (), content)
-
-    def _content_of(self, value: Any) -> object:
-        """Return the state of an object, or None if pickling it as usual covers that."""
+    def _visit(self, value: Any, route: _Route) -> None:
         match value:
-            case ModuleType(__name__=module) | type(__module__=module):
-                variables = _variables_of(value)
-                if not self._is_users(module):  # only notice assignments
-                    return id(value), hash(tuple(map(id, variables.values())))
-                return variables, type(value), getattr(value, "__bases__", ())
-            case FunctionType() if self._is_users(value.__module__):
-                cells = [cell.cell_contents for cell in value.__closure__ or ()]
-                defaults = value.__defaults__, value.__kwdefaults__
-                # In a worker process, the module of the caller's script has only a copy of these.
-                is_script = value.__module__ == "__mp_main__"
-                variables = _without_bookkeeping(value.__globals__) if is_script else {}
-                return id(value), cells, defaults, vars(value), variables
+            case ModuleType():
+                if value.__name__ in self._modules and value.__name__ not in SCRIPTS:
+                    self._save(SavedAttributes(value.__name__, value))
+            case type():
+                if value.__module__ in self._modules:
+                    self._save(SavedAttributes(value.__qualname__, value))
+                    self._follow([*value.__bases__, type(value)], route)
             case FunctionType():
-                return id(value)
-            case classmethod() | staticmethod():
-                return value.__func__
-            case property():
-                return value.fget, value.fset
+                self._visit_function(value, route)
             case cached_property():
-                return value.func
-            case MappingProxyType():
-                return dict(value)
-            case _ if hasattr(type(value), "cache_info") and self._is_users(value.__module__):
-                return tuple(value.cache_info()), value.__wrapped__
-            case _ if self._is_users(type(value).__module__):  # its own pickling may omit some
-                return value.__reduce_ex__(4)[1:], object.__getstate__(value), type(value)
-        return None
+                self._follow([value.func], route)
+            case IOBase():
+                self._files.append(value)
+            case _ if is_generator(value):
+                self._generator_counts[route.name] += 1
+                self.generators[f"{route.name} {self._generator_counts[route.name]}"] = value
+            case _ if isinstance(value, WRAPPERS):
+                self._follow(gc.get_referents(value), route._replace(is_fixed=True))
+            case _ if hasattr(type(value), "cache_clear") and hasattr(value, "__wrapped__"):
+                if value.__module__ in self._modules:
+                    self._save(SavedCache(route.name, value))
+                    self._follow([value.__wrapped__], route)
+            case _ if not (is_built_in(type(value)) or _is_resource(value)):
+                self._visit_data(value, route)
 
-    def _is_users(self, module: str) -> bool:
-        # In a worker process, the caller's script has another name.
-        return ("__main__" if module == "__mp_main__" else module) in self._modules
+    def _visit_function(self, function: FunctionType, route: _Route) -> None:
+        namespace = function.__globals__
+        module = namespace.get("__name__", "")
+        if module not in self._modules:  # it may be a library's decorator
+            self._follow([getattr(function, "__wrapped__", None)], route)
+            return
+        if module in SCRIPTS:  # use the name that its saved copy will have
+            module = Path(namespace.get("__file__") or module).stem
+        self._save(SavedGlobals(module, namespace, [*find_names(function.__code__)]))
+        self._save(SavedAttributes(route.name, function))
+        inner = [function.__defaults__, function.__kwdefaults__, *(function.__closure__ or ())]
+        self._follow(inner, route)
+
+    def _visit_data(self, value: Any, route: _Route) -> None:
+        name, is_kept, _ = route
+        is_plain = isinstance(value, NAMESPACES) or type(value).__module__ in self._modules
+        if is_plain:
+            attributes = SavedAttributes(name, value)
+            is_kept |= any(map(_is_resource, attributes.content.values()))
+            self._save(attributes, is_kept)
+            self._follow([type(value)], route)
+
+        if isinstance(value, dict | list | set | deque):
+            self._save(SavedItems(name, value), is_kept)
+        elif isinstance(value, np.ndarray | bytearray | array):
+            if not isinstance(value, np.memmap):
+                self._save(SavedArray(name, value), is_kept)
+        elif (networkx := sys.modules.get("networkx")) and isinstance(value, networkx.Graph):
+            # Its other attributes are caches, which merely reading the graph fills.
+            parts = [vars(value).get(key) for key in ("graph", "_node", "_adj", "_pred")]
+            self._follow(parts, route)
+        elif not is_plain:
+            self._visit_library_object(value, route)
+
+    def _visit_library_object(self, value: Any, route: _Route) -> None:
+        saved = SavedPickle(route.name, value)
+        if saved.content is not None:
+            self._save(saved, route.is_kept or route.is_fixed)
+        self._follow(saved.references.values(), route)
+        is_iterator = isinstance(value, GeneratorType) or type(value).__module__ == "itertools"
+        if is_iterator and (saved.content is None or route.is_fixed):
+            self.iterators.add(route.name)
 
 
-def _variables_of(owner: ModuleType | type) -> dict[str, Any]:
-    return _without_bookkeeping(vars(owner))
+def _is_resource(value: object) -> bool:
+    return hasattr(type(value), "fileno") or isinstance(value, sqlite3.Connection | Thread | Queue)
 
 
-def _without_bookkeeping(namespace: Mapping[str, Any]) -> dict[str, Any]:
-    """Leave out the entries that Python maintains itself."""
-    return {
-        name: value
-        for name, value in namespace.items()
-        if callable(value) or not (name == "_abc_impl" or name[:2] == name[-2:] == "__")
-    }
+def _holds_any(saved: Saved, ids: Collection[int]) -> bool:
+    if isinstance(saved, SavedAttributes):
+        return any(id(item) in ids for item in saved.content.values())
+    return isinstance(saved, SavedItems) and any(id(item) in ids for item in saved.content)
 
 
-def _find_owners(modules: Collection[str]) -> Iterator[ModuleType | type]:
-    """Yield those of the modules that are loaded, and the classes that they define."""
-    for module in filter(None, map(sys.modules.get, modules)):
-        yield module
-        for value in vars(module).values():
-            if isinstance(value, type) and value.__module__ == module.__name__:
-                yield value
-
-
-def flush_files(modules: Collection[str]) -> None:
-    """Flush the open files in the modules' variables and class attributes."""
-    for owner in _find_owners(modules):
-        for value in vars(owner).values():
-            if isinstance(value, IOBase):
-                with suppress(OSError, ValueError):
-                    value.flush()
-
-
-@contextmanager
-def copied_variables(modules: Collection[str]) -> Iterator[None]:
-    """Replace the modules' variables and class attributes with copies, and restore them afterwards.
-
-    This is for systems without `fork`. It misses closures, and objects that cannot be copied.
-    """
-    not_loaded = [name for name in modules if name not in sys.modules]
-    originals = {owner: _variables_of(owner) for owner in _find_owners(modules)}
-    copies: dict[int, Any] = {}
-    try:
-        for owner, variables in originals.items():
-            for name, value in variables.items():
-                if hasattr(type(value), "cache_clear"):
-                    value.cache_clear()
-                elif not callable(value) and type(value) is not object:  # not a sentinel
-                    with suppress(Exception), warnings.catch_warnings(action="ignore"):
-                        setattr(owner, name, deepcopy(value, copies))
-        yield
-    finally:
-        unload(not_loaded)
-        for owner, variables in originals.items():
-            for name in _variables_of(owner).keys() - variables.keys():
-                delattr(owner, name)
-            for name, value in variables.items():
-                if name not in vars(owner) or vars(owner)[name] is not value:
-                    setattr(owner, name, value)
+def find_names(code: CodeType) -> Iterator[str]:
+    """Yield the names that a function and its inner functions use."""
+    yield from code.co_names
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from find_names(constant)

@@ -4,6 +4,7 @@ import sys
 from importlib import invalidate_caches
 from textwrap import dedent
 
+from priomon_sim.user_code import copies
 from priomon_sim.user_code.loading import unload
 
 PROTOCOL = """
@@ -43,3 +44,4 @@ class UserFolder:
     def forget(self):
         """Unload the modules, as if the process had ended."""
         unload([name for name in sys.modules if name.partition(".")[0] in self._packages])
+        sys.meta_path[:] = [each for each in sys.meta_path if type(each) is not copies._Finder]

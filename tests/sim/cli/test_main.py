@@ -447,6 +447,7 @@ def test_all_scenario_problems_are_reported_at_once(small: Path) -> None:
         (("validate", "absent.yaml"), "absent.yaml"),
         (("small.yaml", "--seed", "1", "--seeds", "1..2"), "cannot be used together"),
         (("small.yaml", "--seeds", "5..1"), "expected FIRST..LAST"),
+        (("small.yaml", "--seeds", "0..1000000"), "at most 1,000,000 seeds"),
         (("small.yaml", "--seeds", "five"), "expected FIRST..LAST"),
         (("small.yaml", "--set", "fanout"), "expected PATH=VALUE"),
         (("small.yaml", "--set", "gossip.fanuot=2"), "did you mean 'fanout'?"),

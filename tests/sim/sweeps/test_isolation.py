@@ -1,13 +1,15 @@
 """Each run of a sweep uses the user's current code, and sees nothing that another run left."""
 
+import gzip
 import json
-import os
 import shutil
 import subprocess
 import sys
 from contextlib import closing
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
+from random import Random
 
 import psutil
 import pytest
@@ -15,7 +17,7 @@ import pytest
 import priomon_sim as sim
 from priomon_results.sweep.store import Point
 from priomon_sim.runner.pools import RunTimeoutError, WorkerDiedError
-from priomon_sim.sweeps import isolation
+from priomon_sim.sweeps.isolation import IsolatedRunner
 from priomon_sim.sweeps.plan import load_plan
 from priomon_sim.sweeps.run import make_pool
 
@@ -39,15 +41,25 @@ VARIABLES = {
     ),
     "late import": ("", "import limits; limits.N += 1; n = limits.N"),
     "instance": ("class C: __slots__ = 'n'\nc = C(); c.n = 0", "c.n += 1; n = c.n"),
-}
-HIDDEN_STATE = {
-    "counter": ("import itertools; C = itertools.count(1)", "n = next(C)"),
-    "generator": ("G = (n for n in range(1, 9))", "n = next(G)"),
+    "graph": ("import networkx; G = networkx.Graph()", "G.add_node(len(G)); n = len(G)"),
+    "library's object": ("C = {'ids': iter(range(1, 9))}", "n = next(C['ids'])"),
+    "beside a lock": ("import threading; C = [threading.Lock()]", "n = len(C); C.append(0)"),
+    "new global": ("", "global m; n = m = globals().get('m', 0) + 1"),
     "closure": ("f = (lambda a: lambda: a)([])", "f().append(0); n = len(f())"),
     "default": ("def f(a=[]): return a", "f().append(0); n = len(f())"),
-    "library": ("import json", "n = json.n = getattr(json, 'n', 0) + 1"),
-    "environment": ("import os", "n = 1 + ('SEEN' in os.environ); os.environ['SEEN'] = ''"),
 }
+ITERATORS = "import itertools; C = itertools.count(); G = (n for n in range(1, 9))"
+# The code at the top of a module, and an expression that draws a number.
+GENERATORS = [
+    ("G = numpy.random.default_rng(42)", "G.random()"),
+    ("G = numpy.random.default_rng()", "G.spawn(1)[0].random()"),
+    ("G = {'loss': numpy.random.RandomState(1)}", "G['loss'].rand()"),
+    ("class Dice: source = random.Random(1)", "Dice.source.random()"),
+    ("draw = random.Random(1).random", "draw()"),
+    ("draw = numpy.random.default_rng(1).random", "draw()"),
+    ("def draw():\n    import dice\n    return dice.G.random()", "draw()"),
+    ("", "random.random() + numpy.random.rand()"),
+]
 
 
 @pytest.fixture(autouse=True)
@@ -74,44 +86,85 @@ def sweep(file="study.yaml", **options):
     return list(sim.sweep(file, seeds=1, quiet=True, **options).runs["answer max"])
 
 
-@pytest.mark.parametrize(
-    ("kind", "has_fork"),
-    [(kind, True) for kind in VARIABLES | HIDDEN_STATE] + [(kind, False) for kind in VARIABLES],
-)
-def test_run_sees_no_state_of_earlier_runs(user_folder, monkeypatch, kind, has_fork):
-    monkeypatch.setattr(isolation, "HAS_FORK", has_fork)
-    user_folder.write_protocol("n", *(VARIABLES | HIDDEN_STATE)[kind])
+def draw(seeds, on="serial"):
+    with open_pool(on) as pool:
+        return [answer_of(pool.result(pool.submit(Point(1, seed, {}, {})))) for seed in seeds]
+
+
+@pytest.mark.parametrize("kind", VARIABLES)
+def test_run_sees_no_state_of_earlier_runs(user_folder, kind):
+    user_folder.write_protocol("n", *VARIABLES[kind])
     with open_pool() as pool:
         assert answers(pool) == [1, 1, 1]
 
 
-def test_runs_that_leave_no_state_share_a_process(user_folder):
+def test_iterator_is_fresh_in_a_worker_and_is_named_in_the_callers_process(user_folder, capsys):
+    user_folder.write_protocol("next(C) + next(G)", ITERATORS)
+    run = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
+    assert [answer_of(run(POINT)) for _ in range(2)] == [1, 1]
+    sweep()
+    assert "study.G cannot be restored" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("top", "expression"), GENERATORS)
+def test_random_numbers_depend_only_on_the_seed(user_folder, top, expression):
+    user_folder.write("dice.py", "import random; G = random.Random(1)")
+    user_folder.write_protocol(expression, f"import random, numpy\n{top}")
+    first, second = draw([1, 2])
+    user_folder.forget()
+    assert first != second and draw([2, 1, 1]) == [second, first, first]
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("dask")
+def test_all_back_ends_draw_the_same_numbers(user_folder):
+    user_folder.write_protocol("G.random()", "import numpy; G = numpy.random.default_rng(42)")
+    assert draw([1, 2]) == draw([1, 2], "processes") == draw([1, 2], "dask")
+
+
+def test_run_may_seed_a_generator_and_the_caller_gets_it_back_unchanged(user_folder):
+    user_folder.write_protocol("G.random()", "import random; G = random.Random(1)", "G.seed(7)")
+    assert draw([1, 2]) == [Random(7).random()] * 2
+    assert import_module("study").G.random() == Random(1).random()
+
+
+def test_single_run_draws_the_global_numbers_of_a_sweep(user_folder):
+    user_folder.write_protocol("random.random()", "import random")
+    assert [sim.run("study.yaml", quiet=True).custom_measures["answer"]["max"]] == sweep()
+
+
+def test_shared_state_keeps_variables_and_generators(user_folder):
+    top = "import random; G = random.Random(1)"
+    user_folder.write_protocol(1, top, "self.disk.append(G.random())")
+    sweep(grid={"nodes": [2, 3]}, shared_state=True)
+    reference = Random(1)
+    assert import_module("study").Study.disk == [reference.random(), reference.random()]
+
+
+def test_files_connections_and_threads_of_the_caller_stay_intact(user_folder):
     top = """
-import dataclasses, enum, os, typing
-Kind = enum.Enum("Kind", "PING PONG")
-class Pair(typing.NamedTuple):
-    a: int
-@dataclasses.dataclass(slots=True)
-class Message:
-    kind: Kind
+import concurrent.futures, csv, gzip, sqlite3
+FILE = gzip.open("log.gz", "wt")
+ROWS = csv.DictWriter(FILE, ["size"])
+ROWS.writeheader()
+DB = sqlite3.connect(":memory:")
+DB.execute("CREATE TABLE log (size)")
+THREADS = concurrent.futures.ThreadPoolExecutor(1)
+THREADS.submit(int).result()
+def log(size):
+    ROWS.writerow({"size": size})
+    DB.execute("INSERT INTO log VALUES (?)", [size])
+    return THREADS.submit(int, size).result(60)
 """
-    user_folder.write_protocol("os.getpid()", top, "Message(Kind.PING), Pair(1)")
-    with open_pool() as pool:
-        _, second, third = answers(pool)  # the first may import libraries
-    assert second == third != os.getpid()
-    assert not psutil.pid_exists(int(third))
+    user_folder.write_protocol("log(self.cluster_size)", top)
+    study = import_module("study")
+    with study.FILE, closing(study.DB), study.THREADS:
+        assert sweep(grid={"nodes": [2, 3]}) == [2, 3]
+        assert study.DB.execute("SELECT * FROM log").fetchall() == [(2,), (3,)]
+    assert gzip.decompress(Path("log.gz").read_bytes()).split() == [b"size", b"2", b"3"]
 
 
-def test_global_random_numbers_depend_only_on_the_seed(user_folder):
-    user_folder.write_protocol("random.random() + numpy.random.rand()", "import random, numpy")
-    with open_pool() as pool:
-        first, other, same = (answer_of(pool.compute(Point(1, s, {}, {}))) for s in (1, 2, 1))
-    assert first == same != other
-
-
-@pytest.mark.parametrize("has_fork", [True, False])
-def test_attributes_of_the_caller_apply_and_stay(user_folder, monkeypatch, has_fork):
-    monkeypatch.setattr(isolation, "HAS_FORK", has_fork)
+def test_attributes_of_the_caller_apply_and_stay(user_folder):
     user_folder.write_protocol("n", *VARIABLES["class attribute"])
     disk = import_module("study").Study.disk = [7, 7]
     assert sweep(grid={"nodes": [2, 3]}) == [3, 3]
@@ -119,21 +172,24 @@ def test_attributes_of_the_caller_apply_and_stay(user_folder, monkeypatch, has_f
     assert disk == [7, 7, 0]
 
 
-def test_output_reaches_the_caller(user_folder, capsys):
-    user_folder.write_protocol(1, "LOG = open('log', 'w')", "print('é', end=''); LOG.write('b')")
-    with import_module("study").LOG as log, open_pool() as pool:
+def test_output_of_a_fork_reaches_the_caller(user_folder, capsys):
+    user_folder.write_protocol(
+        1, f"{ITERATORS}; LOG = open('log', 'w')", "print('é', end=''); LOG.write('b')"
+    )
+    with import_module("study").LOG as log:
         log.write("a")
-        answers(pool, 2)
+        run = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
+        run(POINT), run(POINT)
     assert (capsys.readouterr().out, Path("log").read_text()) == ("éé", "abb")
 
 
 def test_run_that_hangs_is_killed(user_folder):
     user_folder.write_protocol("signal.pause()", "import signal")
     children = set(psutil.Process().children())
-    with open_pool() as pool:
-        with pytest.raises(RunTimeoutError):
-            pool.work.run_as_guest(POINT, timeout=0.01)
-        assert set(psutil.Process().children()) <= children
+    run = IsolatedRunner(load_plan(Path("study.yaml")).base, in_worker=True)
+    with pytest.raises(RunTimeoutError):
+        run.run_as_guest(POINT, timeout=0.01)
+    assert set(psutil.Process().children()) <= children
 
 
 def test_edit_during_a_sweep_does_not_reach_it(user_folder):
@@ -145,8 +201,7 @@ def test_edit_during_a_sweep_does_not_reach_it(user_folder):
 
 def test_module_that_cannot_be_foreseen_gets_a_note(user_folder, capsys):
     user_folder.write_protocol(1, before="exec('import limits')")
-    with open_pool() as pool:
-        answers(pool, 2)
+    sweep(grid={"nodes": [2, 3]})
     assert capsys.readouterr().err.count("limits.py is not saved") == 1
 
 
@@ -175,6 +230,19 @@ def test_saved_sweep_needs_only_its_folder(user_folder):
     assert sweep("moved/study-sweep.yaml", folder=None) == [4]
 
 
+def test_only_the_saved_modules_that_a_scenario_leads_to_can_be_imported(user_folder):
+    user_folder.write("plain/table.py", "N = 4")
+    user_folder.write_protocol("N", "from plain.table import N")
+    sweep()
+    user_folder.forget()
+    shutil.rmtree("plain")
+    Path("study.py").unlink()
+    user_folder.write("out/inputs/optional_library.py", "")
+    options = {"description": "optional_library:Name", "folder": None}
+    assert sweep("out/study-sweep.yaml", **options) == [4]
+    assert find_spec("optional_library") is None
+
+
 def test_text_parameter_is_not_taken_for_a_class(user_folder):
     user_folder.write_protocol("len(self.filter)")
     with Path("study.py").open("a") as file:
@@ -191,7 +259,7 @@ def test_class_of_a_script_is_isolated_in_workers_and_saved(user_folder):
             "n = 1\n"
             "if __name__ == '__main__':\n"
             "    sim.sweep('study.yaml', gossip={'strategy': Study}, grid={'nodes': [2]},\n"
-            "              jobs=2, folder='out')\n"
+            "              seeds=6, jobs=2, folder='out')\n"
         )
     subprocess.run([sys.executable, "study.py"], check=True, timeout=120)
     assert list(sim.reopen("out/study-sweep.db").runs["answer max"]) == [2] * 6
@@ -199,10 +267,10 @@ def test_class_of_a_script_is_isolated_in_workers_and_saved(user_folder):
     assert sweep("out/study-sweep.yaml", folder=None) == [2]
 
 
-@pytest.mark.parametrize("on", ["serial", pytest.param("processes", marks=pytest.mark.verify)])
-def test_crash_of_a_run_is_reported_with_its_code(user_folder, on):
+@pytest.mark.verify
+def test_crash_of_a_run_is_reported_with_its_code(user_folder):
     user_folder.write_protocol("os._exit(5)", "import os")
-    with open_pool(on) as pool, pytest.raises(WorkerDiedError, match="exited with code 5"):
+    with open_pool("processes") as pool, pytest.raises(WorkerDiedError, match="exited with code 5"):
         answers(pool, 1)
 
 
@@ -242,4 +310,24 @@ def meet():
 def test_caller_learns_that_runs_cannot_change_its_variables(user_folder, capsys, statement, notes):
     user_folder.write_protocol(1, "RESULTS = []", statement)
     sweep(grid={"nodes": [2, 3]})
-    assert capsys.readouterr().err.count("to collect results") == notes
+    assert capsys.readouterr().err.count("a run changed study.RESULTS,") == notes
+
+
+@pytest.mark.verify
+@pytest.mark.usefixtures("dask")
+def test_adaptive_cluster_starts_and_finds_the_trace_from_another_folder(
+    user_folder, record, monkeypatch, capsys
+):
+    from distributed import LocalCluster
+
+    record("a.csv", 1)
+    user_folder.write("study.yaml", SCENARIO + "workload: {kind: trace, path: a.csv}")
+    user_folder.write_protocol("self.measured['cpu']")
+    expected = draw([1])
+    with LocalCluster(n_workers=0, dashboard_address="127.0.0.1:0") as cluster:
+        cluster.adapt(maximum=1, interval="100 ms")
+        with open_pool(cluster.scheduler_address.replace("tcp", "dask")) as pool:
+            Path("elsewhere").mkdir()
+            monkeypatch.chdir("elsewhere")  # the worker starts here
+            assert [answer_of(pool.submit(POINT).result(120))] == expected
+    assert "waiting for workers" in capsys.readouterr().err

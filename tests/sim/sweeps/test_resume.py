@@ -92,3 +92,15 @@ def test_restart_notice_reports_a_changed_input_file(small, store, record, setti
     assert explain_restart(planned, store) is None
     record("a.csv", 20)
     assert reason in explain_restart(planned, store)
+
+
+def test_settings_that_a_release_adds_are_no_change_of_the_scenario(small, store):
+    settings = [*SETTINGS, ("faults", "[{kind: crash, at: 1, nodes: 1}]")]
+    run(load_plan(small, settings), store)
+    store.connection.execute(
+        "UPDATE sweep SET code_version = '0.5.0', scenario_hash = 'other', parameters ="
+        " json_remove(parameters, '$.fault_seed', '$.measure.custom_after', '$.faults[0].at')"
+    )
+    note = explain_restart(load_plan(small, settings), store)
+    assert "PrioMon has changed" in note and note.count("has changed") == 1
+    assert "(nodes)" in explain_restart(load_plan(small, [*settings, ("nodes", "9")]), store)

@@ -1,0 +1,44 @@
+"""Finds the custom classes that the settings of a scenario name, before they are validated."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any
+
+from priomon_core.config import DETECTORS, FILTERS, PluginKind
+from priomon_core.errors import SettingError
+from priomon_sim.scenario.gossip import ALL_STRATEGIES
+
+PLUGIN_KINDS = {"strategy": ALL_STRATEGIES, "detector": DETECTORS, "filter": FILTERS}
+
+
+def find_strings(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield each string in nested mappings and lists, with the keys that lead to it."""
+    if isinstance(value, str):
+        yield path, value
+    elif isinstance(value, Mapping):
+        for key, inner in value.items():
+            yield from find_strings(inner, (*path, *str(key).split(".")))
+    elif isinstance(value, list):
+        for inner in value:
+            yield from find_strings(inner, path)
+
+
+def find_plugins(settings: Mapping[str, Any]) -> Iterator[tuple[PluginKind, str]]:
+    """Yield the kind and the name of each strategy, detector and filter in the settings."""
+    for path, name in find_strings(settings):
+        key = path[-2] if path[1:] and path[-1] == "values" else path[-1]  # of a sweep's axis
+        is_free_text = path[0] == "plots" or any(step.endswith("parameters") for step in path)
+        if key in PLUGIN_KINDS and not is_free_text:
+            yield PLUGIN_KINDS[key], name
+
+
+def find_classes(settings: Mapping[str, Any]) -> dict[str, type]:
+    """Import the custom classes that a scenario or its sweep names, and return them by name."""
+    classes = {}
+    for kind, name in find_plugins(settings):
+        if name not in kind.built_in:
+            with suppress(SettingError):  # the validation or the run reports it
+                classes[name] = kind.load(name)
+    return classes
