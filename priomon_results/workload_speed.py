@@ -15,7 +15,7 @@ def note_different_speeds(first: Settings, second: Settings) -> list[str]:
         return []
     return [
         f"The workloads differ too: values change every {steps[0]} and every {steps[1]}. "
-        f"To compare on the same machines, set `workload.every: {steps[0]}` in both."
+        f"To compare on the same machines, set `workload.every: {steps[0]}` for all runs."
     ]
 
 

@@ -171,16 +171,17 @@ class Plan:
 
     def notes(self) -> list[str]:
         """Return warnings about settings that change along with the varied ones."""
-        # Each run has its own note on the workload's speed, but a baseline's notes are not shown.
-        point = self.points[0]
-        if point.baseline is None:
-            return []
-        pair = point, self.points[point.baseline - 1]
-        try:
-            scenarios = [self.base.variant(each.values, self.scenario.seed) for each in pair]
-        except ScenarioError:  # the run reports it
-            return []
-        return note_different_speeds(*(scenario.dump() for scenario in scenarios))
+        by_intervals = {
+            repr([point.values.get(path) for path in ("gossip.period", "sample_every")]): point
+            for point in self.points
+        }
+        scenarios = []
+        for point in by_intervals.values():
+            with suppress(ScenarioError):  # the run reports it
+                scenarios.append(self.base.variant(point.values, self.scenario.seed).dump())
+                if notes := note_different_speeds(scenarios[0], scenarios[-1]):
+                    return notes
+        return []
 
     def units(self) -> dict[str, str]:
         """Return the unit in which tables show each varied setting: "s", "B/s", "B" or ""."""

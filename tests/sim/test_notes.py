@@ -153,7 +153,8 @@ def test_period_that_slows_the_workload_gets_the_line_that_prevents_it(workload)
 
 @pytest.mark.parametrize("setting", ["gossip.period", "sample_every"])
 def test_sweep_that_changes_the_speed_of_the_workload_says_so(setting, capsys):
-    sim.sweep(nodes=2, duration=3, seeds=1, grid={setting: [1, 2]})
+    with pytest.warns(UserWarning, match="every 1 s and every 2 s"):
+        sim.sweep(nodes=2, duration=3, seeds=1, grid={setting: [1, 2]})
     assert capsys.readouterr().err.count("`workload.every: 1 s`") == 1
 
 

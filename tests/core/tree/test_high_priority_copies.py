@@ -73,7 +73,14 @@ def test_copies_pause_soon_after_a_long_time_of_loss_has_ended():
 @pytest.mark.verify
 def test_demo_with_200_nodes_is_fresh_and_cheap():
     measure = {"after": "20 s", "spread_origins": 32}
-    run = sim.run("scenarios/loss20.yaml", nodes=200, duration="47 s", measure=measure, quiet=True)
+    run = sim.run(
+        "scenarios/loss20.yaml",
+        nodes=200,
+        duration="47 s",
+        gossip={"sealed": False},
+        measure=measure,
+        quiet=True,
+    )
     assert run.within_bound["by_metric"]["cpu"] >= 0.81
     assert run.delivery["p50"] <= 0.6
     assert run.lag_seconds["p99"] <= 1.2

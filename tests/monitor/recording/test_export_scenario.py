@@ -121,7 +121,7 @@ def test_settings_in_effect_are_written_without_secrets(cluster):
     assert scenario.enabled_metrics()[:2] == agent.metrics[:2]
     assert not scenario.metrics["network"].enabled
     assert any("the metric memory is set differently on a1" in note for note in notes)
-    assert "only some of the machines measure queue" in plan_cluster(scenario).notes[0]
+    assert "only some of the machines measure queue" in plan_cluster(scenario).notes[1]
     written = "".join(file.read_text() for file in Path("mine").iterdir())
     assert not [
         secret for secret in ("hunter2", cluster.keys[0].text, "10.0.0.") if secret in written
