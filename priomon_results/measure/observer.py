@@ -6,7 +6,7 @@ The simulator and the orchestrator of real agents both pass `ClusterSnapshot` ob
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
 from typing import Any
 
@@ -33,6 +33,8 @@ from priomon_results.measure.warmup import SampleCounts, Traffic, WarmupSplit, W
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import finite_or_none, median
 from priomon_results.store import RunWriter
+
+Row = tuple[Any, ...]
 
 
 class Observer:
@@ -128,14 +130,15 @@ class Observer:
         )
         self.coverage = measured.coverage
         seconds = snapshot.now / 1e9
-        self._write_sample(seconds, len(live.versions), measured, traffic)
+        # The rows come from generators, so they cost nothing in a sweep, which discards them.
+        self._writer.add("sample", _sample_rows(seconds, len(live.versions), measured, traffic))
+        self._writer.add("node_sample", _node_rows(snapshot, measured, traffic))
+        self._writer.add("metric_sample", _metric_rows(seconds, self.metrics, measured, traffic))
         self._note_recovery(snapshot, measured.lag.maximum)
 
         downtime = 0 if self.detection is None else self.detection.downtime(snapshot.now)
         self.windows.add(Window(snapshot.now, measured, traffic, downtime))
 
-        self._write_node_samples(seconds, snapshot, measured, traffic)
-        self._write_metric_samples(seconds, measured, traffic)
         if snapshot.believed_alive is not None and snapshot.live.any():
             alive = snapshot.believed_alive[snapshot.live]
             row = (seconds, int(alive.min()), median(alive), int(alive.max()))
@@ -161,49 +164,6 @@ class Observer:
         sees_all = believed is None or (believed[live] >= live.sum()).all()
         if sees_all and longest_lag <= (snapshot.now - healed_at) / 1e9:
             self._recovered_at = snapshot.now
-
-    def _write_sample(
-        self, seconds: float, live_count: int, measured: Distributions, traffic: Traffic
-    ) -> None:
-        row = (
-            seconds,
-            measured.coverage,
-            live_count,
-            sum(traffic.bytes_sent),
-            sum(traffic.datagrams_sent),
-            traffic.messages_sent,
-            traffic.published,
-            traffic.delivered,
-            *map(finite_or_none, measured.lag.quantiles(0.5, 0.99, 1.0)),
-            *map(finite_or_none, measured.age.quantiles(0.5, 0.99)),
-        )
-        self._writer.add("sample", [row])
-
-    def _write_node_samples(
-        self, seconds: float, snapshot: ClusterSnapshot, measured: Distributions, traffic: Traffic
-    ) -> None:
-        known = count_known(snapshot.versions).tolist()
-        lags = np.full(len(known), np.nan)
-        lags[snapshot.live] = measured.lag_by_observer
-        columns = (
-            [seconds] * len(known),
-            range(len(known)),
-            traffic.bytes_sent,
-            traffic.datagrams_sent,
-            traffic.bytes_received,
-            known,
-            map(finite_or_none, lags.tolist()),
-        )
-        self._writer.add("node_sample", zip(*columns, strict=True))
-
-    def _write_metric_samples(
-        self, seconds: float, measured: Distributions, traffic: Traffic
-    ) -> None:
-        rows = []
-        for metric, errors in zip(self.metrics, measured.error_in_bounds, strict=True):
-            quantiles = map(finite_or_none, errors.quantiles(0.5, 0.99, 1.0))
-            rows.append((seconds, metric.name, *traffic.samples[metric.name], *quantiles))
-        self._writer.add("metric_sample", rows)
 
     def split(self) -> WarmupSplit:
         """Return the measurements so far, split into the warm-up and the steady state."""
@@ -269,7 +229,7 @@ class Observer:
         def write(
             measure: str, series: str, histogram: Histogram, table: str = "distribution"
         ) -> None:
-            self._writer.add(table, [(measure, series, *row) for row in histogram.bins()])
+            self._writer.add(table, ((measure, series, *row) for row in histogram.bins()))
 
         split = self.split()
         steady, since, tracking = split.steady, split.steady_since, self.tracking
@@ -308,3 +268,46 @@ def _use_exact_lag(probed: Distributions, exact: Histogram) -> None:
         if probed.lag.maximum > exact.maximum:  # the probes cover all origins
             exact.add(np.array([probed.lag.maximum]), np.ones(1, np.int64))
         probed.lag = exact
+
+
+def _sample_rows(
+    seconds: float, live_count: int, measured: Distributions, traffic: Traffic
+) -> Iterator[Row]:
+    yield (
+        seconds,
+        measured.coverage,
+        live_count,
+        sum(traffic.bytes_sent),
+        sum(traffic.datagrams_sent),
+        traffic.messages_sent,
+        traffic.published,
+        traffic.delivered,
+        *map(finite_or_none, measured.lag.quantiles(0.5, 0.99, 1.0)),
+        *map(finite_or_none, measured.age.quantiles(0.5, 0.99)),
+    )
+
+
+def _node_rows(
+    snapshot: ClusterSnapshot, measured: Distributions, traffic: Traffic
+) -> Iterator[Row]:
+    known = count_known(snapshot.versions).tolist()
+    lags = np.full(len(known), np.nan)
+    lags[snapshot.live] = measured.lag_by_observer
+    columns = (
+        [snapshot.now / 1e9] * len(known),
+        range(len(known)),
+        traffic.bytes_sent,
+        traffic.datagrams_sent,
+        traffic.bytes_received,
+        known,
+        map(finite_or_none, lags.tolist()),
+    )
+    yield from zip(*columns, strict=True)
+
+
+def _metric_rows(
+    seconds: float, metrics: Sequence[Metric], measured: Distributions, traffic: Traffic
+) -> Iterator[Row]:
+    for metric, errors in zip(metrics, measured.error_in_bounds, strict=True):
+        quantiles = map(finite_or_none, errors.quantiles(0.5, 0.99, 1.0))
+        yield (seconds, metric.name, *traffic.samples[metric.name], *quantiles)

@@ -216,24 +216,26 @@ def measure_staleness(
         columns = [index for index, metric in enumerate(metrics) if metric.priority == priority]
         result.lag_by_priority[priority] = Histogram()
         result.lag_by_priority[priority].add(lag_of(changed[:, :, columns].any(axis=2)), pairs)
+
+    # From here on, the arrays have a row for each metric. Pairs without a value get the weight 0.
+    changed_in = last_change[origins, behind].T
+    levels = publications.levels[origins, their_versions].T
+    is_known = (changed_in > 0) & (levels < ABSENT)
+    result.age.add((now - publications.times[origins, changed_in]) / 1e9, pairs * is_known)
+    samples = truth[origins].T
+    weights = pairs * (is_known & np.isfinite(samples))
+    positions = np.array([*map(to_positions, metrics, samples)])
+    views = levels * is_known / STEPS_PER_BOUND
+    newest = publications.levels[origins, publications.newest[origins]].T / STEPS_PER_BOUND
+    errors = np.abs(positions - views)
+    result.beyond_by_filter = int(weights[(errors > 1) & (np.abs(positions - newest) > 1)].sum())
+    result.within_bound = (weights * (errors <= 1)).sum(axis=1).tolist()
+    settled = weights * (behind == 0)
     for index, metric in enumerate(metrics):
-        changed_in = last_change[origins, behind, index]
-        levels = publications.levels[origins, their_versions, index]
-        known = (changed_in > 0) & (levels < ABSENT)
-        result.age.add((now - publications.times[origins, changed_in])[known] / 1e9, pairs[known])
-        known &= np.isfinite(truth[origins, index])
-        true_values = truth[origins, index][known]
-        views = levels[known] / STEPS_PER_BOUND
-        weights = pairs[known]
-        positions = to_positions(metric, true_values)
-        errors = np.abs(positions - views)
-        newest_levels = publications.levels[origins, publications.newest[origins], index][known]
-        filter_errors = np.abs(positions - newest_levels / STEPS_PER_BOUND)
-        result.beyond_by_filter += int(weights[(errors > 1) & (filter_errors > 1)].sum())
-        result.error_in_bounds[index].add(errors, weights)
-        result.within_bound[index] = int(weights[errors <= 1].sum())
-        result.settled_error[index].add(errors, np.where(behind[known], 0, weights))
-        result.error_in_units[index].add(np.abs(true_values - to_values(metric, views)), weights)
+        result.error_in_bounds[index].add(errors[index], weights[index])
+        result.settled_error[index].add(errors[index], settled[index])
+        in_units = np.abs(samples[index] - to_values(metric, views[index]))
+        result.error_in_units[index].add(in_units, weights[index])
     return result
 
 

@@ -14,6 +14,8 @@ BIN_RATIO = 1.02  # a bin's upper edge divided by its lower edge, so quantiles a
 MIN_VALUE = 1e-6  # smaller values count as 0
 BIN_COUNT = 2400  # covers values up to 4e14
 _LOG_RATIO = math.log(BIN_RATIO)
+_EDGES = np.array([MIN_VALUE * math.exp(index * _LOG_RATIO) for index in range(BIN_COUNT + 1)])
+_UPPER_EDGES = np.concatenate([[0.0], _EDGES[1:-1], [math.inf]])
 
 
 class Histogram:
@@ -44,17 +46,24 @@ class Histogram:
     def compact(self) -> None:
         """Free the memory of the empty bins, until `counts` is used again."""
         if self._bins is None:
-            self._bins = np.flatnonzero(self._counts).astype(np.int16)
-            self._counts = self._counts[self._bins]
+            filled = self._filled()
+            self._counts, self._bins = self._counts[filled], filled.astype(np.int16)
+
+    def _filled(self) -> NDArray[np.intp]:
+        return (self.counts != 0).nonzero()[0]  # much faster on booleans
 
     def add(self, values: NDArray[np.float64], weights: NDArray[np.int64]) -> None:
         """Add values with their weights. Both arrays must have the same shape."""
         present = weights > 0
-        if not present.any():
-            return
         values, weights = values[present], weights[present]
-        self.counts += np.bincount(bin_indexes(values), weights, BIN_COUNT + 1).astype(np.int64)
-        self.maximum = float(np.fmax(self.maximum, values.max()))
+        if len(values):
+            counts = np.bincount(bin_indexes(values), weights).astype(np.int64)
+            self.counts[: len(counts)] += counts
+            self._raise_maximum(values.max())
+
+    def _raise_maximum(self, value: float) -> None:
+        if math.isnan(self.maximum) or value > self.maximum:
+            self.maximum = float(value)
 
     def add_spans(self, ends: NDArray[np.float64], counts: NDArray[np.int64], whole: float) -> None:
         """Add spans of steadily growing values, weighted by the time spent in each bin.
@@ -76,11 +85,11 @@ class Histogram:
         spent = np.maximum.accumulate(np.rint(1e6 * below).astype(np.int64))
         self.counts[1 : len(spent)] += spent[1:] - spent[:-1]
         self.counts[0] += max(0, round(1e6 * whole) - int(spent[-1] - spent[0]))
-        self.maximum = float(np.fmax(self.maximum, ends.max(initial=0.0)))
+        self._raise_maximum(ends.max(initial=0.0))
 
     def representatives(self) -> tuple[NDArray[np.float64], NDArray[np.int64]]:
         """Return a value from each non-empty bin and its count, which give this histogram again."""
-        filled = np.flatnonzero(self.counts)
+        filled = self._filled()
         values = _UPPER_EDGES[filled] / math.sqrt(BIN_RATIO)
         values[-1:] = self.maximum * (filled[-1:] > 0)
         return values, self.counts[filled]
@@ -90,8 +99,9 @@ class Histogram:
         if math.isnan(other.maximum):
             # `other` is empty. Adding its zeros would make the OS allocate pages for our counts.
             return
-        self.counts[slice(None) if other._bins is None else other._bins] += other._counts
-        self.maximum = float(np.fmax(self.maximum, other.maximum))
+        bins = slice(None) if other._bins is None else other._bins.astype(np.intp)
+        self.counts[bins] += other._counts
+        self._raise_maximum(other.maximum)
 
     @property
     def total(self) -> int:
@@ -101,7 +111,7 @@ class Histogram:
     @property
     def mean(self) -> float:
         """The mean, which may be up to 2% too high, or NaN if the histogram is empty."""
-        filled = np.flatnonzero(self.counts)
+        filled = self._filled()
         if not len(filled):
             return math.nan
         values = np.fmin(_UPPER_EDGES[filled], self.maximum)
@@ -113,7 +123,7 @@ class Histogram:
 
     def quantiles(self, *shares: float) -> list[float]:
         """Return several quantiles in one pass."""
-        filled = np.flatnonzero(self.counts)
+        filled = self._filled()
         results: list[float] = quantiles(
             np.fmin(_UPPER_EDGES[filled], self.maximum), shares, self.counts[filled]
         ).tolist()
@@ -121,19 +131,12 @@ class Histogram:
 
     def bins(self) -> Iterator[tuple[float, float, int]]:
         """Yield the lower edge, upper edge and count of each non-empty bin. Zeros are in (0, 0)."""
-        for index in np.nonzero(self.counts)[0].tolist():
-            low, high = (0.0, 0.0) if index == 0 else (_edge(index - 1), _edge(index))
-            yield low, high, int(self.counts[index])
+        filled = self._filled()
+        lows, highs = _EDGES[filled - 1] * (filled > 0), _EDGES[filled] * (filled > 0)
+        yield from zip(lows.tolist(), highs.tolist(), self.counts[filled].tolist(), strict=True)
 
 
 def bin_indexes(values: NDArray[np.float64]) -> NDArray[np.int64]:
     """Return the bin of each value."""
     positions = np.log(np.maximum(values, MIN_VALUE) / MIN_VALUE) / _LOG_RATIO
     return np.minimum(positions, BIN_COUNT - 1).astype(np.int64) + (values >= MIN_VALUE)
-
-
-def _edge(index: int) -> float:
-    return MIN_VALUE * math.exp(index * _LOG_RATIO)
-
-
-_UPPER_EDGES = np.array([0.0, *map(_edge, range(1, BIN_COUNT)), math.inf])
