@@ -68,6 +68,7 @@ nav:
           - guides/sweeps.md
           - guides/plots.md
           - guides/experiment.md
+          - guides/filters.md
           - guides/tuning.md
           - guides/live-validation.md
   - Reference:

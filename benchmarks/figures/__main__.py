@@ -16,7 +16,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from benchmarks.figures import guides, live, simulations
+from benchmarks.figures import filters, guides, live, simulations
 from benchmarks.figures.commands import run_python, simulate
 from benchmarks.figures.pages import ROOT, publish_text
 
@@ -55,6 +55,8 @@ GROUPS: dict[str, dict[str, Part]] = {
         "accuracy": table_from("accuracy"),
         "ideal-tree": table_from("ideal_tree"),
         "filter-saving": simulations.filter_saving,
+        "filters": filters.workstation,
+        "filters-nezha": filters.nezha,
         "priorities": simulations.priorities,
         "convergence": table_from("convergence"),
         "critical": table_from("critical_under_loss"),

@@ -1,0 +1,47 @@
+"""The parts that publish the error of the filters against their traffic."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from pathlib import Path
+
+from benchmarks.figures.commands import sweep
+from benchmarks.figures.pages import ROOT, publish_picture
+from benchmarks.figures.simulations import read_sweep
+from benchmarks.tables import format_table
+
+NEZHA = ROOT / "scenarios/traces/nezha-2023-01-29.csv.gz"  # unless the variable NEZHA names a file
+MEASURES = {
+    "bytes per node": "Sent per node (B/s)",
+    "cpu: mean error": "Mean error (points)",
+    "cpu: true error p99": "Error p99 (points)",
+}
+
+
+def workstation(folder: Path) -> str:
+    """Draw the curves for the shipped trace, and return their points."""
+    return _publish(sweep("filters", folder), "filters-workstation")
+
+
+def nezha(folder: Path) -> str | None:
+    """Do the same for the data set Nezha, if it has been downloaded."""
+    path = Path(os.environ.get("NEZHA", NEZHA)).resolve()
+    if not path.is_file():
+        print(f"skipped, because {path} is missing; see scenarios/traces/README.md")
+        return None
+    options = shlex.join(["--set", f"workload.path={path}"])
+    return _publish(sweep("filters", folder, options), "filters-nezha")
+
+
+def _publish(results: Path, picture: str) -> str:
+    publish_picture(results / "plots/sweep-error.svg", picture)
+    rows = []
+    for point in read_sweep(results).points():
+        axes = point["bytes per node"].axes
+        if axes["filter"] == "none":
+            setting = f"a sample every {axes['sample_every']:g} s"
+        else:
+            setting = f"`{axes['filter']}`, bound {axes['metrics.cpu.bound']:g}"
+        rows.append((setting, *(str(point[name]) for name in MEASURES)))
+    return format_table(("Setting", *MEASURES.values()), rows)
