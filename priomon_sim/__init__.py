@@ -4,6 +4,7 @@ Scenarios are written in YAML or passed as keyword arguments. The main entry poi
 `sweep`, `reopen`, `load`, `Protocol` and `ArrayProtocol`; see api.py.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 import priomon_core as priomon_core  # importing it selects compiled or plain modules, here too
@@ -44,6 +45,13 @@ __all__ = [
     "run",
     "sweep",
 ]
+# A filter uses these in real agents, which should not load the rest of the simulator for them.
+_LIGHT_MODULES = {
+    "parameter": "scenario.parameters",
+    "Seconds": "scenario.parameters",
+    "Share": "scenario.units",
+    "Size": "scenario.units",
+}
 
 listeners.join_listeners.append(placeholders.fill_placeholders)
 
@@ -51,7 +59,5 @@ listeners.join_listeners.append(placeholders.fill_placeholders)
 def __getattr__(name: str) -> Any:
     """Import the API on first use, so that the command line starts faster."""
     if name in __all__:
-        from priomon_sim import api
-
-        return getattr(api, name)
+        return getattr(import_module(f"{__name__}.{_LIGHT_MODULES.get(name, 'api')}"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -13,6 +13,7 @@ from typing import Any
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
+from priomon_core.filter import load_filter
 from priomon_core.metrics import MAX_METRICS, Metric
 from priomon_core.state.description import format_description
 from priomon_core.state.identity import Address, Identity
@@ -190,6 +191,8 @@ def check_assignment(assignment: Assignment) -> None:
         reject_value(
             "gossip.strategy", assignment.gossip.strategy, "a strategy that uses datagrams"
         )
+    for metric in assignment.metrics:
+        load_filter(metric)  # a slow import must not fall into the run
     names = [metric.name for metric in assignment.metrics]
     if not 0 < len(set(names)) == len(names) <= MAX_METRICS:
         reject_value("metrics", names, f"1 to {MAX_METRICS} with different names")

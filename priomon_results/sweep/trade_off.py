@@ -47,8 +47,7 @@ def plot_trade_off(table: SweepTable, x: str, y: str, by: str = "") -> Chart:
 
     panel = Panel(_fit_measure_axis(table, x), _fit_measure_axis(table, y))
     for value, colour in assign_colours(list(groups)).items():
-        unnamed = f"the scenario's {by}" if by else ""
-        legend = unnamed if value is None else table.legend(by, value)
+        legend = "" if value is None else table.legend(by, value)
         _draw_group(panel, table, groups[value], colour, legend)
 
     note = describe_points(table)

@@ -478,6 +478,12 @@ def test_custom_classes_are_rejected_unless_imports_are_allowed(part: str, setti
         assert read_assignment(custom, may_import=True).detection.detector == "their_module:Theirs"
 
 
+def test_filter_is_imported_before_the_run_starts() -> None:
+    metrics = [each | {"filter": "their_module:Theirs"} for each in document()["metrics"]]
+    with pytest.raises(SettingError, match="No module named 'their_module'"):
+        read_assignment(document(metrics=metrics), may_import=True)
+
+
 def test_spike_that_counts_samples_is_converted_to_times() -> None:
     counted = {"type": "SpikedSamples", "node": 1, "metric": 0, "value": 9.0, "first": 2, "end": 5}
     assignment = read_assignment(document(spikes=[counted], sample_every=SECOND))
