@@ -37,6 +37,7 @@ from priomon_core.shared.replication import STARTUP_COMPARISONS
 from priomon_core.strategy import create_strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
 
@@ -551,7 +552,7 @@ def _build_cluster(seed: int) -> Driver:
         create_strategy,
         [[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
         Links(NODES, seed, LinkModel(LATENCY, Loss(LOSS))),
-        [np.array([(20.0, 20.0, 200_000.0, 10.0)])] * NODES,
+        TrueValues([np.array([(20.0, 20.0, 200_000.0, 10.0)])] * NODES, SECOND),
         SECOND,
         seed,
         detection=DetectionSettings(),

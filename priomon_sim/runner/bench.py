@@ -25,6 +25,7 @@ from priomon_core.repair import Scuttlebutt
 from priomon_results.schema import RunHeader
 from priomon_sim.engine.clock import Call, Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.true_values import TrueValues
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.topology import OtherNodes
@@ -151,5 +152,5 @@ def _build_cluster(nodes: int, loss: float, seed: int) -> Driver:
     links = Links(nodes, seed, LinkModel(latency, Loss(loss)))
     metrics = [replace(metric, filter="none") for metric in BUILT_IN]
     settings = GossipSettings(datagram_limit=NO_LIMIT, burst=1)
-    series = [np.array([VALUES])] * nodes
-    return Driver(Clock(), metrics, settings, Scuttlebutt, peers, links, series, SECOND, seed)
+    workload = TrueValues([np.array([VALUES])] * nodes, SECOND)
+    return Driver(Clock(), metrics, settings, Scuttlebutt, peers, links, workload, SECOND, seed)

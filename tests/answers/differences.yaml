@@ -3,6 +3,22 @@
 # agents, simulations: patterns for the paths that compare.py prints, by program
 # changelog: words from the release's entry in CHANGELOG.md
 
+0.7.0:
+  - simulations:
+      - strategy tree.start_up.*
+      - strategy tree.*error*
+      - own filter.*
+      - low priority.*
+      - process.node_totals.?.bytes_*
+      - run.start_up.*
+      - run.*bytes_per*
+      - run.published.*
+      - run.filtered.*
+      - run.priorities.*
+      - tune.best.measures.bytes_per_node
+    reason: A sample reads the row of its moment, and no longer the row after the previous sample.
+    changelog: The workload is a function of time
+
 0.6.0:
   - agents: [pick by heat, pick by pinned, pick by runq]
     reason: 0.5.0 took low-priority values up to five bounds apart for a tie, against its guide.
