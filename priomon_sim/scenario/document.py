@@ -19,12 +19,14 @@ from pydantic import ValidationError
 from pydantic.json_schema import GenerateJsonSchema
 
 from priomon_core.config import CLASS_PATH
+from priomon_sim.scenario.bare_words import allow_bare_words, expand_bare_words
 from priomon_sim.scenario.classes import find_plugins
 from priomon_sim.scenario.consistency import find_conflicts
 from priomon_sim.scenario.error_messages import TAG_KEYS, explain_errors, fix_quotes_and_case
 from priomon_sim.scenario.errors import Problem, ScenarioError, ScenarioWarning
 from priomon_sim.scenario.model import Scenario as Scenario
 from priomon_sim.scenario.model import find_source_file as find_source_file
+from priomon_sim.scenario.repairs import PLACEHOLDERS
 from priomon_sim.scenario.yaml_source import Source, format_path, parse_scalar, read_yaml
 from priomon_sim.shipped import locate_scenario
 from priomon_sim.user_code.copies import offer_copies
@@ -33,8 +35,6 @@ from priomon_sim.user_code.copies import offer_copies
 INPUTS_FOLDER = "inputs"
 LATENCY_PATH = re.compile(r"\b(hop_)?latency\b(?!.*sigma)")
 LOSS_PATH = re.compile(r"\bloss(\.share)?$")
-# These replace invalid required settings, so that the rest can still be checked.
-PLACEHOLDERS = {"nodes": 2, "duration": "1 s"}
 
 
 class _SchemaWithoutTitles(GenerateJsonSchema):
@@ -49,6 +49,7 @@ def schema() -> dict[str, Any]:
         # A tag such as `kind` selects the model, so it gets the model's description.
         for tag in set(TAG_KEYS) & model.get("properties", {}).keys():
             model["properties"][tag]["description"] = model["description"]
+    allow_bare_words(result)
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **result}
 
 
@@ -124,6 +125,7 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
 
     problems = list(problems)
     data = source.data
+    expand_bare_words(data)
     invalid_keys: set[str] = set()
     # Drop invalid top-level keys until the rest is valid, so that it can be checked for conflicts.
     while True:

@@ -3,14 +3,22 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from dataclasses import replace
 from typing import Any
 
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from priomon_sim.scenario.errors import Problem, describe_value, join_words, unknown_name_message
-from priomon_sim.scenario.yaml_source import Source, YamlPath, parse_scalar
+from priomon_sim.scenario.gossip import BUILT_IN_METRICS
+from priomon_sim.scenario.repairs import (
+    complete_metric,
+    find_intended_key,
+    repair_key,
+    repair_value,
+)
+from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path, parse_scalar
 
 Schema = Mapping[str, Any]
 TAG_KEYS = ("kind", "model")  # the keys that select one model of a tagged union
@@ -42,8 +50,25 @@ def explain_errors(error: ValidationError, source: Source, schema: Schema) -> li
     for detail in error.errors(include_url=False):
         path = error_path(detail, source.data)
         location = source.location_of(path, key=detail["type"] == "extra_forbidden")
-        problems.append(location.problem(path, _format_error(detail, path, source, schema)))
+        message, line = _explain_error(detail, path, source, schema)
+        problems.append(replace(location.problem(path, message), example=line))
     return problems
+
+
+def _explain_error(
+    detail: ErrorDetails, path: YamlPath, source: Source, schema: Schema
+) -> tuple[str, str]:
+    """Return the message for a validation error, and a line that works."""
+    if detail["type"] == "extra_forbidden":
+        return _explain_unknown_key(path, source, _properties_at(schema, source.data, path[:-1]))
+    message = _format_error(detail, path, source, schema)
+    is_custom_metric = detail["type"] == "missing" and path[0] == "metrics"
+    if is_custom_metric and (name := find_intended_key(str(path[1]), BUILT_IN_METRICS)):
+        _, line = repair_key(path[:2], source, BUILT_IN_METRICS)
+        return f"missing for a custom metric; did you mean the metric {name!r}?", line
+    if is_custom_metric:
+        return message, complete_metric(path[:2], source)
+    return message, repair_value(path, source)
 
 
 def fix_quotes_and_case(error: ValidationError, source: Source) -> bool:
@@ -106,8 +131,6 @@ def _format_error(detail: ErrorDetails, path: YamlPath, source: Source, schema: 
     context = detail.get("ctx", {})
     if error_type == "value_error":
         return str(context["error"])
-    if error_type == "extra_forbidden":
-        return _format_unknown_key(path, source, schema)
     if error_type == "missing":
         field = _properties_at(schema, source.data, path[:-1]).get(str(path[-1]), {})
         first_sentence = field.get("description", "a value").partition(". ")[0]
@@ -124,20 +147,15 @@ def _format_error(detail: ErrorDetails, path: YamlPath, source: Source, schema: 
     return f"found {describe_value(detail['input'])}, expected {expected}"
 
 
-def _format_unknown_key(path: YamlPath, source: Source, schema: Schema) -> str:
-    """Return the message for an unknown key, which is either misspelled or indented too little."""
-    key = path[-1]
-    known = _properties_at(schema, source.data, path[:-1])
-    sections = []
-    for name, section in known.items():
-        if any(key in model.get("properties", {}) for model in _object_schemas(section, schema)):
-            sections.append(name)
-    if sections:
-        return (
-            f"unknown key {describe_value(key)}; if it belongs under {join_words(sections)}, "
-            "indent it further"
-        )
-    return unknown_name_message("key", str(key), sorted(known))
+def _explain_unknown_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[str, str]:
+    """Return the message for a key that is misspelled or misplaced, and a line that works."""
+    target, line = repair_key(path, source, known)
+    if not target:
+        return unknown_name_message("key", str(path[-1]), sorted(known)), line
+    name = target[-1] if target[:-1] == path[:-1] else format_path(target)
+    if name == path[-1]:
+        return "keys can be joined by dots only in --set and inside a sweep's grid", line
+    return f"unknown key {describe_value(path[-1])}; did you mean {name!r}?", line
 
 
 def _models_at(schema: Schema, data: Any, path: YamlPath) -> tuple[list[Schema], Any]:

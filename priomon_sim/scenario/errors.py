@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import groupby
+from operator import attrgetter
 
 from priomon_core.errors import PriomonError
 from priomon_sim.suggestions import did_you_mean
@@ -17,7 +19,7 @@ class Problem:
     """One mistake in a scenario.
 
     `line` and `column` count from 1. Line 0 means that the value is not from a file, as with
-    `--set`.
+    `--set`. `example` is a line of YAML that works instead, or "".
     """
 
     file: str
@@ -25,6 +27,7 @@ class Problem:
     column: int
     path: str
     message: str
+    example: str = ""
 
     def __str__(self) -> str:
         location = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
@@ -39,7 +42,12 @@ class ScenarioError(PriomonError):
 
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = sorted(set(problems), key=lambda p: (p.line, p.column, p.path, p.message))
-        super().__init__("\n".join(map(str, self.problems)))
+        lines: list[str] = []
+        for example, group in groupby(self.problems, attrgetter("example")):
+            lines += map(str, group)
+            if example:
+                lines.append(f"    try  {example}")
+        super().__init__("\n".join(lines))
 
 
 class ScenarioWarning(UserWarning):

@@ -109,7 +109,7 @@ class Scenario(Settings):
     """
     metrics: dict[str, MetricSettings] = yaml_default({})
     """The metrics that nodes measure, by name. cpu, memory, network and storage are built in, and
-    you can override their settings individually.
+    you can override their settings individually. One word sets the priority: {cpu: critical}.
 
     A custom metric needs a unit and a bound. Default: the four built-in metrics.
     """
@@ -127,7 +127,7 @@ class Scenario(Settings):
     Default: none.
     """
     topology: Topology = Complete()
-    """The graph that connects the nodes. Default: complete."""
+    """The graph that connects the nodes, or only its kind, such as ring. Default: complete."""
     network: Network = Network()
     """Latency, packet loss and bandwidth. Default: 1 ms, no loss, unlimited bandwidth."""
     workload: OrNone[Workload] = yaml_default("none")

@@ -15,6 +15,7 @@ from typing import Any
 
 import yaml
 
+from priomon_sim.scenario.bare_words import expand_bare_words
 from priomon_sim.scenario.errors import Problem, ScenarioError, describe_value
 from priomon_sim.suggestions import suggest_scenario
 
@@ -128,6 +129,7 @@ class Source:
         Missing mappings are created, and list items are addressed by index. Raises `ScenarioError`
         if the path leads through a scalar or has an invalid index.
         """
+        expand_bare_words(self.data)
         parent: Any = self.data
         steps: YamlPath = ()
         for depth, name in enumerate(path, 1):

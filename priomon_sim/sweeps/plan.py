@@ -25,6 +25,7 @@ from priomon_sim.scenario.classes import find_strings
 from priomon_sim.scenario.consistency import max_fanout
 from priomon_sim.scenario.document import Scenario, read_source, validate_source
 from priomon_sim.scenario.errors import Problem, ScenarioError
+from priomon_sim.scenario.repairs import to_sweep_line
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import Values, to_plain_value
 from priomon_sim.scenario.yaml_source import Location, Source
@@ -361,7 +362,11 @@ def _validate_points(plan: Plan) -> None:
             plan.base.variant(point.values, plan.scenario.seed)
         except ScenarioError as error:
             for problem in error.problems:
-                with_point = replace(problem, message=f"{problem.message} (in the point {point})")
+                with_point = replace(
+                    problem,
+                    message=f"{problem.message} (in the point {point})",
+                    example=to_sweep_line(problem.example),
+                )
                 problems.setdefault((problem.line, problem.column, problem.message), with_point)
     if problems:
         raise ScenarioError(problems.values())

@@ -62,5 +62,10 @@ def test_mistakes_in_a_scenario_are_reported_as_the_tutorial_shows(empty_folder)
     Path("site.yaml").write_text(
         "nodes: 40\nduration: 60 s\ngossip:\n  fannout: 2\n\nnetwork:\n  loss: 120%\n"
     )
-    shown = re.findall(r"^ +(site\.yaml:\d.*)", (ROOT / PAGE).read_text("utf-8"), re.MULTILINE)
-    assert run("python -m priomon_sim validate site.yaml", exit_codes=[2]) == " ".join(shown)
+    shown = re.findall(
+        r"^ +(site\.yaml:\d.*|try  .*)", (ROOT / PAGE).read_text("utf-8"), re.MULTILINE
+    )
+    assert (
+        run("python -m priomon_sim validate site.yaml", exit_codes=[2]).split()
+        == " ".join(shown).split()
+    )

@@ -37,7 +37,7 @@ def problems_of(folder: Path, text: str, overrides: Sequence[tuple[str, str]] = 
     """Return the lines of the error message for an invalid scenario, without the folder."""
     with pytest.raises(ScenarioError) as error:
         scenario(folder, text, overrides)
-    return [line.replace(f"{folder}/", "") for line in str(error.value).splitlines()]
+    return [str(problem).replace(f"{folder}/", "") for problem in error.value.problems]
 
 
 def test_minimal_scenario_has_the_documented_defaults(tmp_path: Path) -> None:
@@ -294,7 +294,8 @@ start: {warm: 1}
         ),
         "it.yaml:13:14: network.links[1].from: found 3, expected text",
         ("it.yaml:14:65: network.links[2].latency.high: found 2 s, expected at least 3 s (low)"),
-        "it.yaml:15:20: metrics.storage: found 'off', expected a mapping (key: value)",
+        "it.yaml:15:20: metrics.storage.priority: found 'off', "
+        "expected 'critical', 'high', 'medium' or 'low'",
         "it.yaml:15:30: metrics.gpu.bound: missing; expected the largest acceptable error",
         "it.yaml:15:58: metrics.cpu.enabled: found 'no', expected true or false",
         "it.yaml:15:69: metrics.cpu.bound: found inf, expected a finite number",
@@ -401,7 +402,7 @@ start: {warm: 1}
         ),
         (
             "loss: 5%",
-            ("4:1: loss: unknown key 'loss'; if it belongs under network, indent it further"),
+            ("4:1: loss: unknown key 'loss'; did you mean 'network.loss'?"),
         ),
         (
             "network: {links: [{from: node51, to: '*'}]}",

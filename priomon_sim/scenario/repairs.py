@@ -1,0 +1,235 @@
+"""Finds a line that works, for a setting that does not.
+
+A guess at what the user meant is shown only if it passes validation. If none does, the line is an
+example from examples.py.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from difflib import get_close_matches
+from functools import cache
+from typing import Any
+
+import yaml
+from pydantic import ValidationError
+
+from priomon_sim.scenario.bare_words import expand_bare_words
+from priomon_sim.scenario.examples import (
+    count_common_steps,
+    find_example,
+    list_example_paths,
+    walk_paths,
+)
+from priomon_sim.scenario.model import Scenario
+from priomon_sim.scenario.units import DURATION
+from priomon_sim.scenario.yaml_source import Source, YamlPath, format_path
+
+# These stand in for required settings, so that a part of a scenario can be validated.
+PLACEHOLDERS = {"nodes": 2, "duration": "1 s"}
+MAX_LINE_CHARS = 160
+# For some keys, the words that other tools and papers use instead.
+OTHER_WORDS = {
+    "after": "warmup",
+    "alarm": "threshold",
+    "at": "time start when",
+    "back_after": "duration lasts for downtime recover restart",
+    "bound": "error tolerance",
+    "deviation": "jitter stddev std",
+    "faults": "failures events crash crashes churn partition partitions",
+    "grid": "parameters params matrix vary",
+    "high": "max",
+    "kind": "type action distribution",
+    "lasts": "duration for",
+    "latency": "delay",
+    "loss": "drop",
+    "low": "min",
+    "memory": "ram mem",
+    "metrics": "priorities",
+    "nodes": "machines count",
+    "period": "interval",
+    "sample_every": "sample sampling",
+    "sealed": "encrypted encryption",
+    "seeds": "repeats repetitions runs trials",
+    "storage": "disk",
+    "strategy": "protocol algorithm",
+}
+
+
+def find_intended_key(key: str, known: Collection[str]) -> str | None:
+    """Return the known key of which `key` is a misspelling or another name, if there is one."""
+    matches = get_close_matches(key, known, cutoff=0.8) or [
+        name for name in _find_meanings(key) if name in known
+    ]
+    return matches[0] if matches else None
+
+
+def repair_key(path: YamlPath, source: Source, known: Collection[str]) -> tuple[YamlPath, str]:
+    """Return the setting that an unknown key stands for, or (), and a line that works, or "".
+
+    `known` has the keys that are allowed beside it. A setting elsewhere counts only if the value is
+    valid there.
+    """
+    parent, key, value = path[:-1], str(path[-1]), source.value_at(path)
+    unit = key.rpartition("_")[2]
+    if unit in DURATION.units and isinstance(value, (int, float)):  # as in latency_ms
+        value = f"{value} {unit}"
+    sibling = find_intended_key(key, known)
+    targets = _find_targets(path)
+    if sibling:
+        targets.insert(0, (*parent, sibling))
+        targets.sort(key=lambda target: target[-1] != key)  # rather misplaced than misspelled
+    written = {name: each for name, each in source.value_at(parent).items() if name != key}
+    for target in targets:
+        if line := _write_value(target, value, written):
+            return target, line
+    if sibling:
+        return (*parent, sibling), _show_example(
+            (*parent, sibling), (key, value, written if parent else "")
+        )
+    return (), _show_example(path, written)
+
+
+def repair_value(path: YamlPath, source: Source) -> str:
+    """Return a line that works in place of an invalid or missing value, or ""."""
+    written = None
+    with suppress(LookupError, TypeError):  # the value is missing
+        written = source.value_at(path[:-1] or path)
+        if line := _write_value(path, source.value_at(path), written, is_refused=True):
+            return line
+    return _show_example(path, written)
+
+
+def complete_metric(path: YamlPath, source: Source) -> str:
+    """Return a line that gives the custom metric at `path` its required keys, or ""."""
+    required = {"unit": "%", "bound": 5}
+    return _write_value(path, required | source.value_at(path), None) or _write_value(
+        path, required, None
+    )
+
+
+def to_sweep_line(line: str) -> str:
+    """Convert a line that sets a value to one that lists this value in a sweep."""
+    path: YamlPath = ()
+    value = yaml.safe_load(line)
+    while isinstance(value, dict) and len(value) == 1:
+        ((key, value),) = value.items()
+        path += (key,)
+    if not path or path[0] == "sweep":
+        return line
+    return _format_line({"sweep": {"grid": {format_path(path): [value]}}})
+
+
+def _find_meanings(key: str) -> list[str]:
+    """Return the keys that `key` or its words may stand for, the most likely first."""
+    meanings = []
+    for word in (key.lower(), *reversed(re.split("[-_. ]", key.lower()))):
+        meanings += [word, *(name for name, text in OTHER_WORDS.items() if word in text.split())]
+    return meanings
+
+
+def _find_targets(path: YamlPath) -> list[YamlPath]:
+    """Return the settings that an unknown key may stand for, the most likely first."""
+    meanings = _find_meanings(str(path[-1]))
+    if "." in str(path[-1]):
+        return [tuple(str(path[-1]).split("."))]
+    if any(count_common_steps(path, each) == len(path) for each in _list_settings()):
+        return []  # the key is in the right section, but belongs to another kind
+    # A key does not move into or out of a list, or out of a section within a section.
+    targets = [
+        target
+        for target in _list_settings()
+        if target[-1] in meanings
+        and ((len(path) <= 2 and 0 not in target) or count_common_steps(path, target) >= 2)
+    ]
+    return sorted(
+        targets,
+        key=lambda target: (meanings.index(str(target[-1])), -count_common_steps(path, target)),
+    )
+
+
+def _write_value(path: YamlPath, value: Any, written: object, is_refused: bool = False) -> str:
+    """Return a valid line that gives the setting at `path` this value in some form, or ""."""
+    forms = [] if is_refused else [value]
+    if isinstance(value, (int, float)):
+        forms.append(f"{value}%")
+    elif isinstance(value, str) and len(path) == 1:  # as in `detection: swim`
+        forms += [{each[1]: value} for each in _list_settings() if each[:-1] == path][:1]
+    for form in forms:
+        for settings in _place(path, form, written):
+            if _is_valid(settings) and len(line := _format_line(settings)) <= MAX_LINE_CHARS:
+                return line
+    if isinstance(value, list) and all(isinstance(step, str) for step in path):
+        sweep = {"sweep": {"grid": {format_path(path): value}}}
+        line = _format_line(sweep)
+        if len(line) <= MAX_LINE_CHARS and _is_valid(sweep):
+            return line
+    return ""
+
+
+def _place(path: YamlPath, value: Any, written: object) -> Iterator[dict[str, Any]]:
+    """Yield settings with a value at `path`: alone, beside the user's keys, and in an example."""
+    yield _nest(path, value)
+    if len(path) > 1 and isinstance(written, dict):
+        yield _nest(path[:-1], written | {path[-1]: value})
+    example = find_example(path, written)
+    parent = tuple(0 if isinstance(step, int) else step for step in path[:-1])
+    with suppress(LookupError, TypeError):  # the example has no such section
+        Source(example).value_at(parent)[path[-1]] = value
+        yield example
+
+
+def _show_example(path: YamlPath, written: object) -> str:
+    """Return a line with a usual value for the setting at `path`, or for its section."""
+    example = find_example(path, written)
+    for settings in (example, _list_defaults()):
+        with suppress(LookupError, TypeError):
+            alone = _nest(path, Source(settings).value_at(path))
+            if _is_valid(alone):
+                return _format_line(alone)
+        if path in walk_paths(example):
+            break
+    return _format_line(example) if example else ""
+
+
+def _nest(path: YamlPath, value: Any) -> Any:
+    for step in reversed(path):
+        value = [value] if isinstance(step, int) else {step: value}
+    return value
+
+
+def _is_valid(settings: dict[str, Any]) -> bool:
+    expand_bare_words(settings)
+    try:
+        scenario = Scenario.model_validate(PLACEHOLDERS | settings, context={"folder": None})
+    except ValidationError:
+        return False
+    axes = scenario.sweep.grid if scenario.sweep else {}
+    return all(
+        _is_valid(_nest(tuple(path.split(".")), value))
+        for path, axis in axes.items()
+        for value in axis.values
+    )
+
+
+def _format_line(settings: dict[str, Any]) -> str:
+    plain = json.loads(json.dumps(settings, default=str))  # PyYAML refuses subclasses of str
+    text = yaml.safe_dump(
+        plain, default_flow_style=True, sort_keys=False, width=math.inf, allow_unicode=True
+    )
+    return text.strip()[1:-1]  # without the outer braces
+
+
+@cache
+def _list_defaults() -> dict[str, Any]:
+    return Scenario.model_validate(PLACEHOLDERS).dump()
+
+
+@cache
+def _list_settings() -> list[YamlPath]:
+    """Return the paths of the settings that have a default or an example."""
+    return list(dict.fromkeys([*walk_paths(_list_defaults()), *list_example_paths()]))

@@ -1,0 +1,91 @@
+"""An error in a scenario ends with a line that works."""
+
+import json
+
+import pytest
+import yaml
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from priomon_sim.scenario.document import load
+from priomon_sim.scenario.errors import ScenarioError
+from priomon_sim.scenario.examples import LINES, walk_paths
+from priomon_sim.sweeps.plan import load_plan
+
+
+@pytest.fixture(scope="module")
+def read(tmp_path_factory):
+    """Return a function that loads a small scenario or sweep with one more line."""
+    file = tmp_path_factory.mktemp("repairs") / "guess.yaml"
+    file.with_name("recording.csv").write_text("time_s,cpu\n0,1\n1,2\n")
+
+    def read(line, *overrides):
+        data = {"nodes": 16, "duration": "60 s"} | yaml.safe_load(line)
+        file.write_text(json.dumps(data))
+        return (load_plan if "sweep" in data else load)(file, overrides)
+
+    return read
+
+
+@pytest.mark.parametrize("line", LINES)
+def test_example_is_valid(read, line):
+    assert read(line)
+
+
+@pytest.mark.parametrize(
+    ("guess", "line"),
+    [
+        ("failures: [{kind: crash, at: 5, nodes: 2}]", "faults: [{kind: crash, at: 5, nodes: 2}]"),
+        ("failures: 2", "detection: {failures: 2}"),
+        ("failures: [{type: leave}]", "faults: [{at: 10 s, kind: leave, nodes: 1}]"),
+        (
+            "faults: [{kind: pause, at: 5, nodes: 2, for: 3}]",
+            "faults: [{kind: pause, at: 5, nodes: 2, lasts: 3}]",
+        ),
+        (
+            "network: {jitter: 7 ms}",
+            "network: {latency: {kind: normal, mean: 50 ms, deviation: 7 ms}}",
+        ),
+        ("network: {latency_ms: 70}", "network: {latency: 70 ms}"),
+        ("network: {loss: 20}", "network: {loss: 20%}"),
+        ("network.loss: 20%", "network: {loss: 20%}"),
+        ("packet_loss: 20%", "network: {loss: 20%}"),
+        ("detection: phi", "detection: {detector: phi}"),
+        ("topology: watts_strogatz", "topology: {kind: watts-strogatz, degree: 4, rewire: 10%}"),
+        ("metrics: {disk: {priority: high}}", "metrics: {storage: {priority: high}}"),
+        ("metrics: {fan: low}", "metrics: {fan: {unit: '%', bound: 5, priority: low}}"),
+        ("gossip: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
+        ("gossip: {fanout: [few, many]}", "gossip: {fanout: 2}"),
+        ("sweep: {fanout: [1, 4]}", "sweep: {grid: {gossip.fanout: [1, 4]}}"),
+        ("sweep: {grid: {fanout: [4]}}", "sweep: {grid: {gossip.fanout: [4]}}"),
+    ],
+)
+def test_error_ends_with_what_the_user_meant(read, guess, line):
+    with pytest.raises(ScenarioError) as caught:
+        read(guess)
+    assert str(caught.value).splitlines()[-1] == f"    try  {line}"
+    read(line)
+
+
+@settings(max_examples=30, derandomize=True)
+@given(st.sampled_from(LINES), st.data())
+def test_line_works_after_any_typo_in_a_key(read, line, data):
+    section = guess = yaml.safe_load(line)
+    paths = [path for path in walk_paths(guess) if isinstance(path[-1], str)]
+    *parents, key = data.draw(st.sampled_from(paths))
+    for step in parents:
+        section = section[step]
+    section[key + key[-1]] = section.pop(key)
+    with pytest.raises(ScenarioError) as caught:
+        read(json.dumps(guess))
+    for problem in caught.value.problems:
+        assert read(problem.example) if problem.example else f"mean {key!r}?" in problem.message
+
+
+def test_bare_word_stands_for_a_section_whose_other_keys_can_still_be_set(read):
+    short = "{topology: ring, workload: synthetic, metrics: {cpu: critical}}"
+    full = "topology: {kind: ring}\nworkload: {kind: synthetic}\n"
+    full += "metrics: {cpu: {priority: critical}}"
+    assert read(short) == read(full)
+    cpu = read(short, ("metrics.cpu.bound", "2")).metrics["cpu"]
+    assert (cpu.priority, cpu.bound) == ("critical", 2)
