@@ -158,6 +158,8 @@ class Agent(asyncio.DatagramProtocol):
         """Called while the agent can still write to the stores for the last time."""
         self.before_sampling: Callable[[], None] = lambda: None
         """Called when a new description would not leave the node without values."""
+        self.after_sampling: Callable[[Sequence[float], int], None] = lambda values, now: None
+        """Called with each unfiltered sample and its time."""
         self.start_deferred = False
         """If true, the agent does not gossip until `start` is called."""
         self.may_delay: Callable[[Metric], bool] = lambda metric: True
@@ -643,6 +645,7 @@ class Agent(asyncio.DatagramProtocol):
             values = [math.inf] * len(self.metrics)
             with suppress(VersionOverflowError):
                 self.node.sample(values, now)
+        self.after_sampling(values, now)
         for tracer in self.tracers:
             tracer.on_sample(values, now)
             tracer.on_step()

@@ -1,13 +1,13 @@
 """The file systems of each machine, as a topic of the status store.
 
-A file system is published again only when its use has moved by more than `ERROR_BOUND`, so an idle
-cluster sends nothing.
+A file system is published again only when its use has moved by more than `ERROR_BOUND`, or across
+a value at which an alert begins or ends, so an idle cluster sends nothing.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from hashlib import blake2b
 from typing import NamedTuple
 
@@ -53,10 +53,16 @@ def get_filesystems(status: StatusStore, machine: str) -> tuple[FileSystem, ...]
     return status.get_parsed(machine, TOPIC, _decode_all) or ()
 
 
-def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], now: int) -> None:
+def publish_filesystems(
+    status: StatusStore,
+    filesystems: Iterable[FileSystem],
+    now: int,
+    thresholds: Collection[float] = (),
+) -> None:
     """Publish the file systems of the local machine.
 
-    If they exceed the machine's quota, the fullest ones are kept.
+    A published percentage is on the same side of all `thresholds` as the measured one. If the file
+    systems exceed the machine's quota, the fullest ones are kept.
     """
     published = {
         filesystem.mount: filesystem for filesystem in read_filesystems(status, status.own_name())
@@ -65,7 +71,7 @@ def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], 
     for measured in filesystems:
         mount = _printable(measured.mount)
         shown = published.get(mount)
-        if shown is None or _differs(shown, measured):
+        if shown is None or _differs(shown, measured) or _crosses(shown, measured, thresholds):
             shown = measured
         items[mount] = StatusItem(_encode(shown), importance=shown.percent)
     status.publish(TOPIC, items, now)
@@ -96,6 +102,11 @@ def _differs(published: FileSystem, measured: FileSystem) -> bool:
         or abs(published.percent - measured.percent) > ERROR_BOUND
         or abs((published.inodes_percent or 0) - (measured.inodes_percent or 0)) > ERROR_BOUND
     )
+
+
+def _crosses(published: FileSystem, measured: FileSystem, thresholds: Iterable[float]) -> bool:
+    low, high = sorted((published.percent, round(measured.percent, 2)))
+    return low != high and any(low <= threshold <= high for threshold in thresholds)
 
 
 def _printable(mount: str) -> str:

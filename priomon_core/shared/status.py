@@ -28,7 +28,8 @@ MAX_BYTES = 16_000  # of keys and texts, per machine
 # items; see cluster/votes.py.
 VOTE_TOPIC = "vote"
 MAX_VOTES = 100
-URGENT_MARK = "!"  # at the start of a vote that has to spread at once
+ASSESSMENT_TOPIC = "assessed"  # whether the machine's samples have reached the thresholds of rules
+URGENT_MARK = "!"  # at the start of a vote or assessment that has to spread at once
 MAX_ENTRIES_PER_MACHINE = 256  # with tombstones
 # A machine repairs its entries at most this often. Otherwise two machines that have the same name
 # by mistake would overwrite each other in every round.
@@ -135,9 +136,10 @@ class StatusTable(Store):
     def is_urgent(self, entry: Entry) -> bool:
         """Return whether to send an entry at once instead of in the next gossip round.
 
-        Only votes that can change a check's verdict are urgent.
+        Only votes and assessments that can change an alert are urgent.
         """
-        return entry.text.startswith(URGENT_MARK) and topic_of(entry.key) == VOTE_TOPIC
+        is_marked = entry.text.startswith(URGENT_MARK)
+        return is_marked and topic_of(entry.key) in (VOTE_TOPIC, ASSESSMENT_TOPIC)
 
     def merge(self, entry: Entry, now: int) -> bool:
         """See `Store.merge`. Entries of machines that are not members are ignored."""
@@ -239,6 +241,11 @@ class StatusStore:
         """Return a number that grows whenever a machine changes one of its items, or 0."""
         entry = self.table.get_raw(f"{machine}\t{topic}\t{key}", now=0)
         return 0 if entry is None else entry.counter
+
+    def read_text(self, machine: str, topic: str, key: str) -> str:
+        """Return the text of one item, or "" if there is none."""
+        entry = self.table.get(f"{machine}\t{topic}\t{key}", now=0)
+        return "" if entry is None else entry.text
 
     def read_texts(self, machine: str, topic: str) -> dict[str, str]:
         """Return the result of `get` without caching it, for large topics that are rarely read."""

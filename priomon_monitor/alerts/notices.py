@@ -27,6 +27,7 @@ def alert_notice(alert: Alert, text: str, is_silenced: bool, now: int) -> Json:
         "subject": subject_json(alert.local_check or alert.subject),
         "severity": NOTICE_SEVERITIES[alert.rule.severity] if alert.state == "firing" else "warn",
         "text": text,
+        "resolves": alert.resolve_condition,
         "since_seconds": (now - alert.since) / SECOND,
         "rule": alert.rule.name,
         "metric": alert.rule.metric,

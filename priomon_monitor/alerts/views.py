@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterable, Sequence, Set
 from operator import itemgetter
 from typing import NamedTuple
 
 from priomon_core.alerting.incidents import CUT_OFF
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
-from priomon_core.metrics import CHECK_UNIT
+from priomon_core.metrics import CHECK_UNIT, STORAGE
 from priomon_monitor.alerts.delivery.dispatcher import Dispatcher
 from priomon_monitor.alerts.evaluation.evaluator import AlertEvaluator
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
+from priomon_monitor.alerts.evaluation.limits import find_limits
 from priomon_monitor.alerts.maintenance import list_plans, silences_in_effect
 from priomon_monitor.alerts.notices import subject_json
 from priomon_monitor.alerts.shared_config import SharedConfig
 from priomon_monitor.alerts.silences import Silence
+from priomon_monitor.alerts.wording import describe_end
 from priomon_node.agent import Agent
 from priomon_node.cluster.machines import Machine, cluster_metrics, collect_machines
 from priomon_node.runtime.types import Json
 from priomon_node.settings.rules import (
     BUILT_IN_RULES,
+    Rule,
     alarm_name,
     is_pattern,
     matches,
@@ -58,6 +61,7 @@ def list_alerts(agent: Agent, evaluator: AlertEvaluator) -> list[Json]:
             "state": alert.state,
             "reason": alert.reason.value,
             "text": evaluator.texts.describe(alert),
+            "resolves": alert.resolve_condition,
             "since_seconds": (now - alert.since) / SECOND,
             "ended_seconds": (now - alert.ended_at) / SECOND if alert.state == "resolved" else None,
             "silenced": evaluator.is_silenced(incident, silences),
@@ -78,7 +82,8 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
     `unmatched` lists the patterns in a rule's `nodes` that match no machine.
     """
     units = {metric.name: metric.unit for metric in cluster_metrics(agent)}
-    labels = [label for machine in collect_machines(agent).values() for label in machine.labels]
+    machines = collect_machines(agent).values()
+    labels = [label for machine in machines for label in machine.labels]
     return [
         {
             "rule": rule.name,
@@ -91,6 +96,8 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
             "metric": rule.metric,
             "above": rule.above,
             "below": rule.below,
+            "resolve_at": rule.resolve_at,
+            "resolves": _describe_ends(rule, machines),
             "within_seconds": rule.within,
             "average": rule.average,
             "advice": rule.advice,
@@ -100,6 +107,26 @@ def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) ->
         }
         for rule in evaluator.rules
     ]
+
+
+def _describe_ends(rule: Rule, machines: Iterable[Machine]) -> str | None:
+    """Describe where a rule's alerts resolve. That can depend on each machine's error bound."""
+    if not rule.has_threshold or rule.within:
+        return None
+    metrics = {
+        machine.readings[rule.metric].metric
+        for machine in machines
+        if rule.metric in machine.readings
+        and (not rule.nodes or matches(rule.nodes, machine.labels))
+    }
+    ends = {
+        " or ".join(
+            filter(None, (describe_end(it, metric.unit) for it in find_limits(rule, metric)))
+        )
+        for metric in ({STORAGE} if rule.is_per_filesystem else metrics)
+    }
+    note = ", depending on the machine" if len(ends) > 1 else ""
+    return " or ".join(sorted(ends)) + note or None
 
 
 def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) -> list[Json]:

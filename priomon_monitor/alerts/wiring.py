@@ -33,6 +33,7 @@ async def start_alerts(program: Program, history: History | None) -> Alerting:
     alerting.restore(await program.state.read(ALERTS_FILE))
     evaluator, dispatcher, shared = alerting.evaluator, alerting.dispatcher, alerting.shared_config
     program.shared_state.encrypted += [shared.entries, shared.settings.entries]
+    program.shared_state.storage_thresholds = lambda: evaluator.rulebook.storage_thresholds
     program.majority.follow(evaluator.outages)
     evaluator.has_lost_configuration = partial(program.state.is_lost, STORES["config"])
     downtime = Downtime(agent, settings.state_dir)

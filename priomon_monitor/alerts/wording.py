@@ -21,6 +21,7 @@ from priomon_core.shared.busiest import Busiest
 from priomon_core.shared.filesystems import FileSystem
 from priomon_core.state.description import standard_metric
 from priomon_core.state.messages import State
+from priomon_monitor.alerts.evaluation.limits import Limit
 from priomon_node.cluster.machines import Machine
 from priomon_node.cluster.readings import FULL_PERCENT, finite_value
 from priomon_node.runtime.logs import NO_AGENT
@@ -164,6 +165,15 @@ def describe_average(metric: Metric, mean: float, threshold: float, seconds: flo
     value, limit = (format_quantity(each, metric.unit).strip() for each in (mean, threshold))
     predicate = f"averages {value} over {format_exact_duration(seconds)}"
     return Statement(metric.name.replace("_", " "), predicate, f"The threshold is {limit}.")
+
+
+def describe_end(limit: Limit, unit: str) -> str:
+    """Return where an alert resolves, such as "at 85%", or "" for a check."""
+    if unit == CHECK_UNIT:
+        return ""
+    side = "below" if limit.is_upper else "above"
+    word = side if limit.resolve_at == limit.threshold else "at"
+    return f"{word} {format_quantity(limit.resolve_at, unit).strip()}"
 
 
 def describe_full_filesystem(filesystem: FileSystem) -> Statement:

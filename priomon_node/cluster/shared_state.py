@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
 from typing import Any
 
 from priomon_core.config import SECOND
@@ -51,6 +51,8 @@ class SharedState:
     def __init__(self, agent: Agent, state: StateDirectory) -> None:
         self.encrypted: list[EncryptedEntries[Any]] = []
         """The kinds of encrypted entries. Those that the agent cannot read are reported."""
+        self.storage_thresholds: Callable[[], Collection[float]] = tuple
+        """Returns the percentages at which alerts about file systems begin or end."""
         self._agent = agent
         self._state = state
         self._stores = stores = agent.node.stores
@@ -102,7 +104,7 @@ class SharedState:
         # Before the first sample, keep what the previous run published.
         replica = self._agent.replica
         if filesystems or self._publish_at or replica.versions[replica.own]:
-            publish_filesystems(status, filesystems, now)
+            publish_filesystems(status, filesystems, now, self.storage_thresholds())
             self._publish_at = now + PUBLISH_INTERVAL_NS
 
     def publish_storage_errors(self, missing: Mapping[str, str]) -> None:

@@ -36,6 +36,12 @@ RULE_FIELDS = FieldTable(
     Field("metric", TEXT, "The metric to watch, for a custom rule."),
     Field("above", NUMBER, "Fire at or above this threshold."),
     Field("below", NUMBER, "Fire at or below this threshold."),
+    Field(
+        "resolve_at",
+        NUMBER,
+        "Resolve the alert once the value is back at this one.",
+        default_text="one error bound from the threshold",
+    ),
     Field("within", DURATION, "Fire if the value will reach `above` this soon, such as 12h."),
     Field("for", DURATION, "How long the condition must hold, such as 10m.", attribute="wait"),
     Field("average", FLAG, "Compare the average over the `for` period, not every value."),

@@ -73,6 +73,7 @@ class Rule:
     without a metric is built in, and its name determines what it watches.
 
     With `average`, the rule fires once the mean of the last `wait` seconds reaches the threshold.
+    An alert that has fired ends at `resolve_at`, by default one error bound from the threshold.
     """
 
     name: str
@@ -88,6 +89,7 @@ class Rule:
     # The keys that the user set. All other fields have their defaults.
     explicit_keys: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
     average: bool = False
+    resolve_at: float | None = None
 
     def __str__(self) -> str:
         return f"{self.name} ({', '.join([self.severity, *self.nodes, *self.subjects])})"
@@ -119,6 +121,8 @@ class Rule:
         keys += ["for", "severity", "advice"]
         if self.metric and not self.within and not self.is_per_filesystem:
             keys.append("average")
+        if not self.within and (self.above is None) != (self.below is None):
+            keys.append("resolve_at")
         if not (self.has_source and any(self.name == each.name for each in CLUSTER_RULES)):
             keys.append("nodes")
         if self.has_source or self.is_per_filesystem:
@@ -402,12 +406,25 @@ def read_rule(name: str, entry: RawValue) -> Rule:
         )
     if rule.average and not rule.wait:
         raise FieldError("for", "an average needs a period, such as 5m")
+    _validate_resolve_at(rule)
     if name == REMINDER and not rule.metric and (rule.nodes or rule.wait < MINUTE):
         problem = "reminders cover all machines, and `for` must be at least 1 min"
         raise FieldError("nodes" if rule.nodes else "for", problem)
     if warning := describe_unreachable_threshold(rule):
         warnings.warn(f"{entry.location}: alerts.{name}.{warning}", SettingWarning, stacklevel=2)
     return rule
+
+
+def _validate_resolve_at(rule: Rule) -> None:
+    if rule.resolve_at is None:
+        return
+    if "resolve_at" not in rule.applicable_keys:
+        raise FieldError("resolve_at", "this needs either `above` or `below`, and no `within`")
+    found = f"found {rule.resolve_at:.12g}"
+    if rule.above is not None and rule.resolve_at > rule.above:
+        raise FieldError("resolve_at", f"expected at most `above` ({rule.above:.12g}), {found}")
+    if rule.below is not None and rule.resolve_at < rule.below:
+        raise FieldError("resolve_at", f"expected at least `below` ({rule.below:.12g}), {found}")
 
 
 def describe_unreachable_threshold(rule: Rule) -> str | None:

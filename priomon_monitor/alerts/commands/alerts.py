@@ -43,6 +43,7 @@ LISTED_KEYS = {
     "severity": "severity",
     "above": "above",
     "below": "below",
+    "resolve_at": "resolve_at",
     "within": "within_seconds",
     "for": "for_seconds",
     "average": "average",
@@ -170,6 +171,7 @@ def notify(
         "priomon alerts rule disk_full off --nodes media --subjects /srv/films",
         "priomon alerts rule long_queue critical --metric queue --above 100",
         "priomon alerts rule busy --metric cpu --above 90 --for 5m --average",
+        "priomon alerts rule busy --resolve-at 70",
         "priomon alerts rule long_queue --remove",
     ),
 )
@@ -243,7 +245,8 @@ def _describe_dropped(
             elif isinstance(value, float):
                 value = f"{value:g}"
             argument = "" if value is True else f" {value}"
-            dropped.append(value if option == "severity" else f"--{option}{argument}")
+            flag = f"--{option.replace('_', '-')}{argument}"
+            dropped.append(value if option == "severity" else flag)
     return dropped
 
 
@@ -273,6 +276,8 @@ def _format_rule(rule: dict[str, Any], name_width: int) -> str:
         line += f" ({' on '.join(scope)})"
     if rule.get("shared"):
         line += ", set for the cluster"
+    if rule.get("resolves") and rule["severity"] != "off":
+        line += f"; resolves {rule['resolves']}"
     if rule.get("unmatched"):
         line += f"; no machine matches {', '.join(rule['unmatched'])}"
     return line
@@ -321,6 +326,8 @@ def _format_alert(alert: dict[str, Any]) -> str:
         line = f"{alert['state']} for {format_duration(alert['since_seconds'])}: {alert['text']}"
     else:
         line = f"resolved {format_duration(alert['ended_seconds'])} ago: {alert['text']}"
+    if alert.get("resolves"):
+        line += f" It resolves {alert['resolves']}."
     if notification := alert["told"]:
         line += f" (notified {format_duration(notification['seconds'])} ago)"
     if alert.get("cause"):

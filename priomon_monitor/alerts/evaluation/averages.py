@@ -9,6 +9,7 @@ from priomon_core.alerting.incidents import Incident, Subject
 from priomon_core.config import SECOND
 from priomon_core.metrics import ABSENT
 from priomon_monitor.alerts.evaluation.lifecycle import MAX_GAP_NS
+from priomon_monitor.alerts.evaluation.limits import drop_rounding_error
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_node.cluster.machines import Machine
 from priomon_node.cluster.readings import finite_value
@@ -21,13 +22,15 @@ MAX_SAMPLE_NS = 5 * SECOND  # the longest time for which one sample counts
 class MovingAverage:
     """The mean of a value over the last `period` in which it was known. Times are in ns.
 
-    Old values leave a bucket at a time, so the mean can cover one bucket more than the period.
+    The values are kept as the means of about `buckets` parts of the period. The oldest part counts
+    only with the share that is still inside the period.
     """
 
-    def __init__(self, period: int, now: int) -> None:
+    def __init__(self, period: int, now: int, buckets: int = BUCKETS) -> None:
         self.covered = 0
         self.updated_at = now
         self._period = period
+        self._bucket_length = period / buckets
         self._buckets: deque[tuple[int, float]] = deque()  # each with its length and its mean
 
     @property
@@ -38,17 +41,26 @@ class MovingAverage:
     @property
     def value(self) -> float:
         """The mean, or 0 before it covers any time."""
-        return sum(length / self.covered * mean for length, mean in self._buckets)
+        if not self._buckets:
+            return 0.0
+        span = min(self.covered, self._period)
+        excess = (self.covered - span) / span * self._buckets[0][1]
+        return drop_rounding_error(sum(size / span * mean for size, mean in self._buckets) - excess)
 
-    def add(self, value: float, now: int) -> None:
-        """Count a value for the time since the last one."""
-        length = min(now - self.updated_at, MAX_SAMPLE_NS)
+    @property
+    def seconds(self) -> float:
+        """The time that the mean covers."""
+        return self._period / SECOND if self.is_complete else self.covered // SECOND
+
+    def add(self, value: float, now: int, max_length: int = MAX_SAMPLE_NS) -> None:
+        """Count a value for the time since the last one, but for at most `max_length`."""
+        length = min(now - self.updated_at, max_length)
         if length <= 0:
             return
         self.updated_at = now
         self.covered += length
         buckets = self._buckets
-        if buckets and buckets[-1][0] * BUCKETS < self._period:
+        if buckets and buckets[-1][0] < self._bucket_length:
             earlier, mean = buckets.pop()
             length += earlier
             value = earlier / length * mean + (1 - earlier / length) * value
@@ -58,7 +70,7 @@ class MovingAverage:
 
 
 class Averages:
-    """The averages that the rules in `rulebook` need. One starts anew after a long gap."""
+    """The averages of published values that `rulebook` needs. One starts anew after a long gap."""
 
     def __init__(self, rulebook: Rulebook) -> None:
         self._rulebook = rulebook

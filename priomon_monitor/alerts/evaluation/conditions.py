@@ -1,8 +1,8 @@
 """Evaluates the conditions of rules about metrics, as a pure function of what an agent knows now.
 
-Once a condition holds, it keeps holding until the value has moved back from the threshold by the
-metric's error bound. A forecast keeps holding until the predicted time to the threshold exceeds
-twice the rule's `within`. This hysteresis keeps alerts from flapping.
+A machine's own assessment of a rule is used where there is one, and otherwise its published values.
+Hysteresis applies only to alerts that have fired; see limits.py. Such a forecast keeps holding
+until the predicted time to the threshold exceeds twice the rule's `within`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass
 
 from priomon_core.alerting.episodes import Evidence
-from priomon_core.config import SECOND
+from priomon_core.config import NEVER, SECOND
 from priomon_core.metrics import (
     ABSENT,
     BATTERY,
@@ -19,7 +19,6 @@ from priomon_core.metrics import (
     GPU_MEMORY,
     GPU_TEMPERATURE,
     MEMORY,
-    STEPS_PER_BOUND,
     STORAGE,
     SWAP,
     TEMPERATURE,
@@ -27,8 +26,10 @@ from priomon_core.metrics import (
 )
 from priomon_core.shared.filesystems import FileSystem
 from priomon_monitor.alerts import wording
+from priomon_monitor.alerts.evaluation.assessments import Assessment, State
 from priomon_monitor.alerts.evaluation.averages import MovingAverage
 from priomon_monitor.alerts.evaluation.forecasts import Trend
+from priomon_monitor.alerts.evaluation.limits import Limit, find_limits, find_memory_limit
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown
 from priomon_monitor.alerts.wording import Reason
 from priomon_node.cluster.machines import Machine
@@ -40,9 +41,6 @@ from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule
 OPTIONAL_METRICS = {
     metric.name for metric in (SWAP, TEMPERATURE, BATTERY, GPU_MEMORY, GPU_TEMPERATURE)
 }
-# The default swap alarm fires only above this memory usage. Below it, full swap is harmless: idle
-# pages fill a small swap file over time.
-SWAP_ALARM_MEMORY_PERCENT = 80.0
 INCOMPLETE_AVERAGE = Unknown("this agent has not seen the whole period yet")
 
 
@@ -59,6 +57,7 @@ class Conditions:
     storage_errors: Callable[[str], Mapping[str, str]] = lambda machine: {}
     find_average: Callable[[Rule, Machine], MovingAverage | None] = lambda rule, machine: None
     may_be_custom: Callable[[str, Reading], bool] = lambda machine, reading: False
+    active: Container[str] = ()  # the incidents that are pending or firing
 
     def observe_machine(self, rule: Rule, incident: str, machine: Machine) -> Observation:
         """Return whether a rule's condition holds for a machine as a whole."""
@@ -79,14 +78,15 @@ class Conditions:
         if trend := self._urgent_trend(rule, incident):
             limit = rule.above or 0.0
             return Holds(wording.describe_growth(filesystem.mount, STORAGE, percent, limit, *trend))
-        if self._reached_threshold(rule, incident, STORAGE, STORAGE.level(percent)) is not None:
-            return Holds(wording.describe_full_filesystem(filesystem))
+        for each in self._find_limits(rule, incident, STORAGE):
+            if each.holds(percent, incident in self.holding):
+                resolves = wording.describe_end(each, STORAGE.unit)
+                return Holds(wording.describe_full_filesystem(filesystem), resolves=resolves)
         return self._recovery(rule, incident)
 
     def may_begin(self, rule: Rule, filesystem: FileSystem) -> bool:
         """Return whether a file system has reached the threshold at which a new alert begins."""
-        level = STORAGE.level(filesystem.percent)
-        return self._reached_threshold(rule, "", STORAGE, level) is not None
+        return not rule.within and rule.above is not None and filesystem.percent >= rule.above
 
     def _observe_missing_metrics(self, machine: Machine) -> Holds | Clear:
         missing_seconds = {}
@@ -120,16 +120,15 @@ class Conditions:
             return self._observe_average(rule, incident, machine, metric)
         value = finite_value(metric, reading.level)
         if trend := self._urgent_trend(rule, incident):
-            limit = rule.above or 0.0
-            statement = wording.describe_growth(metric.name, metric, value, limit, *trend)
-        else:
-            threshold = self._reached_threshold(rule, incident, metric, reading.level)
-            if threshold is None or self._is_harmless_swap(rule, incident, machine, metric):
-                return self._recovery(rule, incident)
-            statement = wording.describe_threshold(metric, value, threshold)
-            if reason := dict(machine.check_failures).get(metric.name):
-                statement = statement.with_detail(f"Reason: {reason}.")
-        return Holds(statement, is_check=metric.unit == CHECK_UNIT)
+            growth = wording.describe_growth(metric.name, metric, value, rule.above or 0.0, *trend)
+            return Holds(growth, is_check=metric.unit == CHECK_UNIT)
+        limit = self._reached_limit(rule, incident, metric, reading.level)
+        if limit is None or self._is_harmless_swap(rule, incident, machine, metric):
+            return self._recovery(rule, incident)
+        holds = _describe_breach(rule, metric, limit, value)
+        if reason := dict(machine.check_failures).get(metric.name):
+            return holds._replace(statement=holds.statement.with_detail(f"Reason: {reason}."))
+        return holds
 
     def _observe_average(
         self, rule: Rule, incident: str, machine: Machine, metric: Metric
@@ -139,14 +138,12 @@ class Conditions:
         if average is None or not average.covered:
             return INCOMPLETE_AVERAGE
         mean = average.value
-        threshold = self._reached_threshold(rule, incident, metric, metric.level(mean))
-        if threshold is None or not (average.is_complete or incident in self.holding):
+        limit = self._reached_limit(rule, incident, metric, metric.level(mean))
+        if limit is None or not (average.is_complete or incident in self.holding):
             return Clear(Reason.RECOVERED) if average.is_complete else INCOMPLETE_AVERAGE
-        seconds = min(average.covered // SECOND, rule.wait)
-        statement = wording.describe_average(metric, mean, threshold, seconds)
+        holds = _describe_breach(rule, metric, limit, mean, average.seconds)
         # The period has passed already, so the alert does not wait for it again.
-        since = self.now - average.covered
-        return Holds(statement, since=since, is_check=metric.unit == CHECK_UNIT)
+        return holds._replace(since=self.now - average.covered)
 
     def _recovery(self, rule: Rule, incident: str) -> Clear | Unknown:
         if rule.within and incident not in self.predicted:
@@ -160,17 +157,15 @@ class Conditions:
 
         Only alerts that use the default swap threshold are suppressed.
         """
-        is_default = (metric.name, metric.unit, metric.alarm) == (SWAP.name, SWAP.unit, SWAP.alarm)
         memory = machine.readings.get(MEMORY.name)
-        if not is_default or rule.has_threshold or memory is None:
+        if memory is None or (limit := find_memory_limit(rule, metric, memory.metric)) is None:
             return False
-        hysteresis = STEPS_PER_BOUND - 1 if incident in self.holding else 0
-        return memory.level < memory.metric.level(SWAP_ALARM_MEMORY_PERCENT) - hysteresis
+        return not limit.quantize(memory.metric).holds(memory.level, incident in self.holding)
 
     def _urgent_trend(self, rule: Rule, incident: str) -> Trend | None:
         """Return the incident's forecast if it reaches the threshold soon enough, or else None.
 
-        The limit is `rule.within` seconds, and twice that once the alert is active.
+        The limit is `rule.within` seconds, and twice that once the alert has fired.
         """
         trend = self.trends.get(incident)
         if trend is None or not rule.within:
@@ -178,19 +173,43 @@ class Conditions:
         horizon = 2 * rule.within if incident in self.holding else rule.within
         return trend if trend.seconds <= horizon else None
 
-    def _reached_threshold(
-        self, rule: Rule, incident: str, metric: Metric, level: int
-    ) -> float | None:
-        """Return the rule's threshold if the quantized value `level` has reached it, or None."""
-        is_holding = incident in self.holding
+    def _reached_limit(self, rule: Rule, incident: str, metric: Metric, level: int) -> Limit | None:
+        """Return the limit of a rule that the quantized value `level` has reached, or None."""
+        for limit in self._find_limits(rule, incident, metric):
+            if limit.quantize(metric).holds(level, incident in self.holding):
+                return limit
+        return None
+
+    def _find_limits(self, rule: Rule, incident: str, metric: Metric) -> tuple[Limit, ...]:
         # A forecast rule starts only from a trend. Once it is active, the threshold keeps it
         # active, because a disk that has filled up no longer has a trend.
-        if rule.within and not is_holding:
-            return None
-        hysteresis = STEPS_PER_BOUND - 1 if is_holding else 0
-        above = rule.above if rule.has_threshold else metric.alarm
-        if above is not None and level >= metric.level(above) - hysteresis:
-            return above
-        if rule.below is not None and level <= metric.level(rule.below) + hysteresis:
-            return rule.below
-        return None
+        is_active = incident in self.active or incident in self.holding
+        return find_limits(rule, metric) if is_active or not rule.within else ()
+
+
+def observe_assessment(rule: Rule, metric: Metric, assessment: Assessment) -> Observation:
+    """Return what a machine's own assessment says about a rule's condition."""
+    value, limits = assessment.value, find_limits(rule, metric)
+    if assessment.state is State.CLEAR:
+        return Clear(Reason.RECOVERED, evidence=assessment.evidence)
+    if value is None or not limits:
+        return Unknown("the machine has too few samples")
+    limit = min(limits, key=lambda each: abs(each.threshold - value))
+    has_waited = assessment.state is State.FIRING
+    return _describe_breach(rule, metric, limit, value, assessment.seconds)._replace(
+        evidence=assessment.evidence,
+        has_waited=has_waited,
+        not_before=None if has_waited else NEVER,
+    )
+
+
+def _describe_breach(
+    rule: Rule, metric: Metric, limit: Limit, value: float, seconds: float = 0
+) -> Holds:
+    """Describe a value, or a mean over `seconds`, that has reached a limit."""
+    if rule.average:
+        statement = wording.describe_average(metric, value, limit.threshold, seconds)
+    else:
+        statement = wording.describe_threshold(metric, value, limit.threshold)
+    resolves = wording.describe_end(limit, metric.unit)
+    return Holds(statement, is_check=metric.unit == CHECK_UNIT, resolves=resolves)

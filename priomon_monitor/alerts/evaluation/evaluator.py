@@ -25,6 +25,7 @@ from priomon_core.formatting import format_names
 from priomon_core.state.identity import origin_key
 from priomon_monitor.alerts.dependencies import Dependencies
 from priomon_monitor.alerts.evaluation.absences import Absences
+from priomon_monitor.alerts.evaluation.assessor import Assessor
 from priomon_monitor.alerts.evaluation.causes import Causes
 from priomon_monitor.alerts.evaluation.episode_writer import EpisodeWriter, Evaluation
 from priomon_monitor.alerts.evaluation.forecasts import SeriesReader
@@ -91,6 +92,8 @@ class AlertEvaluator:
         self._report = report
         self._absences = Absences(agent, self.rulebook, self.freshness)
         self._metric_rules = MetricRules(self.rulebook, self.ledger, stores.status, read_history)
+        self._assessor = Assessor(agent, self.rulebook, self.ledger, lambda it: self.alerts.get(it))
+        agent.after_sampling = self._assessor.add_sample
         self.outages = self._absences.outages
         self.observer = Observer(
             agent, self.rulebook, self.ledger, self.freshness, self._absences, self._metric_rules
@@ -237,6 +240,7 @@ class AlertEvaluator:
         inputs = tracker.member_changes, rulebook.changes, status.changes, agent.publisher
         if inputs != self._rule_inputs:
             rulebook.publish(now)
+            self._assessor.follow_rules()
             agent.allow_delay(rulebook.unwatched(self.machines))
             self._rule_inputs = inputs
 
@@ -358,7 +362,7 @@ class AlertEvaluator:
         """Return the current problems for the web page, the worst first.
 
         Each is {node, subject, severity, text, since_seconds, rule, metric, state, reason,
-        silenced, id, cause}. `severity` is "bad" or "warn"; a pending alert is always "warn".
+        resolves, silenced, id, cause}. `severity` is "bad" or "warn", and "warn" while pending.
         `metric` is empty if the rule has none, and `node` for a subject of the cluster. Problems of
         this agent itself have the rule "agent".
         """

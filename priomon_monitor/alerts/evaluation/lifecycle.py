@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, replace
+from math import ceil
 from typing import Any, Literal, NamedTuple, get_args
 
 from priomon_core.alerting.incidents import MACHINE, Incident, Subject
@@ -46,6 +47,7 @@ class Alert:
     ended: int | None = None  # None if it equals `last_held`; see `ended_at`
     title: str = ""  # see `Statement.title`
     not_before: int | None = None  # see `Holds.not_before`
+    resolves: str = ""  # see `Holds.resolves`
 
     @property
     def subject(self) -> Subject:
@@ -68,8 +70,13 @@ class Alert:
         return self.last_held if self.ended is None else self.ended
 
     @property
+    def resolve_condition(self) -> str | None:
+        """Where a firing alert about a threshold ends, such as "at 85%"."""
+        return self.resolves if self.resolves and self.state == "firing" else None
+
+    @property
     def has_waited(self) -> bool:
-        """Whether this agent has itself observed the condition for the rule's full wait time.
+        """Whether this agent knows that the condition has held for the rule's full wait time.
 
         Only then may the agent open an episode. An alert can be firing while this is False, if
         it fired before a gap in observation or if another agent has reported it.
@@ -130,6 +137,9 @@ def _alert_for(
             observed = previous.observed_since
         elif was_firing:
             since = previous.since
+    if seen.has_waited:
+        observed = min(observed, now - ceil(seen.rule.wait * SECOND))
+        since = min(since, observed)
     alert = Alert(
         rule=seen.rule,
         node=subject.node,
@@ -144,6 +154,7 @@ def _alert_for(
         observed=None if observed == since else observed,
         title=seen.statement.title(subject.node),
         not_before=seen.not_before,
+        resolves=seen.resolves,
     )
     is_firing = was_firing or is_reported or alert.has_waited
     return alert if is_firing else replace(alert, state="pending")

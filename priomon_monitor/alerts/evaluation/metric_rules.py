@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 
 from priomon_core.alerting.episodes import Evidence
@@ -11,9 +12,10 @@ from priomon_core.alerting.ledger import Ledger
 from priomon_core.config import SECOND
 from priomon_core.metrics import ABSENT
 from priomon_core.shared import filesystems
-from priomon_core.shared.status import StatusStore
+from priomon_core.shared.status import ASSESSMENT_TOPIC, StatusStore
+from priomon_monitor.alerts.evaluation.assessments import is_assessed, read_assessment
 from priomon_monitor.alerts.evaluation.averages import Averages
-from priomon_monitor.alerts.evaluation.conditions import Conditions
+from priomon_monitor.alerts.evaluation.conditions import Conditions, observe_assessment
 from priomon_monitor.alerts.evaluation.filesystems import subject_of
 from priomon_monitor.alerts.evaluation.forecasts import Forecasts, SeriesReader
 from priomon_monitor.alerts.evaluation.muting import Instrument
@@ -28,6 +30,8 @@ from priomon_node.settings.rules import AWAY, Rule, rule_for
 # An alert is resolved after its machine has been up for this long without a value for the metric.
 # A value is also missing briefly after a restart, or when a metric is discovered.
 MAX_UNMEASURED_NS = 300 * SECOND
+# After a restart or a change of the rules, a machine's new assessments get this long to arrive.
+ASSESSMENT_TIMEOUT_NS = 10 * SECOND
 
 
 class MetricRules:
@@ -55,6 +59,8 @@ class MetricRules:
         self._watched_metrics: set[str] = set()
         self._averages = Averages(rulebook)
         self._needs_averages = False
+        self._with_new_status = status.table.watch_machines()
+        self._assessments_due: dict[str, int] = {}  # by machine
 
     async def refresh_forecasts(self, machines: Mapping[str, Machine], unix_now: float) -> None:
         """Read the history of the machines whose forecasts are due."""
@@ -79,12 +85,13 @@ class MetricRules:
         self._conditions = Conditions(
             trends,
             predicted,
-            view.active,
+            {key for key in view.reported if key in view.active},
             view.machines,
             view.now,
             errors,
             self._averages.get,
             partial(may_be_custom, self._status),
+            view.active,
         )
         self._unmeasured_since = {
             key: since
@@ -98,13 +105,18 @@ class MetricRules:
             self._watched_metrics = {rule.metric for each in rules for rule in each}
             self._needs_averages = any(rule.average for each in rules for rule in each)
         searched, self._searched = self._searched, view.machines
-        incidents = [
-            incident
-            for name, machine in view.machines.items()
+        if self._assessments_due:
+            deadlines = self._assessments_due.items()
+            self._assessments_due = {name: due for name, due in deadlines if due > view.now}
+        incidents: list[Incident] = []
+        for name, machine in view.machines.items():
+            before = searched.get(name)
             # A name conflict depends on the state of another machine.
-            if (before := searched.get(name)) is not machine or "@" in name
-            for incident in self._changed_incidents(before, machine)
-        ]
+            if before is not machine or name in self._with_new_status or "@" in name:
+                incidents += self._changed_incidents(before, machine)
+                if before is None or before.generation != machine.generation:
+                    self._assessments_due[name] = view.now + ASSESSMENT_TIMEOUT_NS
+        self._with_new_status.clear()
         if self._needs_averages:  # an average also changes while its machine publishes nothing
             incidents += self._averages.update(view.machines.values(), view.now)
         return [
@@ -118,7 +130,8 @@ class MetricRules:
         has_new_filesystems = before is None or before.filesystems != machine.filesystems
         if has_new_filesystems:
             yield from self._filesystem_incidents(machine)
-        if before is None or has_new_filesystems or self._has_new_readings(before, machine):
+        has_new_status = has_new_filesystems or machine.name in self._with_new_status
+        if before is None or has_new_status or self._has_new_readings(before, machine):
             for name, rule in self._rulebook.of_machine(machine).items():
                 if rule.metric or name not in (DOWN, AWAY):
                     yield Incident(name, Subject(machine.name))
@@ -167,13 +180,35 @@ class MetricRules:
         elif rule.is_per_filesystem:
             observation = self._observe_storage(rule, key, machine, view)
         else:
-            observation = self._conditions.observe_machine(rule, key, machine)
+            observation = self._observe_machine(rule, key, machine, view)
 
         if not isinstance(observation, Clear) or observation.reason != Reason.NOT_MEASURED:
             self._unmeasured_since.pop(key, None)
         elif view.now - self._unmeasured_since.setdefault(key, view.now) < MAX_UNMEASURED_NS:
             return Unknown("the metric has no value")
         return observation._replace(rule=rule) if isinstance(observation, Holds) else observation
+
+    def _observe_machine(self, rule: Rule, key: str, machine: Machine, view: View) -> Observation:
+        """Observe a machine through its own assessment, or else through its published values."""
+        reading = machine.readings.get(rule.metric)
+        if reading is None or reading.level >= ABSENT or not is_assessed(rule, reading.metric):
+            return self._conditions.observe_machine(rule, key, machine)
+        assessment = read_assessment(self._status, rule, machine)
+        if assessment is None:
+            observation = self._conditions.observe_machine(rule, key, machine)
+            does_assess = machine.name in self._status.machines_with(ASSESSMENT_TOPIC)
+            if does_assess and isinstance(observation, Holds):
+                return observation._replace(not_before=self._assessments_due.get(machine.name))
+            return observation
+
+        observation = observe_assessment(rule, reading.metric, assessment)
+        is_ending = isinstance(observation, Clear) and key in view.reported
+        if is_ending and any(map(_ignores_assessments, view.machines.values())):
+            # That agent would open the episode again for as long as it sees the condition hold.
+            older = self._conditions.observe_machine(replace(rule, resolve_at=None), key, machine)
+            if not isinstance(older, Clear):
+                return older
+        return observation
 
     def _observe_filesystem(
         self, rule: Rule, key: str, machine: Machine, filesystem: filesystems.FileSystem | None

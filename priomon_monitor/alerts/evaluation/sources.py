@@ -42,6 +42,10 @@ class Holds(NamedTuple):
     """Whether the rule's metric is a check in the machine's settings file."""
     not_before: int | None = None
     """The alert stays pending at least until this time (ns)."""
+    has_waited: bool = False
+    """Whether the condition is known to have held for the rule's wait time."""
+    resolves: str = ""
+    """Where the alert ends, such as "at 85%", if it is about a threshold."""
 
 
 class Clear(NamedTuple):
@@ -71,7 +75,7 @@ class View(NamedTuple):
     machines: Mapping[str, Machine]
     """The machines that are up and whose data is current, by name."""
     active: Container[str] = ()
-    """The keys of the pending and firing incidents, for hysteresis."""
+    """The keys of the pending and firing incidents."""
     members: Mapping[str, Machine] = {}
     """All machines, by name."""
     reported: Collection[str] = ()

@@ -30,7 +30,7 @@ class Threshold(NamedTuple):
     @classmethod
     def of(cls, rule: Rule | None) -> Threshold | None:
         """Return the threshold of a rule, or None unless that is its whole condition."""
-        if rule is None or rule.within or rule.average:
+        if rule is None or rule.within or rule.average or rule.resolve_at is not None:
             return None
         if rule.above is not None and rule.below is None:
             return cls(rule.metric, "above", rule.above)

@@ -35,6 +35,7 @@ rules:
     advice: Call the team.
   memory_full:
     average: true
+    resolve_at: 80
 
 checks:
   api:

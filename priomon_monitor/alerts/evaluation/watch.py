@@ -1,0 +1,127 @@
+"""Applies one rule to the unfiltered samples of one machine. Times are in ns.
+
+    clear   -> pending   when a sample reaches the threshold
+    pending -> clear     when a sample does not
+    pending -> firing    when all samples have reached it for the rule's wait time
+    firing  -> clear     when a sample has moved back to the value at which the alert ends
+
+A rule with `average` compares the mean of its period instead, and does not wait again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from math import isfinite
+
+from priomon_core.config import SECOND
+from priomon_core.filter import MISSING_GRACE_NS
+from priomon_core.metrics import MEMORY, Metric
+from priomon_monitor.alerts.evaluation.assessments import State
+from priomon_monitor.alerts.evaluation.averages import MAX_SAMPLE_NS, MovingAverage
+from priomon_monitor.alerts.evaluation.lifecycle import MAX_GAP_NS, Alert
+from priomon_monitor.alerts.evaluation.limits import find_limits, find_memory_limit
+from priomon_node.settings.rules import Rule
+
+BUCKETS = 600  # per average, which is thus exact for ten minutes of one sample a second
+
+
+class Watch:
+    """The state of `rule` on a machine that takes a sample of `metrics` every `interval`."""
+
+    def __init__(self, rule: Rule, metrics: Sequence[Metric], interval: int, now: int) -> None:
+        self.rule = rule
+        self.state = State.UNKNOWN
+        self.since: int | None = None
+        """When the condition began, or None if it does not hold."""
+        self.value: float | None = None
+        """The latest value that has reached the threshold, if the condition holds."""
+        self.average: MovingAverage | None = None
+        indexes = {metric.name: index for index, metric in enumerate(metrics)}
+        self._index = indexes[rule.metric]
+        self.metric = metrics[self._index]
+        self._limits = find_limits(rule, self.metric)
+        self._memory_index = indexes.get(MEMORY.name, self._index)
+        self._memory_limit = find_memory_limit(rule, self.metric, metrics[self._memory_index])
+        self._interval = interval
+        self._sampled_at = now
+        self._has_fired = False
+        self._has_recovered = False  # since the threshold was last reached
+        self._was_reported = False
+
+    def continue_from(self, old: Watch) -> None:
+        """Keep the progress that is still valid after a change of the rule or of the metrics."""
+        self._sampled_at = old._sampled_at
+        rule = self.rule
+        if rule.average and (old.rule.metric, old.rule.wait) == (rule.metric, rule.wait):
+            self.average = old.average
+        if self._has_thresholds_of(old.rule) and old.metric.alarm == self.metric.alarm:
+            self.since, self.value = old.since, old.value
+            self._has_fired, self._has_recovered = old._has_fired, old._has_recovered
+
+    def restore(self, alert: Alert) -> None:
+        """Continue an alert from before the agent's restart."""
+        if alert.state != "resolved" and self._has_thresholds_of(alert.rule):
+            self.since, self._sampled_at = alert.observed_since, alert.last_held
+            self._has_fired = alert.state == "firing"
+
+    def add(self, sample: Sequence[float], is_reported: bool, now: int) -> None:
+        """Advance the state. `is_reported` says whether the rule's episode is open."""
+        if self._was_reported and not is_reported:
+            self._has_fired = False  # a new episode needs the full threshold
+        self._was_reported = is_reported
+        value, gap = sample[self._index], now - self._sampled_at
+        if not isfinite(value):
+            if gap >= MISSING_GRACE_NS:
+                self.state = State.UNKNOWN
+            return
+        self._sampled_at = now
+        if gap > MAX_GAP_NS + self._interval:
+            self.since, self.average, self._has_fired = None, None, False
+
+        is_open = (self._has_fired or is_reported) and not self._has_recovered
+        if self.rule.average:
+            average = self._update_average(value, now)
+            value = average.value
+            # The mean of a part of the period can only confirm an alert.
+            if not average.is_complete and not (is_open and self._holds(value, sample, True)):
+                self.state = State.UNKNOWN
+                return
+        if not self._holds(value, sample, has_fired=True):
+            self._has_recovered = True
+            self._clear()
+        elif self._holds(value, sample, has_fired=False):
+            self._has_recovered = False
+            self._hold(value, now)
+        elif is_open:
+            self._hold(value if self.value is None else self.value, now)
+        else:
+            self._clear()
+
+    def _clear(self) -> None:
+        self.state, self.since, self.value, self._has_fired = State.CLEAR, None, None, False
+
+    def _hold(self, value: float, now: int) -> None:
+        self.value = value
+        if self.since is None:
+            self.since = now
+        waited = now - self.since if self.average is None else self.average.covered
+        self._has_fired |= waited >= round(self.rule.wait * SECOND)
+        self.state = State.FIRING if self._has_fired else State.PENDING
+
+    def _holds(self, value: float, sample: Sequence[float], has_fired: bool) -> bool:
+        for limit in self._limits:
+            if limit.holds(value, has_fired):
+                memory, needed = sample[self._memory_index], self._memory_limit
+                return needed is None or not isfinite(memory) or needed.holds(memory, has_fired)
+        return False
+
+    def _update_average(self, value: float, now: int) -> MovingAverage:
+        if self.average is None:  # a sample stands for the interval before it
+            period = round(self.rule.wait * SECOND)
+            self.average = MovingAverage(period, now - self._interval, BUCKETS)
+        self.average.add(value, now, self._interval + MAX_SAMPLE_NS)
+        return self.average
+
+    def _has_thresholds_of(self, other: Rule) -> bool:
+        rule = self.rule
+        return (rule.metric, rule.above, rule.below) == (other.metric, other.above, other.below)
