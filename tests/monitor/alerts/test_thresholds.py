@@ -1,0 +1,203 @@
+"""Tests that the alerts of whole agents follow the samples, whatever the filter publishes."""
+
+import pytest
+from click.testing import CliRunner
+
+from priomon_core.errors import FieldError
+from priomon_core.metrics import BATTERY, CPU, NETWORK, TEMPERATURE
+from priomon_core.shared.status import ASSESSMENT_TOPIC, StatusItem
+from priomon_monitor.alerts.commands.alerts import alerts
+from priomon_monitor.alerts.evaluation.limits import find_limits
+from priomon_monitor.alerts.shared_store import parse_rule
+from priomon_node.settings.rules import Rule
+from tests.monitor.alerts.site import Site
+from tests.support.threshold_traces import Case, compare, generate, play
+
+FIRING, RESOLVED = "memory on n1 is 96% full", "Resolved: memory on n1 is no longer full"
+
+
+@pytest.fixture
+def site():
+    """Yield two agents that publish memory only when it has moved by 10 points."""
+    with Site() as site:
+        site.start("n0", "n1", metrics={"memory": {"bound": 10, "priority": "low"}})
+        site.wait(15)
+        yield site
+
+
+def use_memory(site, *phases):
+    for percent, seconds in phases:
+        site.set_memory(percent)
+        site.wait(seconds)
+
+
+def run_command(site, *words):
+    site.direct_commands_to("n0")
+    result = CliRunner().invoke(alerts, words, catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    return result.output
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("seed", range(12))
+def test_random_trace_raises_the_alerts_of_the_reference(seed):
+    outcome = compare(generate(seed), seed)
+    assert (outcome.false, outcome.missed, outcome.wrong) == ([], [], [])
+
+
+@pytest.mark.parametrize(
+    ("metric", "usual", "threshold", "spike"), [(CPU, 86.5, 90, 97), (NETWORK, 60e6, 100e6, 130e6)]
+)
+def test_one_spike_does_not_fire_a_rule_that_waits(metric, usual, threshold, spike):
+    rule = {"metric": metric.name, "above": threshold, "for": 90}
+    values = [usual] * 20 + [spike] * 3 + [usual]
+    _, notifications = play(Case(rule, {"bound": metric.bound}, values))
+    assert notifications == []
+
+
+def test_bursts_count_towards_an_average_only_while_they_last():
+    rule = {"metric": "network", "above": 100e6, "for": 60, "average": True}
+    values = [1e6] * 3 + ([125e6] * 3 + [70e6] * 27) * 2
+    _, notifications = play(Case(rule, {"bound": 2}, values))
+    assert notifications == []
+
+
+def test_wide_bound_neither_raises_nor_hides_an_alert(site):
+    use_memory(site, (96, 2), (89, 20), (40, 5), (90, 5))
+    assert site.titles == []
+    use_memory(site, (96, 10))
+    assert site.titles == [FIRING]
+
+
+def test_new_rule_does_not_fire_on_a_published_spike(site):
+    use_memory(site, (80, 2), (72, 2))
+    site.latency = lambda source, target: 0.4
+    run_command(site, "rule", "tight", "--metric", "memory", "--above", "75")
+    site.wait(20)
+    assert not any(host.evaluator.alerts for host in site.running)
+
+
+def test_listing_and_alert_show_the_value_at_which_it_resolves(site):
+    assert "or above, for 5 s; resolves at 85%" in run_command(site, "rules")
+    use_memory(site, (96, 10), (86, 80))
+    assert f"{FIRING}. It resolves at 85%." in run_command(site, "list")
+    assert site.titles == [FIRING]
+    assert "resolves at 90%" in run_command(site, "rule", "memory_full", "--resolve-at", "90")
+    site.wait(80)
+    assert site.titles == [FIRING, RESOLVED]
+    assert "It resolves" not in run_command(site, "list")
+
+
+@pytest.mark.parametrize("end", ["stop", "crash"])
+def test_alert_within_its_margin_survives_silence_and_a_restart(site, end):
+    use_memory(site, (96, 10), (86, 5))
+    getattr(site, end)("n1")
+    site.wait(200)
+    site.start("n1")
+    site.wait(90)
+    assert [it["state"] for it in site.channel.alerts if it["rule"] == "memory_full"] == ["firing"]
+    assert site["n0"].evaluator.holds("memory_full n1")
+
+
+def test_wait_continues_when_the_bound_changes(site):
+    run_command(site, "rule", "memory_full", "--for", "40s")
+    use_memory(site, (96, 30))
+    site["n1"].reload(metrics={"memory": {"bound": 1}})
+    site.wait(18)
+    assert site.titles == [FIRING]
+
+
+def test_assessment_left_behind_by_the_monitor_is_ignored(site):
+    site.stop("n1")
+    site.features = ()
+    site.start("n1")
+    use_memory(site, (96, 30))
+    assert site.titles == [FIRING]
+
+
+@pytest.mark.parametrize("result", ['"firing",null,0', '"firing",NaN,0', '"later",1,0', '"clear"'])
+def test_unreadable_assessment_is_ignored(site, result):
+    agent = site["n1"].agent
+    status = agent.node.stores.status
+    text = status.read_text("n1", ASSESSMENT_TOPIC, "memory_full").replace('"clear",null,0', result)
+    agent.after_sampling = lambda *_: None
+    status.publish(ASSESSMENT_TOPIC, {"memory_full": StatusItem(text)}, agent.now_ns())
+    use_memory(site, (96, 15))
+    assert site.titles == [FIRING]
+
+
+def test_rule_that_only_another_agent_has_is_judged_from_published_values(site):
+    site["n0"].reload(alerts={"memory_full": {"above": 70, "for": "20s"}})
+    use_memory(site, (75, 2), (64, 30))
+    assert site.titles == []
+    use_memory(site, (75, 30))
+    assert site.titles == ["memory on n1 is 75% full"]
+
+
+def test_alert_stays_open_while_an_older_agent_would_raise_it_again(site):
+    site["n0"].claim_release("0.6.0")
+    run_command(site, "rule", "memory_full", "--resolve-at", "94")
+    use_memory(site, (96, 15), (90, 80))
+    assert site.titles == [FIRING]
+    output = run_command(site, "rule", "memory_full", "--resolve-at", "93")
+    assert "upgrade n0" in output
+    use_memory(site, (40, 80))
+    assert site.titles == [FIRING, RESOLVED]
+
+
+def test_assessment_is_rarely_published_while_a_value_hovers(site):
+    def count_writes(*phases):
+        table = site["n1"].agent.node.stores.status
+        before = table.changes
+        use_memory(site, *phases)
+        return table.changes - before
+
+    assert count_writes(*[(20, 1), (90, 1)] * 15) == 0
+    assert 0 < count_writes(*[(94, 1), (96, 1)] * 15) <= 12
+
+
+def test_small_change_of_a_file_system_across_its_threshold_counts(site):
+    site.set_disks(srv=94.96)
+    site.wait(15)
+    assert site.titles == []
+    site.set_disks(srv=95.1)
+    site.wait(15)
+    assert site.titles == ["/srv on n1 is 95.1% full"]
+
+
+def test_alert_of_a_resumed_machine_does_not_blame_its_firewall(site):
+    site.isolate("n1")
+    site["n1"].suspend()
+    site.wait(60)
+    site.latency = lambda source, target: 0.8  # so that an evaluation precedes the refutation
+    site.isolate()
+    site["n1"].resume()
+    site.wait(30)
+    output = run_command(site, "list")
+    assert "ago: n1 is down" in output
+    assert "firewall" not in output
+
+
+@pytest.mark.parametrize(
+    ("metric", "keys", "ends"),
+    [
+        (CPU, {"above": 90, "below": 10}, [85, 15]),
+        (CPU, {"above": 3}, [0]),
+        (BATTERY, {"below": 98}, [100]),
+        (TEMPERATURE, {"above": 3}, [-2]),
+        (NETWORK, {"above": 100e6}, [50e6]),
+        (NETWORK, {"below": 0}, [20e3]),
+    ],
+)
+def test_alert_ends_one_bound_from_its_threshold_at_a_possible_value(metric, keys, ends):
+    limits = find_limits(Rule("tested", metric=metric.name, **keys), metric)
+    assert [limit.resolve_at for limit in limits] == ends
+
+
+@pytest.mark.parametrize(
+    "keys", [{"above": 40}, {"below": 60}, {"above": 90, "below": 9}, {"above": 90, "within": "1h"}]
+)
+def test_resolve_at_that_cannot_take_effect_is_refused(keys):
+    with pytest.raises(FieldError) as caught:
+        parse_rule({"rule": "busy", "metric": "cpu", "resolve_at": 50} | keys)
+    assert caught.value.field == "resolve_at"
