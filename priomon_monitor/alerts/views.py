@@ -120,13 +120,13 @@ def _describe_ends(rule: Rule, machines: Iterable[Machine]) -> str | None:
         and (not rule.nodes or matches(rule.nodes, machine.labels))
     }
     ends = {
-        " or ".join(
-            filter(None, (describe_end(it, metric.unit) for it in find_limits(rule, metric)))
-        )
+        " or ".join(describe_end(limit, metric.unit) for limit in find_limits(rule, metric))
         for metric in ({STORAGE} if rule.is_per_filesystem else metrics)
+        if metric.unit != CHECK_UNIT
     }
-    note = ", depending on the machine" if len(ends) > 1 else ""
-    return " or ".join(sorted(ends)) + note or None
+    if len(ends) > 1:
+        return f"{' or '.join(sorted(ends))}, depending on the machine"
+    return next(iter(ends), None)
 
 
 def list_channels(dispatcher: Dispatcher, shared: SharedConfig, is_admin: bool) -> list[Json]:

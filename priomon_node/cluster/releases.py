@@ -47,3 +47,5 @@ AVERAGES = Capability(since=(0, 6))
 LIMITED_DELAYS = Capability(since=(0, 6))  # respects the scale, and delays nothing after a refresh
 RECORDING = Capability(since=(0, 6))
 SHARED_METRICS = Capability(since=(0, 6))
+
+ASSESSMENTS = Capability(since=(0, 7))  # judges thresholds on samples, and knows `resolve_at`

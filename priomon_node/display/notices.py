@@ -33,6 +33,8 @@ def _find_root(start: int, notices: Sequence[Json], indices: Mapping[str, int]) 
 
 def _summarize(notice: Json, effects: Sequence[Json]) -> Json:
     text = notice["text"]
+    if notice.get("resolves"):
+        text += f" It resolves {notice['resolves']}."
     if effects:  # they precede the details, which a narrow terminal cuts off
         title, _, details = text.partition(". ")
         names = format_names(sorted({effect["subject"]["name"] for effect in effects}))

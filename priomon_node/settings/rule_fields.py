@@ -39,7 +39,7 @@ RULE_FIELDS = FieldTable(
     Field(
         "resolve_at",
         NUMBER,
-        "Resolve the alert once the value is back at this one.",
+        "The value at which an alert that has fired is resolved.",
         default_text="one error bound from the threshold",
     ),
     Field("within", DURATION, "Fire if the value will reach `above` this soon, such as 12h."),

@@ -13,10 +13,16 @@ MAX_NAMES = 10
 
 
 def describe_older_evaluators(rule: Rule, machines: Iterable[Machine]) -> Iterator[str]:
-    """Yield a warning if some of the machines ignore a rule's `average`."""
-    older = sorted(each.name for each in machines if each.lacks(releases.AVERAGES))
-    if rule.average and older:
-        yield (
-            f"agents before 0.6.0 evaluate {rule.name} without averaging; "
-            f"upgrade {format_names(older, MAX_NAMES)}"
-        )
+    """Yield a warning for each key of a rule that some of the machines ignore."""
+    machines = list(machines)
+    for is_set, capability, feature in (
+        (rule.average, releases.AVERAGES, "averaging"),
+        (rule.resolve_at is not None, releases.ASSESSMENTS, "`resolve_at`"),
+    ):
+        older = sorted(each.name for each in machines if each.lacks(capability))
+        if is_set and older:
+            major, minor = capability.since
+            yield (
+                f"agents before {major}.{minor}.0 evaluate {rule.name} without {feature}; "
+                f"upgrade {format_names(older, MAX_NAMES)}"
+            )

@@ -27,6 +27,7 @@ from priomon_node.network.errors import UNREADABLE
 from priomon_node.settings.rules import AWAY, Rule
 
 RULE_BY_STATE = {State.DEAD: DOWN, State.LEFT: AWAY}  # both rules share the incident `down`
+REFUTATION_NS = 5 * SECOND  # how long a machine that sends again may take to refute its death
 
 
 class Absences:
@@ -47,6 +48,7 @@ class Absences:
         self._address = agent.identity.address
         self._moved_at = agent.started_ns  # when this machine got its address
         self._heard_permanent_at = -1
+        self._silent_at: dict[str, int] = {}  # when each dead machine last sent nothing
 
     @property
     def is_permanent(self) -> bool:
@@ -55,6 +57,11 @@ class Absences:
 
     def update(self, by_key: Machines, now: int) -> None:
         """Decide whether this agent sees a majority of these machines."""
+        self._silent_at = {
+            machine.name: self._silent_at.get(machine.name, -NEVER) if machine.only_sends else now
+            for machine in by_key.values()
+            if machine.state == State.DEAD
+        }
         inputs = self._rulebook.changes, list(by_key)
         if inputs != self._inputs:
             self._inputs = inputs
@@ -110,6 +117,8 @@ class Absences:
         rule = self._rulebook.of_machine(machine).get(RULE_BY_STATE[machine.state])
         if rule is None or rule.metric:
             return Clear(Reason.RULE_OFF)
+        if view.now - self._silent_at.get(name, -NEVER) <= REFUTATION_NS:
+            machine = machine._replace(only_sends=False)  # it may just be coming back
         reason, statement = wording.describe_absence(machine)
         if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
             rule = replace(rule, severity="warning")

@@ -22,6 +22,7 @@ from priomon_monitor.alerts.evaluation.muting import Instrument
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
 from priomon_monitor.alerts.evaluation.sources import Clear, Holds, Observation, Unknown, View
 from priomon_monitor.alerts.wording import Reason
+from priomon_node.cluster import releases
 from priomon_node.cluster.machines import Machine
 from priomon_node.cluster.metric_settings import may_be_custom
 from priomon_node.cluster.shared_state import PUBLISH_INTERVAL_NS
@@ -203,7 +204,7 @@ class MetricRules:
 
         observation = observe_assessment(rule, reading.metric, assessment)
         is_ending = isinstance(observation, Clear) and key in view.reported
-        if is_ending and any(map(_ignores_assessments, view.machines.values())):
+        if is_ending and any(each.lacks(releases.ASSESSMENTS) for each in view.machines.values()):
             # That agent would open the episode again for as long as it sees the condition hold.
             older = self._conditions.observe_machine(replace(rule, resolve_at=None), key, machine)
             if not isinstance(older, Clear):

@@ -16,9 +16,10 @@ from hashlib import blake2b
 from priomon_core.alerting.episodes import Episode
 from priomon_core.alerting.incidents import DOWN, Incident
 from priomon_core.alerting.ledger import OLDER_RULE_VERSION
-from priomon_core.metrics import CHECK_UNIT, Metric
+from priomon_core.metrics import CHECK_UNIT, STORAGE, Metric
 from priomon_core.shared.status import StatusItem, StatusStore
 from priomon_core.state.description import STORAGE_PREFIX
+from priomon_monitor.alerts.evaluation.limits import find_limits
 from priomon_monitor.alerts.evaluation.threshold import Threshold
 from priomon_node.cluster import releases
 from priomon_node.cluster.machines import Machine
@@ -59,6 +60,8 @@ class Rulebook:
         """The rules about machines whose metrics exist; see `group_rules`."""
         self.unused_metrics: Set[str] = frozenset()
         """The metrics whose values no rule reads."""
+        self.storage_thresholds: Set[float] = frozenset()
+        """The percentages at which alerts about file systems begin or end."""
         self.is_complete = True
         """False if this agent cannot read all rules. Any episode may then belong to such a rule."""
         self._status = status
@@ -92,6 +95,13 @@ class Rulebook:
         used = {rule.metric for rules in self.by_name.values() for rule in rules}
         names = (metric.name for metric in self._metrics if metric.unit != CHECK_UNIT)
         self.unused_metrics = {name for name in names if not name.startswith(STORAGE_PREFIX)} - used
+        self.storage_thresholds = {
+            percent
+            for rule in self.rules
+            if rule.is_per_filesystem
+            for limit in find_limits(rule, STORAGE)
+            for percent in (limit.threshold, limit.resolve_at)
+        }
         self._by_labels = {}
         built_in = _versions(BUILT_IN_RULES)
         self._versions = {
@@ -251,6 +261,8 @@ def _versions(rules: Iterable[Rule]) -> dict[str, str]:
         if rule.average:  # all other rules have the same hash as in earlier releases
             limits.append(float(rule.wait))
         condition = repr((rule.scope, rule.metric, limits, rule.severity == "off"))
+        if rule.resolve_at is not None:
+            condition += repr(float(rule.resolve_at))
         conditions.setdefault(rule.name, {})[condition] = None
     return {
         name: blake2b("".join(texts).encode(errors="replace"), digest_size=4).hexdigest()

@@ -14,7 +14,6 @@ from collections.abc import Sequence
 from math import isfinite
 
 from priomon_core.config import SECOND
-from priomon_core.filter import MISSING_GRACE_NS
 from priomon_core.metrics import MEMORY, Metric
 from priomon_monitor.alerts.evaluation.assessments import State
 from priomon_monitor.alerts.evaluation.averages import MAX_SAMPLE_NS, MovingAverage
@@ -71,7 +70,7 @@ class Watch:
         self._was_reported = is_reported
         value, gap = sample[self._index], now - self._sampled_at
         if not isfinite(value):
-            if gap >= MISSING_GRACE_NS:
+            if gap >= MAX_SAMPLE_NS:
                 self.state = State.UNKNOWN
             return
         self._sampled_at = now

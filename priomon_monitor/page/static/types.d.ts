@@ -115,6 +115,8 @@ interface Notice {
   text: string;
   rule: string;
   metric?: string;
+  /** Where a firing alert about a threshold ends, such as "at 85%". */
+  resolves?: string | null;
   silenced?: boolean;
   startedAt: number;
 }

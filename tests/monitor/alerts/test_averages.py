@@ -18,15 +18,18 @@ RULE = {"rule": "busy", "metric": "memory", "above": 60, "for": "1m", "average":
 
 
 @pytest.mark.parametrize("period", [1, 45, 300])
-def test_moving_average_is_the_mean_of_about_the_last_period(period):
+def test_moving_average_is_the_mean_of_the_last_period(period):
     random, average, values = Random(period), MovingAverage(period * SECOND, 0), []
+    exact = MovingAverage(period * SECOND, 0, buckets=period)
     for second in range(1, 700):
         values.append(random.uniform(0, 100))
         average.add(values[-1], second * SECOND)
         covered = average.covered // SECOND
         assert min(second, period) <= covered <= period + period / BUCKETS
         assert average.is_complete == (second >= period)
-        assert average.value == pytest.approx(fmean(values[-covered:]))
+        assert average.value == pytest.approx(fmean(values[-period:]), abs=100 / BUCKETS / 4)
+        exact.add(values[-1], second * SECOND)
+        assert exact.value == pytest.approx(fmean(values[-period:]))
 
 
 def test_gap_does_not_count_towards_the_period():

@@ -35,6 +35,7 @@ function toValues(rule) {
     metric: rule.metric ?? "",
     above: String(rule.above ?? ""),
     below: String(rule.below ?? ""),
+    resolve_at: String(rule.resolve_at ?? ""),
     within: duration(rule.within_seconds),
     for: duration(rule.for_seconds),
     average: Boolean(rule.average),
@@ -74,6 +75,11 @@ function ThresholdFields({ form }) {
       <${Field} label="At or above${suffix}" ...${form.field("above")} />
       <${Field} label="At or below${suffix}" ...${form.field("below")} />
     </div>
+    <${Field}
+      label="Resolve at${suffix}"
+      placeholder="one error bound from the threshold"
+      ...${form.field("resolve_at")}
+    />
     <${Field}
       label="Forecast"
       placeholder="none"

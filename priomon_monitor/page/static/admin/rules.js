@@ -33,9 +33,10 @@ function titleOf({ rule, nodes, subjects }) {
 }
 
 /** @param {Json} rule */
-function describeRule({ rule, metric, condition, for_seconds: seconds }) {
+function describeRule({ rule, metric, condition, resolves, for_seconds: seconds }) {
   const word = rule === "reminder" && !metric ? "every" : "for";
-  return seconds ? `${condition}, ${word} ${formatExactDuration(seconds)}` : condition;
+  const text = seconds ? `${condition}, ${word} ${formatExactDuration(seconds)}` : condition;
+  return resolves ? `${text}; resolves ${resolves}` : text;
 }
 
 /** @param {{ rule: Json }} props */

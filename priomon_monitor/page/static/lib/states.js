@@ -107,8 +107,9 @@ export const noticeTone = ({ silenced, severity }) => (silenced ? "planned" : se
  * Return the first sentence of a notice, and the others.
  * @param {Notice} notice
  */
-export function splitNotice({ text }) {
+export function splitNotice({ text, resolves }) {
   const [title, ...details] = text.split(/(?<=[.]) /);
+  if (resolves) details.push(`It resolves ${resolves}.`);
   return { title, details: details.join(" ") };
 }
 
