@@ -2,9 +2,9 @@
 
     python -m benchmarks.threshold_alerts [--against OTHER_CHECKOUT]
 
-Each trace has a random rule, bound and priority, and runs on three agents in virtual time. The
-delays are those of the alerts that all checkouts have sent in time. Another checkout needs its own
-.venv.
+Each trace has a random rule, bound and priority, and runs on one of three agents in virtual time.
+The delays are those of the alerts that all checkouts have sent in time. Another checkout needs its
+own .venv.
 """
 
 import json

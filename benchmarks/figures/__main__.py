@@ -93,6 +93,7 @@ GROUPS: dict[str, dict[str, Part]] = {
         "agent-size": table_from("agent_size"),
         "large-agent": table_from("large_agent"),
         "open-alerts": table_from("open_alerts"),
+        "threshold-alerts": table_from("threshold_alerts"),
         "checks": table_from("shared_checks"),
     },
     "screenshots": {

@@ -92,6 +92,11 @@ class Machines:
         )
         return done.stdout
 
+    def set_queue(self, length: float) -> None:
+        """Change the value that all machines measure."""
+        (self.folder / "next").write_text(f"{length}\n")
+        (self.folder / "next").replace(self.folder / "queue")
+
     def see_each_other(self) -> bool:
         """Return whether every agent sees all machines alive with a value for their queue."""
         seen = [agent.nodes() for agent in self.agents.values()]
@@ -188,6 +193,30 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
 
 
 @pytest.mark.verify
+def test_alerts_within_their_margin_stay_open_during_an_upgrade(machines: Machines) -> None:
+    def all_show(state: str) -> bool:
+        lists = [agent.get("/v1/alerts")["alerts"] for agent in machines.agents.values()]
+        states = [it["state"] for alerts in lists for it in alerts if it["rule"] == "long_queue"]
+        return states == [state] * len(NAMES) ** 2
+
+    earlier = release_environment("f194d65a", machines.folder)
+    for name in NAMES:
+        machines.start(name, earlier)
+    firing = [(name, "firing") for name in NAMES]
+    until(lambda: machines.messages() == firing)
+    machines.set_queue(9)  # the alerts begin at 10, and end at 8
+    for name in NAMES:
+        machines.start(name, {})
+        agent = machines.agents[name]
+        until(lambda: agent.get("/v1/status")["counters"].get("samples", 0) >= 10)  # noqa: B023
+        until(lambda: machines.see_each_other() and all_show("firing"))
+        assert not any("back to normal" in each.log for each in machines.agents.values())
+    machines.set_queue(8)  # too small a change for the filter
+    until(lambda: all_show("resolved"))
+    assert machines.messages() == firing
+
+
+@pytest.mark.verify
 def test_values_stay_current_during_an_upgrade_to_the_dense_format(machines: Machines) -> None:
     def all_show(value: int) -> bool:
         nodes = [node for agent in machines.agents.values() for node in agent.nodes().values()]
@@ -201,8 +230,7 @@ def test_values_stay_current_during_an_upgrade_to_the_dense_format(machines: Mac
         machines.start(name, {})
         until(machines.see_each_other)
         for value in (30, 400, 5000, 20):
-            (machines.folder / "next").write_text(f"{value}\n")
-            (machines.folder / "next").replace(machines.folder / "queue")
+            machines.set_queue(value)
             until(lambda: machines.see_each_other() and all_show(value))  # noqa: B023
         for agent in machines.agents.values():
             counters = agent.get("/v1/status")["counters"]

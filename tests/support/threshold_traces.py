@@ -15,6 +15,7 @@ from tests.support.programs import ALERTS, Cluster
 from tests.support.programs.hardware import SteadyLoad
 from tests.support.programs.host import current_host
 
+MACHINES = 3  # per cluster, each with a trace and a rule of its own
 CALM_SECONDS, BUSY_SECONDS = 45, 200
 MAX_DELAY_SECONDS = 8  # of a notification
 RESOLVE_DELAY_SECONDS = 60
@@ -76,39 +77,54 @@ def find_alerts(case, samples):
     return alerts
 
 
-def play(case, seed=0):
-    """Let the machine db measure the values. Return its samples, and the timed notifications."""
-    metric, samples, notifications = case.rule["metric"], [], []
-    rules = {"tested": case.rule | {"for": f"{case.rule['for']}s"}}
-    with Cluster(ALERTS, alerts=rules, metrics={metric: case.settings}) as cluster:
+def play(cases):
+    """Run a machine for each named case. Return their timed samples and notifications."""
+    samples, notifications = {name: [] for name in cases}, {name: [] for name in cases}
+    rules = {
+        f"rule_{name}": case.rule | {"for": f"{case.rule['for']}s", "nodes": name}
+        for name, case in cases.items()
+    }
+    with Cluster(ALERTS, alerts=rules) as cluster:
         receive = cluster.channel.receive
 
         def read(*_):
-            value = case.values[-1]
-            if current_host.get().name == "db":
-                value = case.values[min(int(cluster.loop.now), len(case.values) - 1)]
-                samples.append((cluster.loop.now, value))
-            return {"cpu": 12.0, "network": 2e5, metric: value}
+            name, now = current_host.get().name, cluster.loop.now
+            rule, _, values = cases[name]
+            value = values[min(int(now), len(values) - 1)]
+            samples[name].append((now, value))
+            return {"cpu": 12.0, "network": 2e5, rule["metric"]: value}
 
         async def record(message, is_current):
             answer = await receive(message, is_current)
-            notifications.extend((cluster.loop.now, alert) for alert in message["alerts"])
+            for alert in message["alerts"]:
+                notifications[alert["node"]].append((cluster.loop.now, alert))
             return answer
 
         cluster.replace(SteadyLoad, "read", read)
         cluster.channel.receive = record
-        cluster.random.seed(seed)
-        cluster.start(f"app-{seed}", f"web-{seed}", "db")  # the names decide which agent sends
-        cluster.wait(len(case.values) + case.rule["for"] + MAX_DELAY_SECONDS)
-        for _ in range(60):
-            if notifications and notifications[-1][1]["state"] == "firing":
-                cluster.wait(10)
+        cluster.random.seed(" ".join(cases))
+        for name, case in cases.items():
+            cluster.start(name, metrics={case.rule["metric"]: case.settings})
+        cluster.wait(max(len(case.values) + case.rule["for"] for case in cases.values()))
+        for _ in range(80):
+            cluster.wait(MAX_DELAY_SECONDS)
+            if not any(map(is_open, notifications.values())):
+                break
     return samples, notifications
 
 
-def compare(case, seed=0):
-    """Play a case, and return how its notifications differ from the reference."""
-    samples, notifications = play(case, seed)
+def is_open(notifications):
+    return bool(notifications) and notifications[-1][1]["state"] == "firing"
+
+
+def compare(cases):
+    """Play cases, given by seed, in one cluster. Return the `Outcome` of each."""
+    named = {f"n{seed}": case for seed, case in cases.items()}
+    samples, notifications = play(named)
+    return [judge(case, samples[name], notifications[name]) for name, case in named.items()]
+
+
+def judge(case, samples, notifications):
     alerts = find_alerts(case, samples)
     outcome = Outcome({}, [], [], [])
     for time, alert in notifications:
@@ -126,15 +142,17 @@ def compare(case, seed=0):
         if value < threshold if "above" in case.rule else value > threshold:
             outcome.wrong.append(label)
     for start, _ in alerts:
-        states = [each["state"] for at, each in notifications if at <= start + MAX_DELAY_SECONDS]
-        if states[-1:] != ["firing"]:
+        if not is_open([each for each in notifications if each[0] <= start + MAX_DELAY_SECONDS]):
             outcome.missed.append(f"{start:.0f} s")
-    if notifications and notifications[-1][1]["state"] == "firing":
+    if is_open(notifications):
         outcome.wrong.append("never resolved")
     return outcome
 
 
 if __name__ == "__main__":
     first, last = map(int, sys.argv[1:])
-    for seed in range(first, last + 1):  # earlier releases have no `resolve_at`
-        print(json.dumps(compare(generate(seed, may_set_end=False), seed)._asdict()), flush=True)
+    for start in range(first, last + 1, MACHINES):
+        seeds = range(start, min(start + MACHINES, last + 1))
+        # Earlier releases have no `resolve_at`.
+        for outcome in compare({seed: generate(seed, may_set_end=False) for seed in seeds}):
+            print(json.dumps(outcome._asdict()), flush=True)

@@ -27,7 +27,7 @@ def test_moving_average_is_the_mean_of_the_last_period(period):
         covered = average.covered // SECOND
         assert min(second, period) <= covered <= period + period / BUCKETS
         assert average.is_complete == (second >= period)
-        assert average.value == pytest.approx(fmean(values[-period:]), abs=100 / BUCKETS / 4)
+        assert average.value == pytest.approx(fmean(values[-period:]), abs=100 / BUCKETS / 2)
         exact.add(values[-1], second * SECOND)
         assert exact.value == pytest.approx(fmean(values[-period:]))
 

@@ -11,7 +11,7 @@ from priomon_monitor.alerts.evaluation.limits import find_limits
 from priomon_monitor.alerts.shared_store import parse_rule
 from priomon_node.settings.rules import Rule
 from tests.monitor.alerts.site import Site
-from tests.support.threshold_traces import Case, compare, generate, play
+from tests.support.threshold_traces import MACHINES, Case, compare, generate, play
 
 FIRING, RESOLVED = "memory on n1 is 96% full", "Resolved: memory on n1 is no longer full"
 
@@ -39,10 +39,12 @@ def run_command(site, *words):
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize("seed", range(12))
-def test_random_trace_raises_the_alerts_of_the_reference(seed):
-    outcome = compare(generate(seed), seed)
-    assert (outcome.false, outcome.missed, outcome.wrong) == ([], [], [])
+@pytest.mark.parametrize("first", range(0, 12, MACHINES))
+def test_random_traces_raise_the_alerts_of_the_reference(first):
+    outcomes = compare({seed: generate(seed) for seed in range(first, first + MACHINES)})
+    assert any(outcome.delays for outcome in outcomes)
+    for outcome in outcomes:
+        assert (outcome.false, outcome.missed, outcome.wrong) == ([], [], [])
 
 
 @pytest.mark.parametrize(
@@ -51,15 +53,15 @@ def test_random_trace_raises_the_alerts_of_the_reference(seed):
 def test_one_spike_does_not_fire_a_rule_that_waits(metric, usual, threshold, spike):
     rule = {"metric": metric.name, "above": threshold, "for": 90}
     values = [usual] * 20 + [spike] * 3 + [usual]
-    _, notifications = play(Case(rule, {"bound": metric.bound}, values))
-    assert notifications == []
+    _, notifications = play({"db": Case(rule, {"bound": metric.bound}, values)})
+    assert notifications == {"db": []}
 
 
 def test_bursts_count_towards_an_average_only_while_they_last():
     rule = {"metric": "network", "above": 100e6, "for": 60, "average": True}
     values = [1e6] * 3 + ([125e6] * 3 + [70e6] * 27) * 2
-    _, notifications = play(Case(rule, {"bound": 2}, values))
-    assert notifications == []
+    _, notifications = play({"db": Case(rule, {"bound": 2}, values)})
+    assert notifications == {"db": []}
 
 
 def test_wide_bound_neither_raises_nor_hides_an_alert(site):
@@ -147,10 +149,10 @@ def test_alert_stays_open_while_an_older_agent_would_raise_it_again(site):
 
 def test_assessment_is_rarely_published_while_a_value_hovers(site):
     def count_writes(*phases):
-        table = site["n1"].agent.node.stores.status
-        before = table.changes
+        status = site["n1"].agent.node.stores.status
+        before = status.version("n1", ASSESSMENT_TOPIC, "memory_full")
         use_memory(site, *phases)
-        return table.changes - before
+        return status.version("n1", ASSESSMENT_TOPIC, "memory_full") - before
 
     assert count_writes(*[(20, 1), (90, 1)] * 15) == 0
     assert 0 < count_writes(*[(94, 1), (96, 1)] * 15) <= 12
