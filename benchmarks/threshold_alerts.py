@@ -61,6 +61,9 @@ def main(against: Path | None, first_seed: int, traces: int) -> None:
         times = [f"{statistic(delays):.2f} s" if delays else "-" for statistic in (fmean, max)]
         rows.append([name, *map(str, counts), *times])
     print(format_table(["Code", "Correct", *FLAWS.values(), "Mean delay", "Longest delay"], rows))
+    if common and (other := results.get("other checkout")):
+        added = max(own[seed]["delays"][at] - other[seed]["delays"][at] for seed, at in common)
+        print(f"\nNo notification was more than {added:.2f} s later than in the other checkout.")
 
 
 if __name__ == "__main__":

@@ -98,13 +98,15 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Storage of {{ $labels.node }} is {{ $value | humanizePercentage }} full."
+          summary: "Storage of {{ $labels.node }} is about {{ $value | humanizePercentage }} full."
+          description: "This value can be off by its error bound. `priomon show {{ $labels.node }}` gives the range."
       - alert: PrioMonMemoryFull
         expr: node:priomon_node_memory_ratio:newest > 0.95
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Memory of {{ $labels.node }} is {{ $value | humanizePercentage }} full."
+          summary: "Memory of {{ $labels.node }} is about {{ $value | humanizePercentage }} full."
+          description: "This value can be off by its error bound. `priomon show {{ $labels.node }}` gives the range."
       - alert: PrioMonCheckDown
         expr: check:priomon_check_up:max == 0
         labels: {severity: critical}

@@ -207,7 +207,7 @@ def describe_growth(
         goal = "be full"
     rate = format_quantity(float(f"{per_hour:.2g}"), metric.unit)
     details = f"It is at {format_quantity(current, metric.unit)} and growing by {rate} an hour."
-    return Statement(thing, f"will {goal} in {format_duration(seconds)}", details)
+    return Statement(thing, f"will {goal} in about {format_duration(seconds)}", details)
 
 
 def describe_resolution(

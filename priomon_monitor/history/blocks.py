@@ -1,9 +1,9 @@
 """Encodes the history of one node for one span of time, and aggregates it for charts.
 
 A node publishes a value only when it has changed by its error bound, and other nodes keep the last
-value until then. The published values are therefore an exact history that is already compressed,
-with a few bytes per change. Values are stored as *levels*, the quantized integers that
-`Metric.level` returns.
+value until then. The published values are therefore a history that is accurate to that bound, with
+a few bytes per change. Values are stored as *levels*, the quantized integers that `Metric.level`
+returns.
 
 A *track* is a time-ordered list of changes (time, channel, level). The time is in ticks, tenths of
 a second since the start of the span. A level of None means that the value is unknown. Each change
@@ -21,7 +21,8 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
+from contextlib import suppress
 from copy import copy
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -389,12 +390,15 @@ def build_chart(
 
     Return {times, metrics: {name: {mean, low, high}}} for all metrics, or for the metric `only`.
     `times` are the starts of the steps. They are multiples of the step length, so they do not
-    shift when a chart is refreshed. A step without data has the value None.
+    shift when a chart is refreshed. A step without data has the value None. `error_bounds` has the
+    widest {bound, scale} with which each metric was recorded.
     """
     length = max(math.ceil((until - since) / points), 1)
     times = range(math.ceil(since / length) * length, math.ceil(until), length)
     aggregators: dict[str, StepAggregator] = {}
+    definitions = set()
     for block in blocks:
+        definitions.add(block.metrics)
         for metric, segments in read_segments(block).items():
             if only not in (None, metric):
                 continue
@@ -404,6 +408,19 @@ def build_chart(
     return {
         "times": list(times),
         "metrics": {metric: _columns(steps) for metric, steps in aggregators.items()},
+        "error_bounds": _error_bounds(definitions, aggregators),
+    }
+
+
+def _error_bounds(definitions: Iterable[str], names: Container[str]) -> dict[str, Any]:
+    metrics: list[Metric] = []
+    for text in definitions:
+        with suppress(TrackError):
+            metrics += decode_metrics(text)
+    return {
+        metric.name: {"bound": metric.bound, "scale": metric.scale}
+        for metric in sorted(metrics, key=lambda each: (each.name, each.scale, each.bound))
+        if metric.name in names
     }
 
 

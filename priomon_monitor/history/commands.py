@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from math import log1p
+from textwrap import fill
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
@@ -27,7 +28,7 @@ from priomon_core.metrics import CHECK_UNIT
 from priomon_monitor.clock import system_time
 from priomon_node.cli import examples
 from priomon_node.cli.common import Duration, agent_options, complete_machine_name, format_columns
-from priomon_node.display.text import render_chart
+from priomon_node.display.text import describe_error_bounds, format_latest, render_chart
 
 if TYPE_CHECKING:
     from priomon_node.client.http_client import Client
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 
 MAX_POINTS = 2000  # per request
 CURVE_WIDTH = 30  # characters
+NOTE_WIDTH = 80
 REQUEST_TIMEOUT_SECONDS = 30.0
 HOUR = 3600.0
 DAY = 86_400.0
@@ -268,6 +270,11 @@ def _format_chart(
         if _known(_column(chart, metric, "mean"))
     ]
     yield format_columns([header, *rows]) if rows else "No values were recorded in this period."
+    bounds = chart.get("error_bounds", {})  # agents before 0.7.0 do not report them
+    recorded = [metric | bounds[metric["name"]] for metric in metrics if metric["name"] in bounds]
+    is_check = "declared" in chart
+    if rows and not is_check and (sentence := describe_error_bounds(recorded)):
+        yield f"\n{fill(sentence, NOTE_WIDTH)}"
     if chart["events"]:
         yield ""
     for event in chart["events"]:
@@ -288,7 +295,7 @@ def _metric_row(chart: Json, metric: Json, selected_step: int) -> tuple[str, ...
     highest = max(_known(_column(chart, metric, "high")))
     average = sum(_known(means)) / len(_known(means))
     cells = [
-        "-" if value is None else _format_value(value, metric["unit"])
+        "-" if value is None else _format_value(value, metric)
         for value in (means[selected_step], lowest, average, highest)
     ]
     scale = log1p if metric["scale"] == "log" else float
@@ -298,10 +305,11 @@ def _metric_row(chart: Json, metric: Json, selected_step: int) -> tuple[str, ...
     return metric["name"], *cells, curve
 
 
-def _format_value(value: float, unit: str) -> str:
+def _format_value(value: float, metric: Json) -> str:
     """Format a value. For a check, that is the share of the time during which it failed."""
-    if unit != CHECK_UNIT:
-        return format_quantity(value, unit)
+    if metric["unit"] != CHECK_UNIT:
+        highest_zero = metric.get("floor") and metric["floor"] * metric["bound"]
+        return format_latest([value, None, highest_zero], metric)
     return {0.0: "ok", 1.0: "failing"}.get(value, f"{format_quantity(100 * value, '%')} failing")
 
 

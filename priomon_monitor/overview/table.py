@@ -28,6 +28,7 @@ from priomon_node.display.text import (
     align_left,
     align_right,
     display_width,
+    format_latest,
     justify,
     render_bar,
     truncate,
@@ -263,13 +264,14 @@ def _render_row(
     metrics = overview["metrics"][: layout.metric_count]
     for metric, reading in zip(metrics, node["values"], strict=False):
         cell_style = styles.get((node["name"], metric["name"]), PLAIN)
-        line += _render_cell(metric["unit"], reading, layout.bar_width, cell_style)
+        line += _render_cell(metric, reading, layout.bar_width, cell_style)
     age = "" if node["age_seconds"] is None else format_duration(node["age_seconds"])
     return [*line, (_SPACER + align_right(age, AGE_COLUMNS), DIM)]
 
 
-def _render_cell(unit: str, reading: Sequence[Any] | None, bar_width: int, style: str) -> Line:
+def _render_cell(metric: Json, reading: Sequence[Any] | None, bar_width: int, style: str) -> Line:
     """Render a [value, low, high] reading as a table cell, with a bar for a percentage."""
+    unit = metric["unit"]
     if reading is None:
         if unit == "%":
             return [(_SPACER + align_right("-", PERCENT_COLUMNS) + " " * (1 + bar_width), DIM)]
@@ -281,7 +283,9 @@ def _render_cell(unit: str, reading: Sequence[Any] | None, bar_width: int, style
             (_SPACER + percentage, style),
             (f" {reading_bar(reading, bar_width)}", style or DIM),
         ]
-    text = format_quantity(value, unit)
+    text = format_latest(reading, metric)
+    if value and metric.get("scale") == "log":  # the error is a factor, so two digits are plenty
+        text = "~" + format_quantity(float(f"{value:.2g}"), unit)
     if len(text) > NUMBER_COLUMNS:
         text = format_number(value)
     if len(text) > NUMBER_COLUMNS:

@@ -51,7 +51,7 @@ from priomon_node.display.text import (
     Span,
     describe_capacity,
     display_width,
-    format_reading,
+    format_latest,
     justify,
     line_formatter,
     render_chart,
@@ -95,6 +95,7 @@ c                      show all checks, and what each machine saw
 q Ctrl-C               quit
 
 ━━━━━━━━────           usage; the thin part is the error bound
+~                      approximate; Enter shows the range
 ✗                      down, or has a critical alert
 !                      needs attention
 ?                      not responding at the moment
@@ -298,7 +299,7 @@ def _render_compact(
     """Render metrics as names and values, several per line, followed by a blank line."""
     lines: list[Line] = []
     for metric, reading in measured:
-        value = "not measured" if reading is None else format_reading(reading[0], metric["unit"])
+        value = "not measured" if reading is None else format_latest(reading, metric)
         entry = [(metric["name"], BOLD), (f" {value}", styles.get((name, metric["name"]), PLAIN))]
         if lines:
             extended = side_by_side([lines[-1], entry])
@@ -346,8 +347,8 @@ def _render_value(
         if timing.get("missing_seconds") is not None:
             caption = f"for {format_duration(timing['missing_seconds'])}"
     else:
-        value, low, high = reading
-        text = format_reading(value, unit)
+        _, low, high = reading
+        text = format_latest(reading, metric)
         capacity = describe_capacity(metric["name"], details.facts)
         if low != high and unit != CHECK_UNIT:
             caption = " to ".join(format_quantity(end, unit) for end in round_outward(low, high))
@@ -380,7 +381,7 @@ def _render_history(history: RecentHistory, metric: Json, columns: int, rows: in
     maximum = []
     if values:
         peak = history.highest.get(metric["name"], highest_mean)
-        maximum = [(f"max {format_quantity(peak, unit)}", DIM)]
+        maximum = [(f"max ~{format_quantity(peak, unit)}", DIM)]
     caption = justify([(f"last {format_duration(history.seconds)}", DIM)], maximum, columns)
     return [*([(line, DIM)] for line in chart), caption]
 

@@ -26,7 +26,13 @@ from priomon_node.cli.common import (
 from priomon_node.client.nodes import choose_node, describe_address, host_of
 from priomon_node.client.overview import fetch_overview, with_listed_metrics
 from priomon_node.display.notices import group_notices
-from priomon_node.display.text import Line, describe_capacity, format_reading, line_formatter
+from priomon_node.display.text import (
+    Line,
+    describe_capacity,
+    describe_error_bounds,
+    format_latest,
+    line_formatter,
+)
 from priomon_node.features import features_in_output_order, load
 
 if TYPE_CHECKING:
@@ -52,8 +58,12 @@ def nodes(agent: Client, as_json: bool) -> None:
         return
     overview = fetch_overview(agent)
     notices = [f"  {notice['text']}" for notice in group_notices(overview["notices"])]
-    table = _format_nodes(with_listed_metrics(overview))
-    print_result(as_json, overview, "\n".join([overview["headline"], *notices, "", table]))
+    listed = with_listed_metrics(overview)
+    lines = [overview["headline"], *notices, "", _format_nodes(listed)]
+    # Scripts expect the table to be last.
+    if sys.stdout.isatty() and (bounds := describe_error_bounds(listed["metrics"])):
+        lines += ["", bounds]
+    print_result(as_json, overview, "\n".join(lines))
 
 
 def _format_nodes(overview: Json) -> str:
@@ -71,7 +81,7 @@ def _format_nodes(overview: Json) -> str:
     for node in machines:
         row = ["*" if node["self"] else "", node["name"], node["state"] or "-"]
         for reading, metric in zip(node["values"], metrics, strict=True):
-            row.append("-" if reading is None else format_quantity(reading[0], metric["unit"]))
+            row.append("-" if reading is None else format_latest(reading, metric))
         row += [_format_age(node["age_seconds"]), describe_address(node)]
         if has_several_releases:
             row.append(_release(node))
@@ -279,4 +289,5 @@ def _reading_cells(metric: str, reading: Json) -> tuple[str, str, str, str]:
         low, high = round_outward(reading["low"], reading["high"])
         start = format_quantity(low, unit).removesuffix(f" {unit}")
         interval = f"{start} to {format_quantity(high, unit)}"
-    return metric, format_reading(reading["value"], unit), interval, age
+    value = format_latest([reading[key] for key in ("value", "low", "high")], reading)
+    return metric, value, interval, age

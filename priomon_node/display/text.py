@@ -6,8 +6,9 @@ normal values are uncoloured, and colour marks problems.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from math import ceil, floor
+from typing import Any
 
 from priomon_core.formatting import escape_terminal, format_quantity
 from priomon_core.metrics import CHECK_UNIT
@@ -142,6 +143,29 @@ def format_reading(value: float, unit: str) -> str:
     if unit == CHECK_UNIT:
         return "failing" if value else "ok"
     return format_quantity(value, unit)
+
+
+def format_latest(reading: Sequence[Any], metric: Json) -> str:
+    """Format a [value, low, high] reading. On a log scale, 0 stands for any small amount."""
+    value, _, high = reading
+    if value == 0 and high and metric.get("scale") == "log":
+        return f"<{format_quantity(high, metric['unit'])}"
+    return format_reading(value, metric["unit"])
+
+
+def describe_error_bounds(metrics: Iterable[Json]) -> str:
+    """Return a sentence that says how far the values of metrics can be from the samples, or ""."""
+    phrases = []
+    for metric in metrics:
+        bound, unit = metric.get("bound"), metric["unit"]
+        if bound is None or unit == CHECK_UNIT:
+            continue
+        if metric["scale"] == "log":
+            amount = f"a factor of {bound:g}"
+        else:
+            amount = format_quantity(bound, unit).strip()
+        phrases.append(f"{metric['name']} {amount}")
+    return f"Error bounds: {', '.join(phrases)}." if phrases else ""
 
 
 def describe_capacity(metric: str, facts: Json | None) -> str:

@@ -609,7 +609,8 @@ def test_forecast_alert_for_a_filling_disk_includes_the_predicted_time_to_full(
     observer.wait(11)
     (text,) = observer.notice_texts()
     assert re.fullmatch(
-        r"storage on db-1 will be full in 9 h\. It is at 93% and growing by 0\.7\d% an hour\.",
+        r"storage on db-1 will be full in about 9 h\. "
+        r"It is at 93% and growing by 0\.7\d% an hour\.",
         text,
     )
 

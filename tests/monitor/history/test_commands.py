@@ -127,11 +127,13 @@ def test_history_of_one_machine_shows_metrics_and_events(
     assert result.output.splitlines() == [
         "web-3 from 2024-12-16 23:55 to 2024-12-17 00:10",
         "",
-        "metric   at 00:10   lowest  mean       highest",
-        "cpu      90%        10%     50.7%      90%                  ▁▁▁▁▁▁▁▁▁▁▇▇▇▇▇▇▇▇▇▇",
-        "memory   20%        20%     20%        20%                  ▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂",
-        "network  10.2 MB/s  0 B/s   5.21 MB/s  10.2 MB/s            ▁▁▁▁▁▁▁▁▁▁██████████",
-        "storage  3%         3%      3%         3%                   ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
+        "metric   at 00:10   lowest    mean       highest",
+        "cpu      90%        10%       50.7%      90%                  ▁▁▁▁▁▁▁▁▁▁▇▇▇▇▇▇▇▇▇▇",
+        "memory   20%        20%       20%        20%                  ▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂",
+        "network  10.2 MB/s  <20 kB/s  5.21 MB/s  10.2 MB/s            ▁▁▁▁▁▁▁▁▁▁██████████",
+        "storage  3%         3%        3%         3%                   ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
+        "",
+        "Error bounds: cpu 5%, memory 2%, network a factor of 2, storage 1%.",
         "",
         "00:06  died: no answer",
         "",
@@ -139,7 +141,7 @@ def test_history_of_one_machine_shows_metrics_and_events(
     ]
     assert (
         len(run_history("web-3", "--at", "2024-12-17 00:10", "--metric", "cpu").output.splitlines())
-        == 8
+        == 10
     )
 
 

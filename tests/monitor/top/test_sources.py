@@ -56,7 +56,7 @@ def test_chart_caption_shows_the_peak_and_not_the_highest_mean(
         24,
     )
     (line,) = [line for line in map(plain_text, page.lines) if "max" in line]
-    assert "max 97%" in line
+    assert "max ~97%" in line
 
 
 def test_screen_keeps_updating_while_the_busiest_processes_are_fetched(make_overview) -> None:

@@ -9,7 +9,7 @@ const BYTE_PREFIXES = [
   [1, ""],
 ];
 const MAX_SYMBOL_LENGTH = 3; // a longer unit is a word, such as "jobs"
-const CHECK_UNIT = "failing";
+export const CHECK_UNIT = "failing";
 export const DAY_SECONDS = 86400;
 
 /**

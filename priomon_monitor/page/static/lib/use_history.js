@@ -37,7 +37,7 @@ function trim(history) {
  * Return the values and events of the last `span` seconds at `path`, or nothing if that is null.
  * @param {string | null} path
  * @param {number} span
- * @returns {{ history?: History, events: Json[], error?: string }}
+ * @returns {{ history?: History, errorBounds: Record<string, Json>, events: Json[], error?: string }}
  */
 export function useHistory(path, span) {
   const query = (/** @type {number} */ seconds) => `${path}?seconds=${seconds}&points=${POINTS}`;
@@ -55,5 +55,5 @@ export function useHistory(path, span) {
 
   const best = detailed ?? whole;
   const history = useMemo(() => best && trim(best), [best]);
-  return { history, events: whole?.events ?? [], error };
+  return { history, errorBounds: best?.error_bounds ?? {}, events: whole?.events ?? [], error };
 }

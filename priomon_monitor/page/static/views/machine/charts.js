@@ -5,7 +5,7 @@ import { Bar } from "../../components/meter.js";
 import { ErrorLine } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
 import { isStale, useCluster } from "../../lib/cluster.js";
-import { formatLatest, formatPercent, formatUsage, metricTitle } from "../../lib/format.js";
+import { CHECK_UNIT, formatLatest, formatPercent, formatQuantity, formatUsage, metricTitle } from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { metricTones } from "../../lib/states.js";
 import { useHistory } from "../../lib/use_history.js";
@@ -28,11 +28,27 @@ function filesystemOf(metricName, filesystems) {
   return filesystems.find(({ metric }) => metric === metricName);
 }
 
+/**
+ * Return a sentence that says how far the charts can be from the samples.
+ * @param {Metric[]} metrics
+ * @param {Record<string, Json>} bounds
+ */
+function describeErrorBounds(metrics, bounds) {
+  const phrases = metrics
+    .filter(({ name, unit }) => bounds[name] && unit !== CHECK_UNIT)
+    .map((metric) => {
+      const { bound, scale } = bounds[metric.name];
+      const amount = formatQuantity(bound, { ...metric, bound });
+      return `${metricTitle(metric.name)} ${scale === "log" ? `a factor of ${bound}` : amount}`;
+    });
+  return phrases.length ? `Error bounds: ${phrases.join(", ")}.` : "";
+}
+
 /** @param {{ machine: Machine, filesystems?: FileSystemUsage[] }} props */
 export function MachineCharts({ machine, filesystems = [] }) {
   const { metrics, notices, summaries, has_history: hasHistory } = useCluster();
   const [span, spanChoice] = useSpan();
-  const { history, error } = useHistory(
+  const { history, errorBounds, error } = useHistory(
     hasHistory ? `v1/history/${pathSegment(machine.name)}` : null,
     span,
   );
@@ -66,5 +82,6 @@ export function MachineCharts({ machine, filesystems = [] }) {
   return html`
     ${hasHistory && html`<div class="toolbar"><h2>Metrics</h2>${spanChoice}</div>`}
     <${ErrorLine} prefix="Cannot load the history" error=${error} />
-    <div id="metrics" class="charts">${cards}</div>`;
+    <div id="metrics" class="charts">${cards}</div>
+    ${history && html`<p class="note">${describeErrorBounds(metrics, errorBounds)}</p>`}`;
 }
