@@ -3,11 +3,13 @@
 import pytest
 from click.testing import CliRunner
 
+from priomon_core.config import SECOND
 from priomon_core.errors import FieldError
-from priomon_core.metrics import BATTERY, CPU, NETWORK, TEMPERATURE
+from priomon_core.metrics import BATTERY, CPU, MEMORY, NETWORK, SWAP, TEMPERATURE
 from priomon_core.shared.status import ASSESSMENT_TOPIC, StatusItem
 from priomon_monitor.alerts.commands.alerts import alerts
 from priomon_monitor.alerts.evaluation.limits import find_limits
+from priomon_monitor.alerts.evaluation.watch import Watch
 from priomon_monitor.alerts.shared_store import parse_rule
 from priomon_node.settings.rules import Rule
 from tests.monitor.alerts.site import Site
@@ -79,6 +81,7 @@ def test_new_rule_does_not_fire_on_a_published_spike(site):
     assert not any(host.evaluator.alerts for host in site.running)
 
 
+@pytest.mark.verify
 def test_listing_and_alert_show_the_value_at_which_it_resolves(site):
     assert "or above, for 5 s; resolves at 85%" in run_command(site, "rules")
     use_memory(site, (96, 10), (86, 80))
@@ -90,6 +93,7 @@ def test_listing_and_alert_show_the_value_at_which_it_resolves(site):
     assert "It resolves" not in run_command(site, "list")
 
 
+@pytest.mark.verify
 @pytest.mark.parametrize("end", ["stop", "crash"])
 def test_alert_within_its_margin_survives_silence_and_a_restart(site, end):
     use_memory(site, (96, 10), (86, 5))
@@ -136,6 +140,7 @@ def test_rule_that_only_another_agent_has_is_judged_from_published_values(site):
     assert site.titles == ["memory on n1 is 75% full"]
 
 
+@pytest.mark.verify
 def test_alert_stays_open_while_an_older_agent_would_raise_it_again(site):
     site["n0"].claim_release("0.6.0")
     run_command(site, "rule", "memory_full", "--resolve-at", "94")
@@ -148,14 +153,22 @@ def test_alert_stays_open_while_an_older_agent_would_raise_it_again(site):
 
 
 def test_assessment_is_rarely_published_while_a_value_hovers(site):
-    def count_writes(*phases):
-        status = site["n1"].agent.node.stores.status
-        before = status.version("n1", ASSESSMENT_TOPIC, "memory_full")
-        use_memory(site, *phases)
-        return status.version("n1", ASSESSMENT_TOPIC, "memory_full") - before
+    def count_changes(*percents):
+        status, texts = site["n1"].agent.node.stores.status, set()
+        for percent in percents * 15:
+            use_memory(site, (percent, 1))
+            texts.add(status.read_text("n1", ASSESSMENT_TOPIC, "memory_full"))
+        return len(texts) - 1
 
-    assert count_writes(*[(20, 1), (90, 1)] * 15) == 0
-    assert 0 < count_writes(*[(94, 1), (96, 1)] * 15) <= 12
+    assert count_changes(20, 90) == 0
+    assert 0 < count_changes(94, 96) <= 12  # at most two in 5 s
+
+
+@pytest.mark.parametrize(("memory", "state"), [(79.9, "clear"), (80, "firing")])
+def test_default_swap_alarm_also_needs_a_sample_of_full_memory(memory, state):
+    watch = Watch(Rule("swap_alarm", metric="swap"), (MEMORY, SWAP), SECOND, 0)
+    watch.add((memory, 97), False, 0)
+    assert watch.state == state
 
 
 def test_small_change_of_a_file_system_across_its_threshold_counts(site):

@@ -40,6 +40,12 @@ def service(agent: Any) -> Iterator[Service]:
         yield service
 
 
+def test_little_traffic_is_not_shown_as_none(agent, service) -> None:
+    agent.add_node(Identity("idle", 2, Address("10.0.0.8", 7946)), 1, ((2, 0),))
+    for words in (["nodes"], ["show", "idle"]):
+        assert "<20 kB/s" in run(*words, "--url", service.url).stdout
+
+
 def test_nodes_command_prints_table_and_json(service: Service) -> None:
     shown = run("nodes", "--url", service.url).stdout
     assert shown.splitlines() == [

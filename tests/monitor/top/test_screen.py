@@ -88,7 +88,7 @@ def test_machine_details_show_state_explanation_and_history(make_overview: Make)
         "",
         "",
         " " + "▂" * 37,
-        " last 60 min                   max 10%    last 60 min",
+        " last 60 min                  max ~10%    last 60 min",
         "",
     ]
     tall = render_frame(Snapshot(overview, DETAILS), START, 80, 50)

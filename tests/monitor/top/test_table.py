@@ -124,3 +124,13 @@ def test_only_a_lone_machine_gets_the_hint_to_invite_others(make_overview):
     alone, pair = (" ".join(map(plain_text, render_page(make_overview(n)))) for n in (1, 2))
     assert ("invite" in alone, "seen by" in alone) == (True, False)
     assert ("invite" in pair, "seen by" in pair) == (False, True)
+
+
+@pytest.mark.parametrize(
+    ("reading", "text"), [([0, 0, 2e4], " <20 kB/s"), ([1.23e6, 6e5, 2.5e6], " ~1.2 MB/s")]
+)
+def test_value_on_a_log_scale_is_not_shown_as_exact(make_overview, reading, text):
+    overview = make_overview(2)
+    overview["metrics"][2] = overview["metrics"][2] | {"scale": "log"}
+    overview["nodes"][1]["values"][2] = reading
+    assert text in table(overview)[-1]
