@@ -1,4 +1,4 @@
-"""Measure the memory and CPU time of an agent, with and without the monitor.
+"""Measure the memory, CPU time and traffic of an agent, with and without the monitor.
 
     python benchmarks/agent_size.py [--against OTHER_CHECKOUT]
 
@@ -6,6 +6,7 @@ Each variant is a cluster of three agents with a key, a state directory and HTTP
 side by side, and the figures are means. Another checkout needs its own .venv.
 """
 
+import json
 import os
 import re
 import subprocess
@@ -15,6 +16,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from statistics import fmean
 from tempfile import TemporaryDirectory
+from urllib.request import urlopen
 
 import click
 import psutil
@@ -46,6 +48,12 @@ class Agent:
             time.sleep(0.02)
         self.start_cpu_seconds = self.cpu_seconds()
         self.address = re.findall(r"started .*address=(\S+)", text)[0]
+        self._http = re.findall(r"serving HTTP.*?(127\.0\.0\.1:\d+)", text)[0]
+
+    def bytes_sent(self) -> int:
+        """Return the size of all datagrams that the agent has sent."""
+        with urlopen(f"http://{self._http}/v1/status", timeout=START_TIMEOUT_SECONDS) as response:
+            return int(json.load(response)["counters"]["bytes_sent"])
 
     def cpu_seconds(self) -> float:
         """Return the CPU time that the agent has used."""
@@ -73,17 +81,20 @@ def main(against: Path | None, seconds: int) -> None:
             joining = {"PRIOMON_KEY": key, "PRIOMON_SEEDS": seeds}
             clusters[name].append(Agent(stack, python, variables | joining))
         time.sleep(WARM_UP_SECONDS)
+        sent = {agent: agent.bytes_sent() for agents in clusters.values() for agent in agents}
         before = {agent: agent.cpu_seconds() for agents in clusters.values() for agent in agents}
         time.sleep(seconds)
-        print("| Agent | Resident memory | Of which private | CPU | CPU time to start |")
-        print("| --- | --- | --- | --- | --- |")
+        print("| Agent | Resident memory | Of which private | CPU | CPU time to start | Sent |")
+        print("| --- | --- | --- | --- | --- | --- |")
         for name, agents in clusters.items():
             memory = [agent.process.memory_full_info() for agent in agents]
             cpu = fmean(agent.cpu_seconds() - before[agent] for agent in agents) / seconds
+            traffic = fmean(agent.bytes_sent() - sent[agent] for agent in agents) / seconds
             print(
                 f"| {name} | {fmean(each.rss for each in memory) / 1e6:.1f} MB "
                 f"| {fmean(each.uss for each in memory) / 1e6:.1f} MB | {cpu:.3%} of a core "
-                f"| {fmean(agent.start_cpu_seconds for agent in agents):.2f} s |"
+                f"| {fmean(agent.start_cpu_seconds for agent in agents):.2f} s "
+                f"| {traffic:.1f} B/s |"
             )
 
 

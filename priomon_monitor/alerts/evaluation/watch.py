@@ -49,7 +49,7 @@ class Watch:
 
     def continue_from(self, old: Watch) -> None:
         """Keep the progress that is still valid after a change of the rule or of the metrics."""
-        self._sampled_at = old._sampled_at
+        self._sampled_at, self._was_reported = old._sampled_at, old._was_reported
         rule = self.rule
         if rule.average and (old.rule.metric, old.rule.wait) == (rule.metric, rule.wait):
             self.average = old.average
@@ -61,7 +61,7 @@ class Watch:
         """Continue an alert from before the agent's restart."""
         if alert.state != "resolved" and self._has_thresholds_of(alert.rule):
             self.since, self._sampled_at = alert.observed_since, alert.last_held
-            self._has_fired = alert.state == "firing"
+            self._has_fired = self._was_reported = alert.state == "firing"
 
     def add(self, sample: Sequence[float], is_reported: bool, now: int) -> None:
         """Advance the state. `is_reported` says whether the rule's episode is open."""
