@@ -24,7 +24,6 @@ from priomon_core.shared.status import (
     StatusStore,
     encode_json,
 )
-from priomon_node.cluster.machines import Machine
 from priomon_node.settings.rules import Rule
 
 PROBLEM_IMPORTANCE = 95
@@ -81,11 +80,10 @@ def hash_condition(rule: Rule) -> str:
     return blake2b(json.dumps(fields).encode(), digest_size=4).hexdigest()
 
 
-def read_assessment(status: StatusStore, rule: Rule, machine: Machine) -> Assessment | None:
-    """Return a machine's current assessment of a rule, or None if it has published none."""
-    text = status.read_text(machine.name, ASSESSMENT_TOPIC, rule.name)
-    found = _decode(text) if text else None
-    return found if found and found.applies_to(rule, machine.generation) else None
+def read_assessment(status: StatusStore, machine: str, rule: Rule) -> Assessment | None:
+    """Return a machine's latest assessment under a rule's name; see `Assessment.applies_to`."""
+    text = status.read_text(machine, ASSESSMENT_TOPIC, rule.name)
+    return _decode(text) if text else None
 
 
 def _decode(text: str) -> Assessment | None:

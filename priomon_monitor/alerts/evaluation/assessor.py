@@ -21,6 +21,7 @@ from priomon_monitor.alerts.evaluation.assessments import (
     State,
     hash_condition,
     is_assessed,
+    read_assessment,
 )
 from priomon_monitor.alerts.evaluation.lifecycle import Alert
 from priomon_monitor.alerts.evaluation.rulebook import Rulebook
@@ -109,7 +110,8 @@ class Assessor:
             if rule.name in previous:
                 watch.continue_from(previous[rule.name])
             elif alert := self._find_alert(incident):
-                watch.restore(alert)
+                saved = read_assessment(agent.node.stores.status, identity.name, rule)
+                watch.restore(alert, None if saved is None else saved.value)
             kept = published.get(rule.name)
             if kept is not None and kept.assessment.applies_to(rule, identity.generation):
                 self._published[rule.name] = kept

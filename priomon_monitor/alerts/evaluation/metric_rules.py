@@ -181,7 +181,10 @@ class MetricRules:
         elif rule.is_per_filesystem:
             observation = self._observe_storage(rule, key, machine, view)
         else:
-            observation = self._observe_machine(rule, key, machine, view)
+            observation = self._observe_machine(rule, key, machine)
+        is_open = key in view.reported
+        if is_open and isinstance(observation, Clear) and observation.reason == Reason.RECOVERED:
+            observation = self._defer_to_older_agents(observation, rule, incident, view)
 
         if not isinstance(observation, Clear) or observation.reason != Reason.NOT_MEASURED:
             self._unmeasured_since.pop(key, None)
@@ -189,27 +192,39 @@ class MetricRules:
             return Unknown("the metric has no value")
         return observation._replace(rule=rule) if isinstance(observation, Holds) else observation
 
-    def _observe_machine(self, rule: Rule, key: str, machine: Machine, view: View) -> Observation:
+    def _observe_machine(self, rule: Rule, key: str, machine: Machine) -> Observation:
         """Observe a machine through its own assessment, or else through its published values."""
         reading = machine.readings.get(rule.metric)
         if reading is None or reading.level >= ABSENT or not is_assessed(rule, reading.metric):
             return self._conditions.observe_machine(rule, key, machine)
-        assessment = read_assessment(self._status, rule, machine)
-        if assessment is None:
-            observation = self._conditions.observe_machine(rule, key, machine)
-            does_assess = machine.name in self._status.machines_with(ASSESSMENT_TOPIC)
-            if does_assess and isinstance(observation, Holds):
-                return observation._replace(not_before=self._assessments_due.get(machine.name))
-            return observation
-
-        observation = observe_assessment(rule, reading.metric, assessment)
-        is_ending = isinstance(observation, Clear) and key in view.reported
-        if is_ending and any(each.lacks(releases.ASSESSMENTS) for each in view.machines.values()):
-            # That agent would open the episode again for as long as it sees the condition hold.
-            older = self._conditions.observe_machine(replace(rule, resolve_at=None), key, machine)
-            if not isinstance(older, Clear):
-                return older
+        assessment = read_assessment(self._status, machine.name, rule)
+        if assessment is not None and assessment.applies_to(rule, machine.generation):
+            return observe_assessment(rule, reading.metric, assessment)
+        observation = self._conditions.observe_machine(rule, key, machine)
+        does_assess = machine.name in self._status.machines_with(ASSESSMENT_TOPIC)
+        if does_assess and isinstance(observation, Holds):
+            return observation._replace(not_before=self._assessments_due.get(machine.name))
         return observation
+
+    def _defer_to_older_agents(
+        self, clear: Clear, rule: Rule, incident: Incident, view: View
+    ) -> Observation:
+        """Keep an episode open for as long as an agent before 0.7.0 may open it again.
+
+        Such an agent compares the published values with the default margin.
+        """
+        if not any(each.lacks(releases.ASSESSMENTS) for each in view.members.values()):
+            return clear
+        machine = view.members[incident.subject.node]
+        conditions = replace(self._conditions, holding=view.reported)
+        rule = replace(rule, resolve_at=None)
+        if filesystem := _find_filesystem(machine, incident.subject):
+            older = conditions.observe_filesystem(rule, incident.key, filesystem)
+        elif rule.is_per_filesystem and machine.filesystems:
+            return clear  # it has ended with those of the file systems
+        else:
+            older = conditions.observe_machine(rule, incident.key, machine)
+        return clear if isinstance(older, Clear) else older
 
     def _observe_filesystem(
         self, rule: Rule, key: str, machine: Machine, filesystem: filesystems.FileSystem | None

@@ -57,10 +57,11 @@ class Watch:
             self.since, self.value = old.since, old.value
             self._has_fired, self._has_recovered = old._has_fired, old._has_recovered
 
-    def restore(self, alert: Alert) -> None:
-        """Continue an alert from before the agent's restart."""
+    def restore(self, alert: Alert, value: float | None) -> None:
+        """Continue an alert from before the agent's restart, with the value that it has quoted."""
         if alert.state != "resolved" and self._has_thresholds_of(alert.rule):
             self.since, self._sampled_at = alert.observed_since, alert.last_held
+            self.value = value
             self._has_fired = self._was_reported = alert.state == "firing"
 
     def add(self, sample: Sequence[float], is_reported: bool, now: int) -> None:

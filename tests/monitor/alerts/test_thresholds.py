@@ -103,6 +103,8 @@ def test_alert_within_its_margin_survives_silence_and_a_restart(site, end):
     site.wait(90)
     assert [it["state"] for it in site.channel.alerts if it["rule"] == "memory_full"] == ["firing"]
     assert site["n0"].evaluator.holds("memory_full n1")
+    if end == "stop":  # a crash can lose the quoted value, and the current one is shown
+        assert site["n0"].evaluator.alerts["memory_full n1"].title == FIRING
 
 
 def test_wait_continues_when_the_bound_changes(site):
@@ -143,13 +145,13 @@ def test_rule_that_only_another_agent_has_is_judged_from_published_values(site):
 @pytest.mark.verify
 def test_alert_stays_open_while_an_older_agent_would_raise_it_again(site):
     site["n0"].claim_release("0.6.0")
-    run_command(site, "rule", "memory_full", "--resolve-at", "94")
-    use_memory(site, (96, 15), (90, 80))
-    assert site.titles == [FIRING]
-    output = run_command(site, "rule", "memory_full", "--resolve-at", "93")
-    assert "upgrade n0" in output
+    use_memory(site, (99, 15), (88, 5))
+    site.latency = lambda source, target: 0.4  # so that the rule arrives before its assessment
+    assert "upgrade n0" in run_command(site, "rule", "memory_full", "--resolve-at", "94")
+    site.wait(80)
+    assert RESOLVED not in site.titles
     use_memory(site, (40, 80))
-    assert site.titles == [FIRING, RESOLVED]
+    assert site.titles[1:] == [RESOLVED]
 
 
 def test_assessment_is_rarely_published_while_a_value_hovers(site):

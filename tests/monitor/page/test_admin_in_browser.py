@@ -373,9 +373,10 @@ def test_rule_form_has_the_fields_of_its_rule_and_sends_only_changes(admin, clus
 
     press_labelled(admin, "Edit busy")
     control(admin, "average").click()
+    fill(admin, resolve_at="70")
     inspect(admin, "rule-average")
     fill(admin, **{"for": "5m\n"})
-    until_listed(admin, "#rules", "cpu averages 99.5% or above, for 5 min")
+    until_listed(admin, "#rules", "cpu averages 99.5% or above, for 5 min; resolves at 70%")
 
 
 def test_silence_is_ended_and_a_plan_is_moved(admin, cluster):

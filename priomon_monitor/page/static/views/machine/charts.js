@@ -5,7 +5,14 @@ import { Bar } from "../../components/meter.js";
 import { ErrorLine } from "../../components/text.js";
 import { pathSegment } from "../../lib/api.js";
 import { isStale, useCluster } from "../../lib/cluster.js";
-import { CHECK_UNIT, formatLatest, formatPercent, formatQuantity, formatUsage, metricTitle } from "../../lib/format.js";
+import {
+  CHECK_UNIT,
+  formatLatest,
+  formatPercent,
+  formatQuantity,
+  formatUsage,
+  metricTitle,
+} from "../../lib/format.js";
 import { html } from "../../lib/preact.js";
 import { metricTones } from "../../lib/states.js";
 import { useHistory } from "../../lib/use_history.js";
