@@ -24,11 +24,14 @@ cdef _choose_age_unit(Entries entries, Values values)
 @cython.locals(published=cython.longlong, half_unit=int, older=cython.longlong)
 cpdef long long relative_age(Entries entries, Values values, int slot, int version) noexcept
 
+@cython.locals(cache="int*", at=cython.Py_ssize_t, bits=int)
+cdef int _look_up_change_bits(Values values, int slot, int base, int version) except -1
+
 @cython.locals(
     first=cython.Py_ssize_t, changed="int*", one=cython.longlong, mask=cython.longlong, bits=int,
     metric=int,
 )
-cdef int _count_value_bits(Values values, int slot, int base, int version) except -1
+cdef int _count_change_bits(Values values, int slot, int base, int version) except -1
 
 @cython.locals(bits=cython.longlong, end=int)
 cpdef Entries take_dense_part(Entries entries, int begin, long long budget)

@@ -53,10 +53,9 @@ def make_dense(entries: Entries, values: Values, slack: int) -> None:
         version = entries.versions[index]
         base = entries.bases[index]
         entries.sizes[index] = (
-            BETWEEN.size(version - base - 1)
+            _look_up_change_bits(values, slot, base, version)
             + version_width(version - base, slack)
             + OLDER.size(relative_age(entries, values, slot, version))
-            + _count_value_bits(values, slot, base, version)
         )
 
 
@@ -87,13 +86,27 @@ def relative_age(entries: Entries, values: Values, slot: int, version: int) -> i
     return older if older < OLDER.limit else OLDER.limit
 
 
-def _count_value_bits(values: Values, slot: int, base: int, version: int) -> int:
-    """Return the bits of the values that changed after `base`, with the bitmap of their metrics."""
+def _look_up_change_bits(values: Values, slot: int, base: int, version: int) -> int:
+    """Return `_count_change_bits`, which thousands of simulated nodes need for the same entry."""
+    if not values.recent.length:
+        return _count_change_bits(values, slot, base, version)
+    cache = values.recent.cells
+    at = 4 * values.keys.length + 12 * slot + 6 * (version & 1) + 3 * (base & 1)
+    if cache[at] != base or cache[at + 1] != version:
+        cache[at + 2] = _count_change_bits(values, slot, base, version)
+        cache[at] = base
+        cache[at + 1] = version
+    bits: int = cache[at + 2]
+    return bits
+
+
+def _count_change_bits(values: Values, slot: int, base: int, version: int) -> int:
+    """Return the bits of the distance from `base`, of the changed values, and of their bitmap."""
     first = (slot * values.depth + version * values.step) * values.metrics
     changed = values.changed.cells
     one = 1  # a 64-bit variable when compiled, so that the shift cannot overflow
     mask = 0
-    bits = 0
+    bits = BETWEEN.size(version - base - 1)
     for metric in range(values.metrics):
         if changed[first + metric] > base:
             mask |= one << metric

@@ -536,7 +536,8 @@ class Values:
         recent: A cache for `size_of_changes` that is small enough for the processor's cache, or
             empty. It has four cells per slot: the newest version, and then one cell each for that
             version and the two before it. Such a cell packs the sizes of updates that cover one to
-            four versions into 7 bits each, with 0 for a size that does not fit.
+            four versions into 7 bits each, with 0 for a size that does not fit. After those of all
+            slots come twelve cells per slot for dense.py: four times (base, version, bits).
 
     Attributes by slot and metric (each origin has room for `metrics` metrics):
         priority: The metric's priority.

@@ -29,7 +29,7 @@ from priomon_core.state.table import (
 )
 from priomon_sim.engine.clock import Clock
 
-INITIAL_VERSIONS = 32
+INITIAL_VERSIONS = 9  # a power of two would map the origins' rows to the same lines of the cache
 
 
 class PublicationLog(Values):
@@ -80,7 +80,7 @@ class PublicationLog(Values):
         self._crossings: Any = np.zeros((count, 0), np.int32)
         self._metrics_with_alarm = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
-        self.recent = Row(4 * count)
+        self.recent = Row(16 * count)
         self._grow(INITIAL_VERSIONS)
 
     def find(self, key: int) -> int | None:

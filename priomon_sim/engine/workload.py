@@ -149,7 +149,9 @@ def synthetic_series(
     """Generate a node's values, float64 [steps, metrics], with one row per `interval` seconds."""
 
     def streams_of(metric: int) -> Streams:
-        return lambda purpose: np.random.default_rng([seed, node, metric, purpose])
+        # This gives the same streams as a list would, and uint32 halves the time to create one.
+        dtype = np.uint32 if seed < 2**32 else np.uint64
+        return lambda purpose: np.random.default_rng(np.array([seed, node, metric, purpose], dtype))
 
     return np.stack(
         [model.series(steps, interval, streams_of(metric)) for metric, model in enumerate(models)],
