@@ -1,4 +1,4 @@
-"""Measure how the filter, packet loss and latency affect the share of values within their bound.
+"""Measure how sampling, the filter, packet loss and latency affect the accuracy.
 
 python -m benchmarks.accuracy
 """
@@ -21,19 +21,31 @@ CASES: dict[str, dict[str, Any]] = {
     "without the filter": {"filter": "none"},
     "without loss": {"network": {"loss": "0%"}},
     "without loss, 1 ms of latency": {"network": {"loss": "0%", "latency": "1 ms"}},
+    "sampling every 10 s": {"sample_every": "10 s"},
 }
 
-HEADINGS = ("Case", "Within bound", "CPU within bound", "Median latency", "Sent per node")
+HEADINGS = (
+    "Case",
+    "Accuracy",
+    "Lost to sampling",
+    "To the filter",
+    "To the network",
+    "CPU accuracy",
+    "CPU reaction time",
+    "Sent per node",
+)
 
 
 def measure(case: str) -> list[str]:
     """Return the row of a case."""
     run = sim.run(SCENARIO, quiet=True, **COMMON | CASES[case])
+    cpu = run.truth["metrics"]["cpu"]
     return [
         case,
-        f"{run.within_bound['share']:.1%}",
-        f"{run.within_bound['by_metric']['cpu']:.1%}",
-        f"{run.delivery['p50']:.2f} s",
+        f"{run.truth['accuracy']:.1%}",
+        *(f"{share:.1%}" for share in run.truth["beyond_bound"].values()),
+        f"{cpu['accuracy']:.1%}",
+        f"{cpu['reaction_seconds']['p50']:.2f} s, {cpu['missed'] / cpu['changes']:.0%} missed",
         f"{run.bytes_per_node_per_second:,.0f} B/s",
     ]
 

@@ -4,6 +4,7 @@ python -m benchmarks.ideal_tree
 
 The ideal tree is balanced, forwards each update at once, and resends a lost one after the longest
 round trip. An update goes up to the root and down again. Both copies of a push take the same time.
+As in the demo, a change first waits up to a second for a sample.
 """
 
 from pathlib import Path
@@ -28,7 +29,7 @@ DEGREE = 8
 LOSS = 0.2
 MIN_LATENCY, MAX_LATENCY = 0.01, 0.1
 
-HEADINGS = ("Design", "CPU within bound", "Median latency", "Lag p99", "Sent per node")
+HEADINGS = ("Design", "CPU accuracy", "Median latency", "Lag p99", "Sent per node")
 
 
 def balanced_depths() -> list[int]:
@@ -59,9 +60,10 @@ def share_within_bound(latencies: NDArray[np.float64]) -> float:
     for second, sample in enumerate(samples):
         changes = publisher.select([sample], second * SECOND)
         published.append(CPU.value(changes[0][1]) if changes else published[-1])
-    delays = range(int(latencies.max()) + 2)
+    reactions = latencies + np.random.default_rng(1).random(len(latencies))
+    delays = range(int(reactions.max()) + 2)
     shares = [np.mean(abs(np.roll(published, delay) - samples) <= CPU.bound) for delay in delays]
-    return float(np.interp(latencies, delays, shares).mean())
+    return float(np.interp(reactions, delays, shares).mean())
 
 
 def ideal_row(name: str, copies: int) -> list[str]:
@@ -76,7 +78,7 @@ def simulated_row(priority: str) -> list[str]:
     runs = [sim.run(SCENARIOS / "loss20.yaml", seed=s, metrics=metrics, quiet=True) for s in SEEDS]
     return [
         f"PrioMon, CPU at {priority} priority",
-        f"{median([run.within_bound['by_metric']['cpu'] for run in runs]):.1%}",
+        f"{median([run.truth['metrics']['cpu']['accuracy'] for run in runs]):.1%}",
         f"{median([run.delivery['p50'] for run in runs]):.2f} s",
         f"{median([run.lag_seconds['p99'] for run in runs]):.2f} s",
         f"{median([run.bytes_per_node_per_second for run in runs]):,.0f} B/s",

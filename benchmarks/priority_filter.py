@@ -33,7 +33,7 @@ def measure(label: str, *scenario: Path, **settings: Any) -> tuple[str, str, str
     """Return a row with the traffic and the accuracy of a scenario."""
     runs = [sim.run(*scenario, **settings, seed=seed, quiet=True).summary for seed in SEEDS]
     traffic = median([run["bytes_per_node_per_second"] for run in runs])
-    accuracy = median([run["within_bound"]["share"] for run in runs])
+    accuracy = median([run["truth"]["accuracy"] for run in runs])
     return label, f"{traffic:,.0f} B/s", f"{accuracy:.1%}"
 
 
@@ -44,7 +44,7 @@ def main() -> None:
         rows.append(measure(f"all metrics {priority}", metrics=metrics, **LAN))
     for name in ("weighted", "bounded"):
         rows.append(measure(f"the demo with `{name}`", SCENARIOS / "loss20.yaml", filter=name))
-    print(format_table(("Case", "Sent per node", "Within bound"), rows))
+    print(format_table(("Case", "Sent per node", "Accuracy"), rows))
 
 
 if __name__ == "__main__":

@@ -31,7 +31,7 @@ def demo(folder: Path) -> str:
     run = sim.run(folder / "scenarios/loss20.yaml", quiet=True)
     findings = saving_findings("tree", {("tree", True): run.summary})
     assert findings is not None
-    cpu = format_percent(run.within_bound["by_metric"]["cpu"])
+    cpu = format_percent(run.truth["metrics"]["cpu"]["accuracy"])
     return (
         f"{findings.sentences[0]}\nFor CPU, which changes quickly, the share is {cpu}. "
         f"A node sends {run.bytes_per_node_per_second:,.0f} B/s, "
@@ -61,12 +61,12 @@ def filter_saving(folder: Path) -> str:
             f"{on['published']:.1f}%",
             *(f"{format_number(run['bytes per node'])} B/s" for run in (off, on)),
             format_factor(off["bytes per node"] / on["bytes per node"]),
-            *(f"{run['within bound']:.1f}%" for run in (off, on)),
+            *(f"{run['accuracy']:.1f}%" for run in (off, on)),
         )
         for name, on, off in zip(WORKLOADS, filtered, baselines, strict=True)
     ]
     headings = ["Machines", "Samples published", "Sent without the filter", "Sent with it"]
-    headings += ["Saving", "Within bound without the filter", "Within bound with it"]
+    headings += ["Saving", "Accuracy without the filter", "Accuracy with it"]
     return format_table(headings, rows)
 
 

@@ -570,6 +570,7 @@ ALARM_ENTRIES = (
 )
 """Entries for runs whose metrics have alarm thresholds."""
 
+TRUE_ERROR_ENTRY = CatalogEntry(_worst_true_error_reader("p99"), "true error p99", "bounds")
 TRUE_ALARM_ENTRIES = (
     CatalogEntry(
         "truth.alarms.reaction_seconds",
@@ -759,7 +760,7 @@ def truth_entries_for(units: Mapping[str, str], has_alarms: bool) -> list[Catalo
     entries = [
         *_quality_entries("truth", ""),
         CatalogEntry(_worst_true_error_reader("mean"), "mean error", "bounds"),
-        CatalogEntry(_worst_true_error_reader("p99"), "true error p99", "bounds"),
+        TRUE_ERROR_ENTRY,
     ]
     for metric, unit in units.items():
         key = f"truth.metrics.{metric}"

@@ -44,7 +44,14 @@ from priomon_results.formatting import (
     short_class_name,
 )
 from priomon_results.measure.bottleneck import is_congested
-from priomon_results.measure.catalog import BYTES_KEY, COMMON_ENTRIES, Summary, spreads_metrics
+from priomon_results.measure.catalog import (
+    BYTES_KEY,
+    COMMON_ENTRIES,
+    TRUE_ERROR_ENTRY,
+    Summary,
+    describe_yardstick,
+    spreads_metrics,
+)
 from priomon_results.measure.every_update_once import (
     AGE_BYTES,
     MAX_PAYLOAD_BYTES,
@@ -70,13 +77,14 @@ DOCUMENT_KEYS = (
     "by_encoding",
     "by_encoding_and_protocol",
     "by_filter",
+    "accuracy",
     "within_bound",
     "unfiltered",
 )
-HEADINGS = ("step", "sent per node", "saving", "within bound", "lag p99 (s)", "error p99 (bounds)")
+HEADINGS = ("step", "sent per node", "saving", "accuracy", "lag p99 (s)", "error p99 (bounds)")
 TABLE_NOTE = (
-    "Each row adds one change to the row above, and the savings multiply. Within bound is the "
-    "share of the nodes' values that are within their error bound. The error is that of the worst "
+    "Each row adds one change to the row above, and the savings multiply. Accuracy is the share "
+    "of the time in which values are within their error bound. The error is that of the worst "
     "metric, in multiples of its bound. Every step pays the same headers and encryption per "
     "datagram. Computed rows assume no failures or retransmissions."
 )
@@ -121,8 +129,14 @@ class Step:
 
     @property
     def within_bound(self) -> float | None:
-        """The share of the nodes' values that were within their error bound."""
+        """The share of the nodes' values that were within their bound of the latest sample."""
         return (self.summary.get("within_bound") or {}).get("share")
+
+    @property
+    def accuracy(self) -> float | None:
+        """The same share against the true values, if the run has measured it."""
+        share: float | None = self.summary.get("truth", {}).get("accuracy", self.within_bound)
+        return share
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,14 +247,15 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
         return Findings([explanation], [], document) if explanation else None
     measured = _without_congestion(measured)
     explanation = f"{saving.explain_increases()} {explanation}".strip()
-    within_bound = saving.steps[-1].within_bound
+    last = saving.steps[-1]
     sentence = (
         f"A node sends {format_less_or_more(saving.total)} than the baseline, "
         f"{BASELINE_DESCRIPTION}: {saving.breakdown()}."
     )
-    if within_bound is not None:
+    if last.accuracy is not None:
         sentence += (
-            f" {format_percent(within_bound)} of the nodes' values are within their error bound."
+            f" {format_percent(last.accuracy)} of the nodes' values are within their error bound"
+            f"{describe_yardstick([last.summary])}."
         )
     rows = [_step_cells(saving.steps[0], None)]
     rows += [
@@ -254,7 +269,8 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
     document |= {
         "total": saving.total,
         "by_encoding": saving.by_encoding,
-        "within_bound": within_bound,
+        "accuracy": last.accuracy,
+        "within_bound": last.within_bound,
         "rungs": _rungs(strategy, measured),
     }
     if saving.by_filter is not None:
@@ -270,12 +286,14 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
 def _step_cells(step: Step, factor: float | None) -> list[str]:
     lag = step.summary.get("lag_seconds", {}).get("p99")
     error = WORST_METRIC_ERROR.value(step.summary)["p99"] if step.summary else None
+    if "truth" in step.summary:
+        error = TRUE_ERROR_ENTRY.value(step.summary)
     traffic = f"{format_bytes(step.bytes_per_second)}/s"
     return [
         step.name,
         traffic,
         PLACEHOLDER if factor is None else format_factor(factor),
-        format_percent(step.within_bound),
+        format_percent(step.accuracy),
         format_number(lag),
         format_number(error),
     ]

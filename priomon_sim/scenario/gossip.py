@@ -324,7 +324,7 @@ class Measure(Settings):
     """The interval between probes, which inspect all nodes.
 
     Keep it out of step with the gossip period, or every probe sees the same phase of a round.
-    Default: 900 ms.
+    Accuracy, reaction time and delivery do not rest on probes. Default: 900 ms.
     """
     spread_every: PositiveDuration = yaml_default("100 ms")
     """The resolution of the convergence time and the replay in a run with real agents.
@@ -334,7 +334,8 @@ class Measure(Settings):
     spread_origins: int = Field(default=32, ge=1)
     """The maximum number of nodes whose updates are tracked, spread evenly over the cluster.
 
-    Tracking more is slower and adds little information. Default: 32.
+    Accuracy, reaction time, delivery and lag cover these nodes, and alarms cover all nodes.
+    Tracking more is slower. Default: 32.
     """
     alarm_within: PositiveDuration = yaml_default("5 s")
     """The target delay for alarms.

@@ -115,7 +115,7 @@ def test_bandwidth_saving_is_reported_as_a_sentence_and_a_table() -> None:
     assert found is not None
     assert found.sentences[0].endswith(
         "225x from the encoding and the protocol, 8x from the filter. "
-        "75% of the nodes' values are within their error bound."
+        "75% of the nodes' values are within their error bound (against the samples)."
     )
     (section,) = found.sections
     assert [row[:3] for row in section.rows] == [
