@@ -4,9 +4,7 @@ python benchmarks/sweep_overhead.py
 """
 
 import json
-import os
 import time
-from contextlib import closing
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -39,14 +37,13 @@ class Stateful(Cyclon):
         super().begin(peers)
 
 
-def measure_seconds(pool, runs=RUNS):
-    """Return the CPU time of this process and its children for some runs."""
-    started = sum(os.times()[:4])
-    with closing(pool):
-        for seed in range(runs):
-            if error := pool.compute(Point(1, seed, {}, {})).error:
-                raise SystemExit(error)
-    return sum(os.times()[:4]) - started
+def measure_seconds(pool, seed):
+    """Return the CPU time of one run."""
+    Stateful.seen.clear()
+    started = time.process_time()
+    if error := pool.compute(Point(1, seed, {}, {})).error:
+        raise SystemExit(error)
+    return time.process_time() - started
 
 
 def measure_planning(sweep):
@@ -75,9 +72,11 @@ def compare_isolation():
         base = BaseScenario(scenario.source(), Path())
         shared = Pool(partial(run_point, base))
         measure_seconds(shared, 1)  # a warm-up
-        Stateful.seen.clear()
-        isolated = measure_seconds(make_pool(base, "serial", 1))
-        plain = measure_seconds(shared)
+        pool = make_pool(base, "serial", 1)
+        isolated = plain = 0.0
+        for seed in range(RUNS):  # in turns, so that a change of the machine's load affects both
+            isolated += measure_seconds(pool, seed)
+            plain += measure_seconds(shared, seed)
         print(f"{protocol.__name__}: {isolated:.1f} s / {plain:.1f} s = {isolated / plain:.2f}")
 
 

@@ -91,6 +91,7 @@ class Snapshot:
         self._watched: list[Saved] = []
         self._generator_counts: Counter[str] = Counter()
         self._seen: dict[int, object] = dict(earlier._seen) if earlier else {}
+        self._seen[id(sys.modules)] = sys.modules  # imports must never be undone
         self._queue: deque[tuple[Any, _Route]] = deque()
         for root in roots:
             self._follow([root], _Route(""))
