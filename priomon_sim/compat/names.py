@@ -42,3 +42,4 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
 
 STREAM = -1  # `priomon_sim.links` exported this marker of TCP messages
 NO_MESSAGE = Message(0, 0)  # `priomon_sim.driver` exported this placeholder
+START_SECONDS = 60  # `priomon_sim.sweeps.cluster` waited this long for the first worker

@@ -66,7 +66,7 @@ class Changes(NamedTuple):
 
 
 class _Route(NamedTuple):
-    """How an object was reached."""
+    """The way from a variable to an object."""
 
     name: str  # of the global variable or class attribute
     is_kept: bool = False  # its owner also has a resource, and must stay in step with that
