@@ -218,10 +218,12 @@ def run(
             raise click.UsageError("--seed and --seeds cannot be used together")
         overrides = (*overrides, f"seed={seed}")
     scenarios = load_scenarios(scenario, overrides, seeds)
-    compile_if_quicker(scenarios[0], len(scenarios), quiet)
 
+    from priomon_sim.runner.lean_build import check_any_level_fits
     from priomon_sim.scenario.document import load
 
+    check_any_level_fits(scenarios[0])
+    compile_if_quicker(scenarios[0], len(scenarios), quiet)
     baselines = []
     if baseline is not None:
         baselines = [load(baseline, [("seed", str(each.seed))]) for each in scenarios]

@@ -89,13 +89,8 @@ class ClusterPlan(Plan):
     def peak_memory(self) -> int:
         """The estimated peak memory of a process that runs this simulation, in bytes."""
         generations = sum(self.timeline.generations)
-        return (
-            PROCESS_BYTES
-            + self.network.estimate_region_bytes()
-            + PAIR_BYTES * generations**2
-            + GENERATION_BYTES * generations
-            + self.history_bytes * generations // len(self.peers)
-        )
+        cluster = _cluster_bytes(len(self.peers), generations, self.history_bytes)
+        return PROCESS_BYTES + self.network.estimate_region_bytes() + cluster
 
 
 @dataclass(frozen=True, slots=True)
@@ -177,7 +172,7 @@ def build_simulation(
     Raises `SettingError` if the simulation would not fit in memory.
     """
     require_replicas(scenario)
-    _check_size(scenario, has_workload=True)
+    check_fits(scenario, restarts)
     plan = plan_cluster(scenario, series)
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
     if plan.series is None:
@@ -185,7 +180,7 @@ def build_simulation(
         plan.notes.extend(note_implied_speed(scenario))
     workload = plan.create_workload()
     assert workload is not None
-    _check_memory(scenario, plan)
+    _check_memory(scenario, sum(plan.timeline.generations), plan.peak_memory - PROCESS_BYTES)
 
     reload_filters()
     driver = Driver(
@@ -306,6 +301,26 @@ def _history_bytes(scenario: Scenario) -> int:
     return scenario.nodes * per_node
 
 
+def _cluster_bytes(nodes: int, generations: int, history_bytes: int) -> int:
+    """Estimate the memory for nodes that start `generations` times in total."""
+    return (
+        PAIR_BYTES * generations**2
+        + GENERATION_BYTES * generations
+        + history_bytes * generations // nodes
+    )
+
+
+def check_fits(scenario: Scenario, restarts: int = 0) -> None:
+    """Raise `SettingError` if a simulation would not fit in memory even without its faults.
+
+    This takes no time, whereas planning a large cluster takes many seconds.
+    """
+    _check_size(scenario, has_workload=True)
+    generations = scenario.nodes * (1 + restarts)
+    needed = _cluster_bytes(scenario.nodes, generations, _history_bytes(scenario))
+    _check_memory(scenario, generations, needed)
+
+
 def _check_size(scenario: Scenario, has_workload: bool) -> None:
     """Raise `SettingError` if the samples or the graph alone would not fit in memory.
 
@@ -331,18 +346,16 @@ def _check_size(scenario: Scenario, has_workload: bool) -> None:
         )
 
 
-def _check_memory(scenario: Scenario, plan: ClusterPlan) -> None:
-    """Raise `SettingError` if the whole simulation would not fit in memory."""
-    needed = plan.peak_memory - PROCESS_BYTES
+def _check_memory(scenario: Scenario, generations: int, needed: int) -> None:
+    """Raise `SettingError` unless the `needed` bytes of a simulation fit in memory."""
     available = available_memory()
     if needed <= available:
         return
     size = f"{scenario.nodes:,} nodes"
-    generations = sum(plan.timeline.generations)
     if generations > scenario.nodes:
         size += f" that start {generations:,} times"
     # Solve PAIR_BYTES * n**2 + per_node * n = available for the number of nodes n.
-    per_node = GENERATION_BYTES + plan.history_bytes // scenario.nodes
+    per_node = GENERATION_BYTES + _history_bytes(scenario) // scenario.nodes
     max_nodes = (isqrt(per_node**2 + 4 * PAIR_BYTES * available) - per_node) // (2 * PAIR_BYTES)
     raise SettingError(
         f"{scenario.name}: {size} take {needed / 1e9:.1f} GB of memory, "

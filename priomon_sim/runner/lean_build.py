@@ -115,6 +115,14 @@ def check_memory(scenario: Scenario, needed: int) -> None:
         )
 
 
+def check_any_level_fits(scenario: Scenario) -> None:
+    """Raise `SettingError` if the settings alone show that a run would not fit in memory."""
+    if scenario.level == "replica":
+        build.check_fits(scenario)
+    else:
+        check_memory(scenario, estimate_memory(scenario))
+
+
 def plan_lean_cluster(scenario: Scenario) -> Plan:
     """Work out the cluster that a scenario describes. Raises `PriomonError`."""
     check_memory(scenario, estimate_memory(scenario))

@@ -10,6 +10,7 @@ from click.testing import CliRunner
 from priomon_core import ROOT
 from priomon_sim.cli import compile as compile_module
 from priomon_sim.scenario.document import load
+from tests.support.sim_cli import invoke
 
 OWN_COMMAND = ["-m", "priomon_sim"]
 
@@ -71,3 +72,11 @@ def test_run_goes_on_after_a_failed_build(start, capsys):
 def test_read_only_installation_is_refused_before_the_build(monkeypatch):
     monkeypatch.setattr(os, "access", lambda *_: False)
     assert "is read-only" in CliRunner().invoke(compile_module.compile_).output
+
+
+@pytest.mark.parametrize("name", ["loss20", "million"])
+def test_run_that_does_not_fit_is_refused_before_the_build(monkeypatch, name):
+    for module in ("build", "lean_build"):
+        monkeypatch.setattr(f"priomon_sim.runner.{module}.available_memory", lambda: 10**6)
+    monkeypatch.delattr("priomon_sim.cli.main.compile_if_quicker")
+    assert "GB of memory" in invoke("run", ROOT / f"scenarios/{name}.yaml").output

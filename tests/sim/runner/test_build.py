@@ -91,6 +91,15 @@ def test_simulation_that_exceeds_available_memory_is_refused(
     build_simulation(scenario("nodes=100"))
 
 
+def test_too_many_nodes_are_refused_before_they_are_planned(
+    scenario: MakeScenario, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("priomon_sim.runner.build.available_memory", lambda: 10**10)
+    monkeypatch.delattr("priomon_sim.runner.build.create_plan")
+    with pytest.raises(SettingError, match="30,000 nodes take 31"):
+        build_simulation(scenario("nodes=30000"))
+
+
 def test_encryption_changes_nothing_but_the_size_of_each_datagram(
     build: Callable[..., Simulation],
 ) -> None:
