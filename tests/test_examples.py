@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -128,3 +129,15 @@ def test_notebook_runs_and_shows_its_stored_kinds_of_output(notebook: Path, tmp_
 def output_kinds(output: dict[str, Any]) -> list[str]:
     """Return the types of a cell's output. The values differ between versions of the code."""
     return [output["output_type"], *output.get("data", {})]
+
+
+def test_demo_keeps_its_three_promises_as_plain_python(tmp_path: Path) -> None:
+    command, plain = [sys.executable, ROOT / "examples/demo.py"], os.environ | {"PRIOMON_PURE": "1"}
+    printed = subprocess.check_output(command, cwd=tmp_path, env=plain, text=True)
+    alarms, others, detection = map(float, re.findall(r"(\d+\.\d+) s", printed))
+    loss, skipped, accuracy = map(int, re.findall(r"(\d+)%", printed))
+    assert f"loss: {loss}%" in (ROOT / "scenarios/demo.yaml").read_text("utf-8")
+    assert alarms < 0.7 * others
+    assert skipped > 80 and accuracy > 90
+    assert detection < 15
+    assert (tmp_path / printed.split()[-1]).is_file()
