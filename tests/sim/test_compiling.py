@@ -2,14 +2,17 @@
 
 import os
 import shlex
+import signal
 import subprocess
 import sys
 from types import SimpleNamespace
 
+import psutil
 import pytest
 from setuptools.errors import CompileError, PlatformError
 
 from priomon_sim import compiling
+from tests.support.waiting import until
 
 SOURCES = {
     "__init__.py": "",
@@ -21,6 +24,13 @@ SOURCES = {
 PROGRAM = """
 from priomon_core import box, twice
 print(twice.twice(box.Box()), twice.__file__.rpartition(".")[2])
+"""
+COMPILE_ON_ONE_CORE = """
+import os, pathlib
+from priomon_sim.cli import compile, main
+os.cpu_count, os.sched_getaffinity = lambda: 64, lambda _: {0}
+compile.ROOT = pathlib.Path.cwd()
+main.main(["compile", "--quiet"])
 """
 
 
@@ -105,6 +115,28 @@ def test_failed_build_says_why_and_installs_nothing(installation, capfd, command
     assert message in f"{capfd.readouterr().err} {failure.value}"
     assert list(installation.package.glob("*.so")) == []
     assert list(installation.root.glob("cache/**/*box*.so")) == []
+
+
+@pytest.mark.verify
+def test_full_cache_does_not_fail_the_build(installation, monkeypatch):
+    monkeypatch.setattr(compiling, "_open_cache", lambda fallback: installation.root / "unwritable")
+    installation.compile()
+    assert installation.run() == "42 so\n"
+
+
+@pytest.mark.verify
+def test_build_uses_only_its_cores_and_ctrl_c_prints_one_line(installation):
+    installation.before_each_compilation("touch started; exec sleep 600")
+    command = [sys.executable, "-P", "-c", COMPILE_ON_ONE_CORE]
+    options = {"cwd": installation.root, "stderr": subprocess.PIPE, "process_group": 0}
+    with psutil.Popen(command, **options) as build:
+        try:
+            until((installation.root / "started").exists)
+            translators = [c for c in build.children() if "--multiprocessing-fork" in c.cmdline()]
+        finally:
+            os.killpg(build.pid, signal.SIGINT)
+        assert build.stderr.read() == b"interrupted\n"
+    assert len(translators) == 1
 
 
 def test_cache_forgets_unused_modules_and_needs_no_home_folder(tmp_path, monkeypatch):
