@@ -1,20 +1,21 @@
-# make demo           install into .venv, run one scenario, and print the path of its report
-# make test           install, then run the linters and all quick tests
+# make demo           install into .venv, simulate 20 and then 1,000 nodes, and print the paths of the reports
+# make test           install, then run the linters and the quick tests
 # make check          run the linters and the tests of the modified files, or of FILE=path
-# make verify         run the slow tests: theory, reference figures, fuzzing, clusters of real agents
+# make verify         run the slow tests and cases: theory, reference figures, fuzzing, clusters of real agents
 # make mutants IN=priomon_core   plant faults, and show those that no test catches; see CONTRIBUTING.md
 # make test-node      run the quick tests of the node while the monitor is hidden
 # make test-plain     test the core as plain Python
 # make test-journeys  follow the README and the tutorials; needs root, iproute2, nftables, curl, chromium and chromedriver
 # make test-browser   test the web pages; needs chromium, chromedriver and npm
 # make test-containers   test docker-compose.yml and container alerts; needs a Docker engine and port 4000
-# make release-check  test other compilers and systems, and compare with the last release; see CONTRIBUTING.md
+# make release-check  test other compilers, Pythons and systems, and compare with the last release; see CONTRIBUTING.md
 # make docs           build the documentation as a searchable site in build/site
 # make figures        regenerate the published tables and pictures, or only PARTS=...; PARTS=--help lists them
 # make packages       build a plain and a compiled wheel, a source distribution and Debian packages in dist/
 # make test-packages   test that the packages install and run
 # make test-lowest    test the agent with the lowest versions of its dependencies that setup.cfg allows
 # make lint           run ruff and mypy
+# make lint-macos     run mypy for macOS
 # make lint-page      lint the web page's scripts and styles, and check their types; needs Node 18 or later
 # make compile        compile the modules of the core and the simulator that have changed
 # make clean          remove the environment and all build output
@@ -29,8 +30,9 @@ PIP = $(BIN)/python -m pip install --quiet --disable-pip-version-check --constra
 UV = $(BIN)/uv pip install --quiet --python $(BIN)/python --constraint constraints.txt
 PYTEST = $(BIN)/python -m pytest --quiet
 ON_ALL_CORES = --numprocesses logical --dist worksteal
+CORES = $$($(BIN)/python -c 'from priomon_sim.runner.host import usable_cores; print(usable_cores())')
 COMPILE = PRIOMON_PURE=1 $(BIN)/python -m priomon_sim compile
-RELEASE_CHECKS := test-answers test-sanitizer test-clang test-debian test-windows test-arm
+RELEASE_CHECKS := test-answers test-sanitizer test-clang test-debian test-newest test-without-linux test-windows test-arm
 
 # Make uv use the system's CA certificates, as pip does.
 export UV_SYSTEM_CERTS = true
@@ -38,24 +40,30 @@ export UV_SYSTEM_CERTS = true
 unexport PYTHONDONTWRITEBYTECODE
 
 .DELETE_ON_ERROR:
-.PHONY: help demo test check verify mutants docs figures packages lint lint-page node-tools compile compiler clean
+.PHONY: help demo test test-quick check verify mutants docs figures packages lint lint-macos lint-page node-tools compile compiler clean
 .PHONY: test-node test-plain test-journeys test-browser test-containers test-packages test-lowest release-check $(RELEASE_CHECKS)
 
 help:
 	@sed -n 's/^# \{0,1\}//p; /^$$/q' Makefile
 
-# The command compiles the simulator first.
-demo: .venv/demo.stamp compiler
+# The small run shows a result at once. The large one compiles the simulator first.
+demo: .venv/demo.stamp
+	@PRIOMON_PURE=1 $(BIN)/python examples/demo.py
+	@printf '\nNext: 1,000 nodes with 20%% packet loss.\n'
+	@$(MAKE) --no-print-directory compiler
 	$(BIN)/python -m priomon_sim scenarios/loss20.yaml
 
+test: .venv/test.stamp
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 lint test-quick
+
 # Where the simulator cannot be compiled, the tests run as plain Python.
-test: lint compiler
+test-quick: .venv/test.stamp compiler
 	-$(COMPILE)
-	$(PYTEST) $(ON_ALL_CORES)
+	$(PYTEST) $(ON_ALL_CORES) --quick
 
 # Many of these tests wait for real agents, so there is one more worker than there are cores.
 verify: compile
-	$(PYTEST) --numprocesses $$(($$(getconf _NPROCESSORS_ONLN) + 1)) --dist worksteal -m verify
+	$(PYTEST) --numprocesses $$(($(CORES) + 1)) --dist worksteal -m 'verify or thorough'
 
 test-node: compile
 	PYTHONPATH=$(CURDIR)/tests/support/without_monitor $(PYTEST) $(ON_ALL_CORES) tests/node tests/lab/experiment
@@ -98,6 +106,19 @@ test-clang: .venv/test.stamp
 	$(call compile-copy,CC=no-such-compiler)
 	cd .venv/$@ && PYTHONPATH=. ../../$(PYTEST) $(SAME_TRACES)
 
+test-newest:
+	rm -rf .venv/$@
+	git clone --quiet . .venv/$@/priomon
+	micromamba create --yes --quiet --prefix "$(CURDIR)/.venv/$@/python" --channel conda-forge python
+	.venv/$@/python/bin/python --version
+	$(MAKE) -C .venv/$@/priomon demo test PYTHON=../python/bin/python
+
+# Runs the quick tests and the README's uses while the features that macOS lacks are hidden.
+WITHOUT_LINUX = PYTHONPATH="$(CURDIR)/tests/support/without_linux"
+test-without-linux: compile lint-macos
+	$(WITHOUT_LINUX) $(PYTEST) $(ON_ALL_CORES) --quick
+	$(WITHOUT_LINUX) $(PYTEST) -m journeys tests/journeys/test_readme.py
+
 # The other systems are kept in this folder for the next run.
 export EMULATED ?= $(CURDIR)/.venv/emulated
 test-debian:
@@ -135,7 +156,10 @@ test-lowest: .venv/test.stamp
 lint: .venv/test.stamp
 	$(BIN)/ruff check --quiet .
 	$(BIN)/ruff format --quiet --check .
-	$(BIN)/mypy
+	$(BIN)/mypy --no-error-summary
+
+lint-macos: .venv/test.stamp
+	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin
 
 # `make lint-page FIX=--write` also formats the files.
 lint-page: node-tools

@@ -21,7 +21,7 @@ except ModuleNotFoundError as error:
         "Run `make test`, or `pip install --editable '.[test]'`."
     ) from None
 
-pytest_plugins = ["pytester", "tests.support.no_skips"]
+pytest_plugins = ["pytester", "tests.support.quick", "tests.support.skips"]
 
 # No agent that inherits this environment inspects the test machine. A test of the health collectors
 # uses `FakeHost` or `start_inspecting_agent`, which inspect a directory instead.
@@ -38,6 +38,13 @@ gc.disable()
 def pytest_collection_finish() -> None:
     gc.freeze()
     gc.enable()
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_auto_num_workers() -> int:
+    from priomon_sim.runner.host import usable_cores
+
+    return usable_cores()
 
 
 # `make test &` and nohup start us with signals ignored, and the programs that tests start would

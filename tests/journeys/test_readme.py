@@ -5,12 +5,19 @@ from pathlib import Path
 
 import pytest
 
-from tests.journeys.reader import ANY_VERDICT, assert_compared, following, read_report, run
+from tests.journeys.reader import (
+    ANY_VERDICT,
+    Commands,
+    assert_compared,
+    following,
+    read_report,
+    run,
+)
 
 pytestmark = pytest.mark.journeys
 
 
-def test_run_validate_and_sweep(clone, kernel_network):
+def test_run_validate_and_sweep(clone):
     with following("README.md") as commands:
         commands.leave_out("priomon up$")  # the monitoring tutorial begins with it
 
@@ -25,11 +32,15 @@ def test_run_validate_and_sweep(clone, kernel_network):
         assert "complete" in run("priomon sim show results/loss20/loss20.db")
 
         assert_compared(run(commands.take("live-alarms"), ANY_VERDICT), "live-alarms")
-        comparison = run(commands.take("--network kernel"), ANY_VERDICT)
-        assert_compared(comparison, "live-priorities")
-        assert "The Linux kernel limited, queued and dropped the packets" in comparison
+        commands.take("--network kernel")  # see the next test
 
         sweep = commands.take("sweep")
         assert "runs: 4 completed" in run(sweep)
         assert "gossip.fanout" in Path("results/fanout-loss/sweep.html").read_text("utf-8")
         assert "runs: 4 completed, 4 reused" in run(f"{sweep} --set sweep.seeds=2")
+
+
+def test_kernel_network(clone, kernel_network):
+    comparison = run(Commands("README.md").take("--network kernel"), ANY_VERDICT)
+    assert_compared(comparison, "live-priorities")
+    assert "The Linux kernel limited, queued and dropped the packets" in comparison

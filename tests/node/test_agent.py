@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -484,7 +483,7 @@ def test_agent_uses_a_new_sender_id_after_its_process_was_paused(
     virtual_loop.run_until_complete(scenario())
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems have no such clock")
+@pytest.mark.linux(reason="other systems have no such clock")
 def test_agent_clock_includes_suspended_time(monkeypatch: pytest.MonkeyPatch) -> None:
     home = Address("127.0.0.1", 7946)
     monkeypatch.setattr(time, "clock_gettime_ns", {time.CLOCK_BOOTTIME: 7}.get)

@@ -1,5 +1,6 @@
 """Helpers for tests that write a fake /proc and /sys."""
 
+import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -14,8 +15,11 @@ WriteFiles = Callable[[Mapping[str, object]], Path]  # the type of the `machine`
 def redirect_psutil(monkeypatch: pytest.MonkeyPatch, root: Path) -> None:
     """Make psutil read the load average and the CPU count from the files under `root`.
 
-    Setting `psutil.PROCFS_PATH` does not affect these two values.
+    Setting `psutil.PROCFS_PATH` does not affect these two values. Other systems have other
+    collectors, so the test is skipped there.
     """
+    if sys.platform != "linux":
+        pytest.skip("needs Linux")
 
     def getloadavg():
         return [float(load) for load in (root / "proc/loadavg").read_text().split()[:3]]

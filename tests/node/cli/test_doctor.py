@@ -306,6 +306,7 @@ def test_doctor_sends_peers_a_temporary_ticket_instead_of_the_token(
     ] == ([(asked, 0)] if asked else [])
 
 
+@pytest.mark.linux(reason="other systems do not report a closed port")
 def test_answers_ping_helper_distinguishes_open_from_closed_ports(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -137,7 +137,7 @@ def test_file_content_becomes_the_metric_value(tmp_path: Path) -> None:
     assert value(source_of("file", (str(path),), factor=0.001)) == 48.5
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc")
+@pytest.mark.linux(reason="there is no /proc")
 def test_escaped_child_does_not_keep_the_pipes_open(tmp_path: Path) -> None:
     file = tmp_path / "child"
     source = shell(

@@ -26,7 +26,7 @@ from tests.support.waiting import until
 
 BUILT_IN_NAMES = {metric.name for metric in BUILT_IN}
 GB = 10**9
-on_linux = pytest.mark.skipif(sys.platform != "linux", reason="compares psutil with /proc")
+on_linux = pytest.mark.linux(reason="compares psutil with /proc")
 
 
 @pytest.fixture(autouse=True)

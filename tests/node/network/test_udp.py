@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
-import sys
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -84,7 +83,7 @@ def test_invalid_address_raises_without_closing_the_transport(
     talk(bound, scenario)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not tell")
+@pytest.mark.linux(reason="other systems do not tell")
 def test_closed_port_is_reported_without_losing_other_datagrams(
     bound: socket.socket,
 ) -> None:
@@ -139,7 +138,7 @@ def test_binding_to_a_scoped_address_is_refused_with_a_reason() -> None:
         bind(Address("fe80::1%lo", 0))
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has all of 127.0.0.0/8")
+@pytest.mark.linux(reason="only Linux has all of 127.0.0.0/8")
 @pytest.mark.parametrize("wildcard", ["0.0.0.0", "::"])
 @pytest.mark.parametrize(("has_pktinfo", "expected"), [(True, "127.0.0.9"), (False, "127.0.0.1")])
 def test_reply_leaves_from_the_address_that_was_contacted(
@@ -164,7 +163,7 @@ def test_reply_leaves_from_the_address_that_was_contacted(
     talk(bind(Address(wildcard, 0)), scenario)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not report errors")
+@pytest.mark.linux(reason="other systems do not report errors")
 def test_reply_is_sent_after_the_contacted_address_is_gone() -> None:
     async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with bind(Address("127.0.0.1", 0)) as client:

@@ -6,7 +6,6 @@ import gzip
 import select
 import socket
 import ssl
-import sys
 import threading
 from contextlib import ExitStack
 
@@ -24,7 +23,7 @@ from tests.support.sites import write_certificate
 from tests.support.waiting import WAIT_SECONDS, until
 
 LOGIN = "Basic bW9uOnNAbcOp"  # mon:s@mé
-linux_only = pytest.mark.skipif(sys.platform != "linux", reason="needs Linux's loopback network")
+linux_only = pytest.mark.linux(reason="needs Linux's loopback network")
 
 
 def prober_for(text, use_proxy=False, timeout=WAIT_SECONDS, **options):

@@ -79,7 +79,7 @@ def test_usable_cores_falls_back_to_the_cpu_count(allocate, monkeypatch):
     assert host.usable_cores() == 7
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="compares Linux's unit with that of macOS")
+@pytest.mark.linux(reason="compares Linux's unit with that of macOS")
 def test_peak_memory_is_in_bytes_on_linux_and_macos(monkeypatch):
     resident = psutil.Process().memory_info().rss
     assert host.peak_memory_bytes() > resident / 2

@@ -15,7 +15,8 @@ from priomon_core.state.identity import Address
 from priomon_monitor.alerts.delivery import dispatcher
 from priomon_monitor.checks import service as check_service
 from priomon_monitor.health import wiring as health_wiring
-from priomon_node import agent, run
+from priomon_monitor.health.inspection import runner as inspection_runner
+from priomon_node import agent, measure, run
 from priomon_node.client import http_client
 from priomon_node.cluster.data_usage import DataUsage
 from priomon_node.measure import samples, storage
@@ -114,6 +115,8 @@ def _replace_hardware():
 
     return [
         (os, "fsync", lambda _descriptor: None),
+        (measure, "IS_LINUX", True),
+        (inspection_runner, "IS_LINUX", True),
         (storage, "stat_filesystem", stat_filesystem),
         (samples, "collector_classes", lambda: [SteadyLoad, Memory, storage.Storage]),
         (samples, "this_machine", lambda *_: current_host.get().collectors),

@@ -1,4 +1,10 @@
-"""A pytest plugin for the option `--no-skips`, with which a green run means that every test ran."""
+"""A pytest plugin for skipped tests: the marker `linux`, a short summary, and `--no-skips`.
+
+With that option, a green run means that every test ran.
+"""
+
+import sys
+from collections import Counter
 
 import pytest
 
@@ -9,6 +15,18 @@ def pytest_addoption(parser):
         action="store_true",
         help="Fail a test instead of skipping it, for example if it lacks root or a program.",
     )
+
+
+def pytest_runtest_setup(item):
+    if sys.platform != "linux" and item.get_closest_marker("linux"):
+        pytest.skip("needs Linux")
+
+
+def pytest_terminal_summary(terminalreporter):
+    skipped = terminalreporter.stats.get("skipped", [])
+    reasons = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in skipped)
+    for reason, count in reasons.most_common():
+        terminalreporter.write_line(f"{count:4} skipped: {reason}")
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)

@@ -1,0 +1,85 @@
+"""Hides what macOS lacks from every process that has this folder in PYTHONPATH.
+
+PrioMon and its tests are told that they run on macOS. Libraries still see Linux, and psutil still
+reads /proc, because they were built for Linux.
+"""
+
+import errno
+import fcntl
+import os
+import resource
+import shutil
+import signal
+import socket
+import sys
+import time
+from types import ModuleType
+
+REAL_PLATFORM = sys.platform
+MAX_OPEN_FILES = 256
+PATHS = ("/proc/", "/sys/", "/dev/full/", "/run/systemd/")
+PROGRAMS = {"ip", "nft", "nsenter", "setpriv", "systemctl", "systemd-analyze", "tc", "unshare"}
+NAMES = {
+    os: "O_PATH O_TMPFILE eventfd fdatasync memfd_create pidfd_open pipe2 "
+    "posix_fadvise posix_fallocate sched_getaffinity sched_setaffinity setns setresuid unshare",
+    resource: "RUSAGE_THREAD",
+    signal: "SIGRTMIN pidfd_send_signal sigtimedwait sigwaitinfo",
+    socket: "AF_NETLINK MSG_ERRQUEUE SO_PEERCRED TCP_KEEPIDLE TCP_USER_TIMEOUT",
+    time: "CLOCK_BOOTTIME",
+}
+
+
+def is_ours(frame):
+    return (frame.f_globals.get("__package__") or "").startswith(("priomon", "tests"))
+
+
+class System(ModuleType):
+    @property
+    def platform(self):
+        name = vars(self)["platform"]  # a test may have replaced it
+        return "darwin" if name is REAL_PLATFORM and is_ours(sys._getframe(1)) else name
+
+    @platform.setter
+    def platform(self, name):
+        vars(self)["platform"] = name
+
+
+def find_caller():
+    """Return the innermost frame outside this file and the standard library."""
+    frame = sys._getframe()
+    passed_over = {__name__, *sys.stdlib_module_names}
+    while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] in passed_over:
+        frame = frame.f_back
+    return frame
+
+
+def refuse_linux_features(event, arguments):
+    def fail(number, name):
+        raise OSError(number, os.strerror(number), name)
+
+    if event in ("open", "os.listdir", "os.scandir"):
+        if f"{arguments[0]}/".startswith(PATHS) and is_ours(find_caller()):
+            fail(errno.ENOENT, arguments[0])
+    elif event == "subprocess.Popen" and arguments[0] in PROGRAMS:
+        fail(errno.ENOENT, arguments[0])
+    elif event == "socket.bind" and is_ours(find_caller()):
+        host = str(arguments[1][0])  # for a Unix socket, the first character of its name
+        if host == "\0" or (host.startswith("127.") and host != "127.0.0.1"):
+            fail(errno.EADDRNOTAVAIL, host)
+
+
+def which(name, *arguments, search=shutil.which, **options):
+    return None if name in PROGRAMS else search(name, *arguments, **options)
+
+
+for module, names in NAMES.items():
+    for name in names.split():
+        vars(module).pop(name, None)
+        if name in getattr(module, "__all__", ()):
+            module.__all__.remove(name)
+fcntl.F_FULLFSYNC = fcntl.F_GETFD  # only macOS has it
+shutil.which = which
+open_files, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+resource.setrlimit(resource.RLIMIT_NOFILE, (min(open_files, MAX_OPEN_FILES), hard_limit))
+sys.__class__ = System
+sys.addaudithook(refuse_linux_features)
