@@ -24,6 +24,8 @@ A trace is a list of entries. The first element of an entry is its type:
         A sample of the machine, if the assignment has no samples.
     ["offered", ns, version, [value, ...]]
         The filter got this sample, when the node's newest update was `version`.
+    ["failed", ns, reason]
+        The agent could not carry out the action that was due at this time.
     ["over", ns, {...}]
         The final snapshot of a generation that ended before the run did.
     ["ending", ns, {...}]
@@ -41,9 +43,10 @@ import signal
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from errno import EHOSTUNREACH
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
@@ -74,6 +77,7 @@ LATE_NS = 20_000_000
 # A process that stalls for longer counts as down for the whole stall, for example after SIGSTOP.
 # The orchestrator waits equally long for an agent that does not respond.
 MAX_STALL_NS = 3 * SECOND
+PAUSE_STEP_SECONDS = 0.1  # a signal does not end a sleep, so a pause consists of short ones
 
 
 def replace_agent(program: Program, agent: Agent, transport: asyncio.DatagramTransport) -> None:
@@ -85,15 +89,21 @@ def replace_agent(program: Program, agent: Agent, transport: asyncio.DatagramTra
 
 
 def block_process(seconds: float) -> None:
-    """Block the whole process for `seconds`, or until SIGTERM or SIGINT arrives."""
-    stop_signals = {signal.SIGTERM, signal.SIGINT}
-    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, stop_signals)
-    try:
-        received = signal.sigtimedwait(stop_signals, seconds)
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
-    if received is not None:
-        signal.raise_signal(received.si_signo)  # run the regular handler
+    """Block the whole process for `seconds`, or until it has handled SIGTERM or SIGINT."""
+    deadline = time.monotonic() + seconds
+
+    def end_pause(handler: Callable[..., object], *arguments: object) -> None:
+        nonlocal deadline
+        deadline = time.monotonic()
+        handler(*arguments)
+
+    with ExitStack() as stack:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            if callable(handler := signal.getsignal(number)):
+                stack.callback(signal.signal, number, handler)
+                signal.signal(number, partial(end_pause, handler))
+        while (remaining := deadline - time.monotonic()) > 0:
+            time.sleep(min(remaining, PAUSE_STEP_SECONDS))
 
 
 class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
@@ -235,7 +245,12 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         Only one action is applied per call, so the event loop runs between actions.
         """
         if self._pending_actions and self._pending_actions[0][0] <= self.now():
-            self._apply(*self._pending_actions.popleft())
+            when, action = self._pending_actions.popleft()
+            try:
+                self._apply(when, action)
+            except Exception as error:
+                self.trace.append(["failed", when, f"{type(action).__name__}: {error!r}"])
+                raise
         if self._pending_actions:
             wait = self._pending_actions[0][0] - self.now()
             self._action_timer = asyncio.get_running_loop().call_later(

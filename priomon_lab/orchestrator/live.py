@@ -441,11 +441,22 @@ class LiveRun:
             trace = response.result()
             self._last_response[node], self._missed_polls[node] = time.monotonic(), 0
             entries = trace["entries"][self._entries_read[node] - trace["first"] :]
+            self._check_actions(node, entries)
             self.traces.add_entries(node, entries)
             self._view.add_entries(node, entries)
             self._entries_read[node] = max(
                 self._entries_read[node], trace["first"] + len(trace["entries"])
             )
+
+    def _check_actions(self, node: int, entries: Sequence[Sequence[object]]) -> None:
+        """Raise `LiveError` if an agent's trace says that it could not carry out an action."""
+        for entry in entries:
+            match entry:
+                case ["failed", int(when), reason]:
+                    raise LiveError(
+                        f"{self._plan.names[node]} could not carry out its action at "
+                        f"{when / SECOND:g} s ({reason}), so the run would not follow its scenario"
+                    )
 
     def _unresponsive_nodes(self) -> list[int]:
         now = time.monotonic()

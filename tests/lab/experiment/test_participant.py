@@ -461,15 +461,16 @@ def test_datagrams_from_another_run_are_dropped(virtual_loop: Any) -> None:
         assert len(ending["held"]) == 2  # only its own key and version
 
 
-def test_signal_ends_an_injected_process_pause_and_still_reaches_its_handler() -> None:
+def test_signal_ends_an_injected_process_pause_and_still_reaches_its_handler(monkeypatch) -> None:
     received: list[int] = []
     previous_handler = signal.signal(signal.SIGTERM, lambda number, frame: received.append(number))
-    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+    monkeypatch.delattr(signal, "sigtimedwait", raising=False)  # macOS lacks it
+    steps = iter([lambda: None, lambda: signal.raise_signal(signal.SIGTERM)])
+    clock = SimpleNamespace(monotonic=lambda: 0, sleep=lambda _: next(steps)())
+    monkeypatch.setattr("priomon_lab.experiment.participant.time", clock)
     try:
-        signal.raise_signal(signal.SIGTERM)  # pending until sigtimedwait() receives it
         block_process(3600)
     finally:
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
         signal.signal(signal.SIGTERM, previous_handler)
     assert received == [signal.SIGTERM], "the regular handler must still run"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_lab.orchestrator.agents import Member
-from priomon_lab.orchestrator.live import LiveRun
+from priomon_lab.orchestrator.live import LiveError, LiveRun
 from priomon_results.measure.summary import Summary
 from priomon_results.store import Store
 from priomon_sim.engine.generations import node_identities
@@ -52,7 +53,9 @@ def run_with_stall(
             cluster = Cluster(loop, assignments, sleep=advance_clock)
             cluster.run(2 + duration + stall, meanwhile=advance_clock)
             for node, participant in enumerate(cluster.participants):
-                run.traces.add_entries(node, participant.trace)
+                response: Future[Any] = Future()
+                response.set_result({"first": 0, "entries": participant.trace})
+                run._handle_response(node, response)
             run.traces.feed_observer(run.observer, range(3))
             summary = run.summary()
             writer.finish(
@@ -104,3 +107,11 @@ def test_faults_count_as_down_during_a_stall(
 ) -> None:
     _, live = run_with_stall(virtual_loop, tmp_path, stall=0.83, duration=3, faults=f"[{fault}]")
     assert [live[time] for time in (1.6, 1.8, 2.0, 2.2)] == expected
+
+
+def test_run_fails_if_an_agent_cannot_carry_out_a_fault(virtual_loop, tmp_path, monkeypatch):
+    monkeypatch.setattr("priomon_lab.experiment.participant.change_links", lambda *_: 1 / 0)
+    virtual_loop.set_exception_handler(lambda *_: None)
+    faults = "[{kind: partition, at: 1 s, nodes: node1}]"
+    with pytest.raises(LiveError, match=r"node0 could not .* at 1 s \(CutLinks: ZeroDivision"):
+        run_with_stall(virtual_loop, tmp_path, stall=0, duration=2, faults=faults)
