@@ -173,6 +173,7 @@ def test_secret_files_are_private(tmp_path: Path) -> None:
         os.umask(old_umask)
 
 
+@pytest.mark.linux
 def test_secrets_are_hidden_from_the_process_list() -> None:
     """`ps` does not show secrets."""
     assert not [
@@ -486,6 +487,7 @@ def test_root_service_is_refused_for_a_writable_installation(
         prepare_service(service=True, root_services=[inspect_service], channels=())
 
 
+@pytest.mark.linux
 def test_results_of_the_root_service_name_processes_without_their_arguments(tmp_path: Path) -> None:
     """The results contain no command lines or environment variables."""
     host = FakeHost(tmp_path)

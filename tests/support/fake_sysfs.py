@@ -1,6 +1,5 @@
 """Helpers for tests that write a fake /proc and /sys."""
 
-import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
@@ -8,6 +7,7 @@ import psutil
 import pytest
 
 from priomon_node.measure import count_cores, portable
+from tests.support.skips import require_linux
 
 WriteFiles = Callable[[Mapping[str, object]], Path]  # the type of the `machine` fixture
 
@@ -18,8 +18,7 @@ def redirect_psutil(monkeypatch: pytest.MonkeyPatch, root: Path) -> None:
     Setting `psutil.PROCFS_PATH` does not affect these two values. Other systems have other
     collectors, so the test is skipped there.
     """
-    if sys.platform != "linux":
-        pytest.skip("needs Linux")
+    require_linux()
 
     def getloadavg():
         return [float(load) for load in (root / "proc/loadavg").read_text().split()[:3]]

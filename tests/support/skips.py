@@ -18,7 +18,13 @@ def pytest_addoption(parser):
 
 
 def pytest_runtest_setup(item):
-    if sys.platform != "linux" and item.get_closest_marker("linux"):
+    if item.get_closest_marker("linux"):
+        require_linux()
+
+
+def require_linux():
+    """Skip the running test on other systems."""
+    if sys.platform != "linux":
         pytest.skip("needs Linux")
 
 

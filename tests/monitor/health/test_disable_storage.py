@@ -22,6 +22,7 @@ MOUNTS = "28 1 8:1 / / rw - ext4 /dev/sda1 rw\n29 28 8:2 / /home rw - ext4 /dev/
         ("storage,storage_home", {}, {}),
     ],
 )
+@pytest.mark.linux
 def test_disabling_storage_keeps_per_disk_metrics_and_file_systems(
     machine, monkeypatch, disable, expected_values, expected_disks
 ):

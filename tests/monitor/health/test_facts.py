@@ -51,6 +51,7 @@ def days_up(facts):
     ],
     ids=["host", "docker", "podman", "host from docker", "lxc", "lxc with lxcfs"],
 )
+@pytest.mark.linux
 def test_containers_report_their_own_system_and_uptime(read, files, scope, container, has_os, days):
     facts = read(files, scope)
     assert facts.container == container
@@ -58,11 +59,13 @@ def test_containers_report_their_own_system_and_uptime(read, files, scope, conta
     assert days_up(facts) == days
 
 
+@pytest.mark.linux
 def test_container_that_cannot_see_its_first_process_has_no_uptime(read):
     facts = read({"proc/1/stat": ""}, environment={"KUBERNETES_SERVICE_HOST": "10.0.0.1"})
     assert (facts.container, facts.boot_unix_seconds) == ("kubernetes", None)
 
 
+@pytest.mark.linux
 def test_missing_files_give_unknown_facts(tmp_path):
     assert read_system_facts(tmp_path, {}, "auto") == Facts(
         kernel=f"Linux {platform.release()}", architecture=platform.machine()
@@ -79,10 +82,12 @@ def test_missing_files_give_unknown_facts(tmp_path):
     ],
     ids=["no evidence", "marker", "kernel installed since boot", "automount"],
 )
+@pytest.mark.linux
 def test_pending_reboot_is_detected(read, files, expected):
     assert read(files).reboot_pending is expected
 
 
+@pytest.mark.linux
 def test_kernel_installed_before_boot_needs_no_reboot(read, monkeypatch):
     later = time.time() + 11 * DAY
     monkeypatch.setattr(time, "time", lambda: later)

@@ -9,6 +9,8 @@ from priomon_monitor.health.commands.inspect import default_state_file
 from priomon_node.cli import main
 from tests.support.fake_host import FakeHost
 
+pytestmark = pytest.mark.linux
+
 MDSTAT = "md0 : active raid1 sda[0]\n  64 blocks [2/1] [U_]\n"
 
 

@@ -26,6 +26,8 @@ from tests.support.ports import free_port
 from tests.support.secret_files import write_secret
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.linux
+
 UNIT = "priomon-inspect.service"
 
 

@@ -16,6 +16,7 @@ def record_pool(root, used, free, age=0):
 
 
 @pytest.mark.parametrize(("age", "percent"), [(0, 96), (3600, 20)])
+@pytest.mark.linux
 def test_without_access_to_zfs_the_pool_size_comes_from_the_root_service(
     mount, monkeypatch, tmp_path, age, percent
 ) -> None:

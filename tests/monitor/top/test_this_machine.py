@@ -93,6 +93,7 @@ def test_overview_applies_the_built_in_rules(machine, memory, missing, severity,
     assert ("is fine" in overview["headline"]) == (not notices)
 
 
+@pytest.mark.linux
 def test_machine_without_procfs_is_not_shown_as_healthy(monkeypatch, tmp_path):
     monkeypatch.setattr(this_machine, "this_machine", lambda: Machine(root=tmp_path))
     overview = ThisMachine().overview()

@@ -64,6 +64,7 @@ def test_pipx_gets_a_lasting_file_that_no_bad_download_replaces(tmp_path):
     assert kept.read_bytes() == b"own files"
 
 
+@pytest.mark.linux
 def test_new_machine_gets_the_services_of_this_one(tmp_path, monkeypatch):
     root_service = SimpleNamespace(FLAG="inspect", unit_file=lambda: tmp_path / "root.service")
     monkeypatch.setattr(install_lines, "ROOT_SERVICES", [root_service])

@@ -186,6 +186,7 @@ def test_join_warns_if_only_short_requests_get_through(
     assert ("datagram_limit: 900" in joined.stderr) == warns
 
 
+@pytest.mark.linux
 def test_unanswered_request_gives_advice(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(join_module, "MAX_ATTEMPTS", 20)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:

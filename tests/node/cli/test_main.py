@@ -29,6 +29,7 @@ def test_cli_does_not_import_psutil() -> None:
     assert "psutil" not in loaded
 
 
+@pytest.mark.linux
 def test_agent_on_wildcard_or_loopback_does_not_import_psutil() -> None:
     program = """if True:
         import sys, priomon_node.web.api

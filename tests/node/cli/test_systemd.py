@@ -156,6 +156,7 @@ def test_install_writes_bytecode_for_the_service(tmp_path: Path) -> None:
         (False, "/src/priomon/__main__.py", f"sudo {shlex.quote(sys.executable)} -m priomon up"),
     ],
 )
+@pytest.mark.linux
 def test_command_for_root_works_with_the_path_of_sudo(monkeypatch, is_root, program, expected):
     monkeypatch.setattr(systemd, "is_root", lambda: is_root)
     monkeypatch.setattr(sys, "argv", [program])

@@ -83,6 +83,7 @@ def test_unreachable_machine_prints_no_invitation(program: Any, greet: Greet) ->
 
 
 @pytest.mark.parametrize("managed", [True, False])
+@pytest.mark.linux
 def test_up_command_suggests_the_service_flag_only_if_systemd_is_present(
     greet: Greet, monkeypatch: pytest.MonkeyPatch, managed: bool
 ) -> None:

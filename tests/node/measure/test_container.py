@@ -172,6 +172,7 @@ def test_memory_usage_never_exceeds_the_limit(
     assert of(root).memory() == CgroupUsage(used, 4096)
 
 
+@pytest.mark.linux
 def test_scope_setting_selects_container_or_host_metrics(root: Path) -> None:
     group(root / "pod" / "agent", memory="4096", current=2048)
     for scope, percent in (("auto", 50), ("machine", pytest.approx(100, abs=0.1))):
@@ -180,6 +181,7 @@ def test_scope_setting_selects_container_or_host_metrics(root: Path) -> None:
         assert measured.values == {"memory": percent}
 
 
+@pytest.mark.linux
 def test_limit_that_is_set_or_lifted_at_run_time_is_noticed(
     root: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

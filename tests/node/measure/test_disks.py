@@ -50,6 +50,7 @@ def test_multipath_nvme_disk_counts_once(machine: WriteFiles, of_disk: int) -> N
     assert disks.read(SECOND) == {"disk": 30 * 512}
 
 
+@pytest.mark.linux
 def test_machine_without_disks_has_no_disk_metric(tmp_path: Path) -> None:
     disks = Disks(tmp_path)
     assert not disks.metrics()

@@ -221,6 +221,7 @@ def test_inaccessible_mount_is_measured_at_another_mount_point_or_reported(
     assert isinstance(found["/media/my disk"], AccessDenied)
 
 
+@pytest.mark.linux
 def test_mount_point_with_invalid_utf8_is_measured(tmp_path: Path) -> None:
     folder = os.fsencode(tmp_path) + b"/caf\xe9"
     os.mkdir(folder)  # noqa: PTH102

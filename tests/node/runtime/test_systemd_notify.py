@@ -39,6 +39,7 @@ def test_notify_sends_several_state_assignments_in_one_datagram(manager: socket.
     assert received(manager) == [b"RELOADING=1\nMONOTONIC_USEC=5"]
 
 
+@pytest.mark.linux
 def test_abstract_socket_is_supported() -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(f"\0priomon-test-{os.getpid()}")

@@ -74,6 +74,7 @@ def test_client_that_stops_reading_is_disconnected() -> None:
     with_server(scenario)
 
 
+@pytest.mark.linux
 def test_oldest_idle_connection_of_busiest_address_is_evicted(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
