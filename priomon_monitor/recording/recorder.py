@@ -91,8 +91,8 @@ class Recorder(Tracer):
 
     def _with_actual_filter(self, metric: Metric) -> Metric:
         """Account for the alert rules, which keep the agent from delaying what they watch."""
-        could_wait = metric.filter == "weighted" and metric.priority == Priority.LOW
-        if could_wait and not self._agent.may_delay(metric):
+        lowered = replace(metric, priority=Priority.LOW)  # as the user or `tune` may do
+        if metric.filter == "weighted" and not self._agent.may_delay(lowered):
             return replace(metric, filter="bounded")
         return metric
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -113,10 +114,12 @@ def tune(
 ) -> None:
     """Search for the cheapest settings that meet your goals.
 
-    Prints the best trade-offs, and saves the chosen settings as a scenario and as a settings file
-    for agents. Each trial is stored immediately, so the same command resumes after an interruption.
+    Prints the best trade-offs and the price of the chosen settings, and saves those as a scenario,
+    for agents, and for `priomon apply`. A goal for the true error searches bounds and priorities.
+    Each trial is stored immediately, so the same command resumes after an interruption.
 
     \b
+    python -m priomon_sim tune scenarios/quick.yaml --goal 'mean_error <= 0.5 bounds'
     python -m priomon_sim tune scenarios/quick.yaml --goal 'lag_p99 <= 3 s, error_max <= 1 bound'
     python -m priomon_sim tune scenarios/quick.yaml --goal 'bytes <= 300 B/s' --minimise lag_p99
 
@@ -132,6 +135,7 @@ def tune(
     from priomon_sim.runner.progress import sweep_progress
     from priomon_sim.sweeps.resume import print_restart_note
     from priomon_sim.sweeps.run import make_pool, retire_if_outdated
+    from priomon_sim.tune.price import measure_price
     from priomon_sim.tune.report import TuningResult
     from priomon_sim.tune.samplers import propose_candidates
     from priomon_sim.tune.search import load_problem, search
@@ -165,6 +169,8 @@ def tune(
             )
         notes = read_notes(store, find_sweep(store).id)
     result = TuningResult(problem, ranked, current_command())
+    if result.best.feasible and (as_json or not quiet):
+        result = replace(result, price=measure_price(problem, result.original, result.best))
     files = result.write(folder)
     if as_json or not quiet:
         findings = result.findings(runs, files).with_notes(notes)

@@ -43,7 +43,26 @@ def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
     """
     if scenario.measured is None:
         return {}, []
-    path = scenario.locate(scenario.measured)
+    cluster, exported = _read_file(scenario.locate(scenario.measured))
+
+    def hash_input(name: str) -> str:
+        return sha256(_read_as_exported(scenario.locate(name))).hexdigest()
+
+    before, after = _dump(exported, cluster.sha256.get), _dump(scenario, hash_input)
+    changed = [key for key in before | after if before.get(key) != after.get(key)]
+    figures = cluster.model_dump(exclude={"notes", "settings", "sha256"})
+    return {"measured": figures | {"changed": changed}}, cluster.notes
+
+
+def read_exported(scenario: Scenario) -> Scenario | None:
+    """Return the scenario as it was exported, or None if it was not. Raises `SettingError`."""
+    if scenario.measured is None:
+        return None
+    _, exported = _read_file(scenario.locate(scenario.measured))
+    return exported
+
+
+def _read_file(path: Path) -> tuple[MeasuredCluster, Scenario]:
     content = _read_as_exported(path)
     try:
         if (version := _Header.model_validate_json(content).version) > VERSION:
@@ -58,14 +77,7 @@ def read_measured(scenario: Scenario) -> tuple[dict[str, Any], list[str]]:
             f"{path}: expected a file from `priomon export --scenario`; export the cluster again, "
             "or remove the setting measured"
         ) from None
-
-    def hash_input(name: str) -> str:
-        return sha256(_read_as_exported(scenario.locate(name))).hexdigest()
-
-    before, after = _dump(exported, cluster.sha256.get), _dump(scenario, hash_input)
-    changed = [key for key in before | after if before.get(key) != after.get(key)]
-    figures = cluster.model_dump(exclude={"notes", "settings", "sha256"})
-    return {"measured": figures | {"changed": changed}}, cluster.notes
+    return cluster, exported
 
 
 def _read_as_exported(path: Path) -> bytes:

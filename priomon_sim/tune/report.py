@@ -22,6 +22,7 @@ from priomon_results.sweep.table import with_unit
 from priomon_sim.runner.experiment import code_version, write_settings
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.gossip import Detection, Gossip
+from priomon_sim.tune.price import Price
 from priomon_sim.tune.rollout import (
     DETECTION_TIMES,
     PUSH_SETTINGS,
@@ -43,6 +44,7 @@ class TuningResult:
     problem: TuningProblem
     trials: Sequence[Trial]
     command: str
+    price: Price | None = None
 
     @property
     def best(self) -> Trial:
@@ -107,9 +109,13 @@ class TuningResult:
         ]
         table = Section(f"{self.problem.plan.scenario.name}: best trade-offs", headings, rows)
 
-        sentences = []
+        sections, sentences = [table], []
         if self.best.feasible:
             sentences.append(f"chosen: {_format_candidate(self.best)}")
+            if self.price is not None:
+                sections.append(self.price.to_section())
+                sentences.append(self.price.describe_detection())
+                document["price"] = self.price.to_json()
             sentences += _describe_omissions(self.problem.plan.scenario)
         sentences.append(
             f"{format_count(len(self.trials), 'trial')}, {format_count(runs, 'new run')}"
@@ -117,8 +123,9 @@ class TuningResult:
         sentences += [f"wrote {file}" for file in files]
         if self.best.feasible:
             sentences += self._describe_rollout()
+            document["apply"] = self._find_cluster_changes()
             document["change_on_each_machine"] = self._find_machine_changes()
-        return Findings(sentences, [table], document)
+        return Findings(sentences, sections, document)
 
     def _is_chosen(self, trial: Trial) -> bool:
         return trial is self.best and trial.feasible
@@ -178,7 +185,7 @@ class TuningResult:
         plots = self._plot(folder / "plots")
         if not self.best.feasible:
             return plots
-        chosen = self._build_chosen()
+        chosen = self.problem.build_scenario(self.best)
         scenario_file = folder / f"{chosen.name}-tuned.yaml"
         agent_file = folder / f"{chosen.name}-agent.yaml"
         cluster_file = folder / f"{chosen.name}-cluster.yaml"
@@ -188,21 +195,29 @@ class TuningResult:
             del tuned["detection"]["detector"]
         write_settings(tuned, scenario_file, comments)
         write_agent_file(chosen, agent_file, comments)
-        write_settings(cluster_settings(chosen), cluster_file, comments + self._describe_rollout())
+        write_settings(
+            self._find_cluster_changes(), cluster_file, comments + self._describe_rollout()
+        )
         return [*plots, scenario_file, agent_file, cluster_file]
 
-    def _build_chosen(self) -> Scenario:
-        plan = self.problem.plan
-        return plan.base.variant(self.problem.space.values(self.best.candidate), plan.scenario.seed)
+    @property
+    def _deployed(self) -> Scenario:
+        return self.problem.deployed or self.problem.plan.scenario
+
+    def _find_cluster_changes(self) -> dict[str, Any]:
+        return cluster_settings(self._deployed, self.problem.build_scenario(self.best))
 
     def _find_machine_changes(self) -> dict[str, Any]:
-        deployed = self.problem.deployed or self.problem.plan.scenario
-        return find_machine_changes(deployed, self._build_chosen())
+        return find_machine_changes(self._deployed, self.problem.build_scenario(self.best))
 
     def _describe_rollout(self) -> list[str]:
         """Return the steps that give the chosen settings to a cluster that runs the scenario's."""
         name = self.problem.plan.scenario.name
         first = f"`priomon apply` sets the bounds and priorities in {name}-cluster.yaml."
+        if not self._find_cluster_changes()["metrics"]:
+            first = f"There is nothing to apply: {name}-cluster.yaml changes no bound or priority."
+            if not any(path.endswith(".priority") for path in self.problem.space.paths):
+                first += " A goal such as 'mean_error <= 0.5 bounds' searches those."
         changes = [f"{path}: {value}" for path, value in self._find_machine_changes().items()]
         if not changes:
             return [first, "The scenario's other settings stay as they are."]

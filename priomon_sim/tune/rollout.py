@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
+from dataclasses import fields, replace
 from typing import Any
 
 from priomon_core.config import SECOND, DetectionSettings
-from priomon_core.metrics import DEFAULT_SILENCE_SECONDS, Metric
+from priomon_core.metrics import DEFAULT_SILENCE_SECONDS, Metric, Priority
 from priomon_core.state.description import default_metric
 from priomon_sim.scenario.document import Scenario
 
@@ -14,14 +14,26 @@ PUSH_SETTINGS = ("flushes", "repair", "hot", "degree")  # strategy parameters th
 DETECTION_TIMES = ("probe_timeout", "tombstone")
 
 
-def cluster_settings(scenario: Scenario) -> dict[str, Any]:
-    """Return a document for `priomon apply`. It repeats defaults, to replace earlier settings."""
-    metrics = {
-        metric.name: {key: _dump_metric(metric)[key] for key in keys}
-        for metric in scenario.enabled_metrics()
-        if (keys := _list_shared_keys(metric))
-    }
+def cluster_settings(before: Scenario, after: Scenario) -> dict[str, Any]:
+    """Return a document for `priomon apply` that has only the metrics that change.
+
+    An entry replaces the cluster's earlier one, so it repeats a key that is not at its default.
+    Unless the scenario was exported, its cluster may also still have the defaults.
+    """
+    earlier = {metric.name: metric for metric in before.enabled_metrics()}
+    metrics = {}
+    for metric in after.enabled_metrics():
+        default = default_metric(metric.name) or replace(metric, priority=Priority.MEDIUM)
+        changed = _find_shared_changes(earlier.get(metric.name, default), metric)
+        adjusted = _find_shared_changes(default, metric)
+        if changed or (adjusted and after.measured is None):
+            metrics[metric.name] = adjusted | changed
     return {"metrics": metrics}
+
+
+def _find_shared_changes(before: Metric, after: Metric) -> dict[str, Any]:
+    old, new = _dump_metric(before), _dump_metric(after)
+    return {key: new[key] for key in _list_shared_keys(after) if new[key] != old[key]}
 
 
 def find_machine_changes(before: Scenario, after: Scenario) -> dict[str, Any]:
@@ -48,8 +60,8 @@ def is_detected(metric: Metric) -> bool:
 
 
 def _list_shared_keys(metric: Metric) -> tuple[str, ...]:
-    """Return the keys of a metric that any cluster accepts."""
-    return ("bound", "priority") if is_detected(metric) else ()
+    """Return the keys of a metric that `priomon apply` can set."""
+    return ("bound", "priority") if is_detected(metric) else ("priority",)
 
 
 def _dump_metric(metric: Metric) -> dict[str, Any]:

@@ -11,23 +11,26 @@ A search is stored as a sweep whose points are added batch by batch, so it can b
 
 from __future__ import annotations
 
+import json
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from priomon_core.errors import PriomonError, SettingError
 from priomon_results.measure.catalog import Goal, Measure
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
+from priomon_sim.engine.workload import find_implied_step
 from priomon_sim.runner.progress import RunCounts
 from priomon_sim.scenario.document import Scenario, load, read_source, validate_source
 from priomon_sim.scenario.errors import ScenarioError
+from priomon_sim.scenario.measured import read_exported
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import DURATION
-from priomon_sim.scenario.workload import Trace
 from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, fill_missing_values
 from priomon_sim.sweeps.run import ProgressCallback, SweepPool, run_sweep, store_plan
@@ -37,6 +40,8 @@ from priomon_sim.tune.space import Candidate, Scores, SearchSpace, make_search_s
 REDUCTION_FACTOR = 3
 # Probes at this multiple of the sampling interval cover all phases of the sampling cycle evenly.
 GOLDEN_RATIO = 0.618
+# The true errors of the worst metric, and their keys in each metric's `error_in_bounds`.
+WORST_METRIC_ERRORS = {"mean error": "mean", "true error p99": "p99"}
 
 
 class TuneError(PriomonError):
@@ -54,7 +59,7 @@ class TuningProblem:
     space: SearchSpace
     objective: Measure
     deployed: Scenario | None = None
-    """The scenario without `--set`, which stands for the running cluster, if it is valid."""
+    """The running cluster: the scenario as it was exported, or else without `--set`, if valid."""
 
     @property
     def goals(self) -> Sequence[Goal]:
@@ -67,6 +72,10 @@ class TuningProblem:
         return next(
             index for index, goal in enumerate(self.goals) if goal.measure != self.objective
         )
+
+    def build_scenario(self, trial: Trial) -> Scenario:
+        """Return the scenario with a trial's settings."""
+        return self.plan.base.variant(self.space.values(trial.candidate), self.plan.scenario.seed)
 
 
 def load_problem(
@@ -97,12 +106,12 @@ def load_problem(
             "add a goal for another measure"
         )
     base = BaseScenario(source, path.parent, (scenario.sweep or Sweep()).time_limit)
-    space = make_search_space(base, scenario, parsed_goals, fixed_axes)
+    space = make_search_space(base, scenario, parsed_goals, fixed_axes, objective)
     if isinstance(seeds, int):
         seeds = range(scenario.seed, scenario.seed + seeds)
     plan = Plan(base, scenario, space.paths, [], seeds, parsed_goals)
     try:
-        deployed = load(path)
+        deployed = read_exported(scenario) or load(path)
     except ScenarioError:
         deployed = None
     return TuningProblem(plan, space, objective, deployed)
@@ -120,8 +129,8 @@ def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
     sample_interval = scenario.sample_every or scenario.gossip.period
     probe_interval = scenario.measure.every
     pinned = {"sample_every": sample_interval}
-    if isinstance(scenario.workload, Trace) and scenario.workload.every is None:
-        pinned["workload.every"] = scenario.gossip.period
+    if scenario.workload and (step := find_implied_step(scenario)):
+        pinned["workload.every"] = step
     if sample_interval % probe_interval == 0 or probe_interval % sample_interval == 0:
         pinned["measure.every"] = round(GOLDEN_RATIO * probe_interval)
     return [(path, DURATION.format(duration)) for path, duration in pinned.items()]
@@ -143,6 +152,8 @@ class Trial:
     misses: tuple[float, ...]
     cost: float
     error: str = ""
+    metrics: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    """`truth.metrics` in the summary of the first seed, which all trials have run."""
 
     @property
     def feasible(self) -> bool:
@@ -245,13 +256,24 @@ def _read_trials(
     for number, name, value in store.query(query, sweep):
         stored[number, name].append(value)
     errors = {point.number: point.error for point in planned_points(store, sweep, ["failed"])}
+    truths: dict[int, list[dict[str, Any]]] = defaultdict(list)  # by point, seed and metric
+    query = (
+        "SELECT number, json_extract(summary, '$.truth.metrics') FROM point "
+        "WHERE sweep = ? AND status = 'complete' ORDER BY seed"
+    )
+    for number, text in store.query(query, sweep):
+        truths[number].append(json.loads(text or "{}"))
+    names = [metric.name for metric in problem.plan.scenario.enabled_metrics()]
 
     def values_of(measure: Measure, number: int, candidate: Candidate) -> list[float | None]:
+        values = stored[number, measure.name]
         # Convert errors from the candidate's scaled bounds back to the scenario's original ones.
-        factor = dict(candidate).get("bounds", 1.0) if measure.unit == "bounds" else 1.0
-        values = [
-            None if value is None else value * factor for value in stored[number, measure.name]
-        ]
+        factors = {name: problem.space.bound_factor(candidate, name) for name in names}
+        if statistic := WORST_METRIC_ERRORS.get(measure.name):
+            values = [_find_worst_error(each, statistic, factors) for each in truths[number]]
+        elif measure.unit == "bounds":
+            factor = max(factors.values(), default=1.0)
+            values = [None if value is None else value * factor for value in values]
         failed_runs = seed_counts[candidate] - len(values)
         return values + [None] * failed_runs
 
@@ -263,4 +285,17 @@ def _read_trials(
             goal.shortfall(value) for goal, value in zip(problem.goals, worst, strict=True)
         )
         cost = median(values_of(problem.objective, number, candidate))
-        yield Trial(number, candidate, seeds, worst, misses, cost, errors.get(number, ""))
+        metrics = next(iter(truths[number]), {})
+        yield Trial(number, candidate, seeds, worst, misses, cost, errors.get(number, ""), metrics)
+
+
+def _find_worst_error(
+    metrics: Mapping[str, Any], statistic: str, factors: Mapping[str, float]
+) -> float | None:
+    """Return the largest error of any metric, after scaling each by the factor of its bound."""
+    errors: list[float] = [
+        error * factors[name]
+        for name, results in metrics.items()
+        if (error := results["error_in_bounds"][statistic]) is not None
+    ]
+    return max(errors, default=None)

@@ -4,6 +4,10 @@ A metric's error bound and its maximum silence (the longest time between two pub
 guarantees to its users, so tuning must not relax them unnoticed. Error bounds are varied only if a
 goal limits an error, which is then measured in the scenario's original bounds. Maximum silences are
 varied only if a goal limits the age of values.
+
+A goal for the *true* error sees all that a bound or a priority costs, so it varies both, for the
+metrics that it covers. These are the settings that `priomon apply` can change in a running cluster.
+The gossip settings are varied only if there is another kind of goal.
 """
 
 from __future__ import annotations
@@ -14,11 +18,19 @@ from typing import Any
 
 from priomon_core.config import SECOND, STRATEGIES
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import SETTLED_ERROR, Goal
+from priomon_core.metrics import Metric, Priority
+from priomon_results.measure.catalog import (
+    SETTLED_ERROR,
+    Goal,
+    Measure,
+    measures_in,
+    truth_entries_for,
+)
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import ScenarioError, unknown_name_message
 from priomon_sim.scenario.units import DURATION, Values
 from priomon_sim.sweeps.plan import BaseScenario
+from priomon_sim.tune.rollout import is_detected
 
 FACTORS = (0.25, 0.35, 0.5, 0.7, 1.0, 1.4, 2.0, 2.8, 4.0)  # applied to the scenario's own value
 # For each gossip setting: its choices, and the strategies that it affects (empty means all).
@@ -27,6 +39,7 @@ GOSSIP_AXES: Mapping[str, tuple[tuple[Any, ...], tuple[str, ...]]] = {
     "flushes": ((1, 2, 3, 4, 6, 8), ("rumor",)),
     "degree": ((3, 4, 6, 8, 12, 16), ("tree",)),
 }
+PRIORITY_SHIFTS = {"2 lower": 2, "1 lower": 1, "same": 0, "1 higher": -1, "2 higher": -2}
 
 Candidate = tuple[tuple[str, Any], ...]
 """Pairs of axis name and choice, for the axes that affect the candidate's strategy."""
@@ -91,6 +104,14 @@ class SearchSpace:
             neighbours += [self.candidate(**current | {axis.name: choice}) for choice in choices]
         return [neighbour for neighbour in dict.fromkeys(neighbours) if neighbour != candidate]
 
+    def bound_factor(self, candidate: Candidate, metric: str) -> float:
+        """Return how many times as wide as in the scenario a candidate makes a metric's bound."""
+        choices = dict(candidate)
+        for axis in self.axes:
+            if f"metrics.{metric}.bound" in axis.choices[axis.original]:
+                return float(choices[axis.name])
+        return 1.0
+
     def values(self, candidate: Candidate) -> Values:
         """Return the scenario settings that a candidate stands for."""
         axes = {axis.name: axis for axis in self.axes}
@@ -101,7 +122,11 @@ class SearchSpace:
 
 
 def make_search_space(
-    base: BaseScenario, scenario: Scenario, goals: Sequence[Goal], fixed_axes: Collection[str]
+    base: BaseScenario,
+    scenario: Scenario,
+    goals: Sequence[Goal],
+    fixed_axes: Collection[str],
+    objective: Measure | None = None,
 ) -> SearchSpace:
     """Build the search space for the goals, without `fixed_axes` and without invalid choices.
 
@@ -115,8 +140,12 @@ def make_search_space(
             return False
         return True
 
-    all_axes = list(_make_axes(scenario, goals))
-    names = [axis.name for axis in all_axes]
+    gossip_axes = list(_make_gossip_axes(scenario))
+    all_axes = list(_make_metric_axes(scenario, goals, objective))
+    names = [axis.name for axis in (*gossip_axes, *all_axes)]
+    true_errors, _ = _classify_true_measures(scenario)
+    if not goals or any(goal.measure.name not in true_errors for goal in goals):
+        all_axes = gossip_axes + all_axes
     for name in fixed_axes:
         if name not in names:
             raise SettingError(f"--keep {name}: {unknown_name_message('axis', name, names)}")
@@ -138,7 +167,7 @@ def make_search_space(
     return SearchSpace(tuple(axes), scenario.gossip.strategy)
 
 
-def _make_axes(scenario: Scenario, goals: Sequence[Goal]) -> Iterator[Axis]:
+def _make_gossip_axes(scenario: Scenario) -> Iterator[Axis]:
     gossip = scenario.gossip
     # The built-in strategies spread metrics, so they cannot replace a protocol with another job.
     others = STRATEGIES.built_in if scenario.level == "replica" else ()
@@ -154,11 +183,49 @@ def _make_axes(scenario: Scenario, goals: Sequence[Goal]) -> Iterator[Axis]:
         original = getattr(gossip, name)
         yield _gossip_axis(name, sorted({*choices, original}), original, strategies)
 
-    measures = {goal.measure.name for goal in goals}
-    if any("error" in name for name in measures):
-        bounds = {factor: _scale_bounds(factor, scenario) for factor in _bound_factors(goals)}
-        yield Axis("bounds", bounds, 1.0)
-    if any(name.startswith("age ") for name in measures):
+
+def _classify_true_measures(scenario: Scenario) -> tuple[set[str], set[str]]:
+    """Return the names of the true errors, and of the true measures that a bound defines."""
+    units = {metric.name: metric.unit for metric in scenario.enabled_metrics()}
+    names = {measure.name for measure in measures_in(truth_entries_for(units, has_alarms=False))}
+    errors = {name for name in names if "error" in name.rpartition(": ")[2]}
+    return errors, names - errors
+
+
+def _make_metric_axes(
+    scenario: Scenario, goals: Sequence[Goal], objective: Measure | None
+) -> Iterator[Axis]:
+    true_errors, relative_to_bound = _classify_true_measures(scenario)
+    judged = {goal.measure.name for goal in goals} | ({objective.name} if objective else set())
+    other_goals = [
+        each for each in goals if each.measure.name not in true_errors | relative_to_bound
+    ]
+    has_sample_error = any("error" in goal.measure.name for goal in other_goals)
+    # A wider bound would raise the accuracy without improving any value.
+    widest = 1.0 if judged & relative_to_bound else FACTORS[-1]
+    factors = [factor for factor in _bound_factors(goals) if factor <= widest]
+    if objective and objective.name in true_errors:
+        factors = sorted({*factors, *(factor for factor in FACTORS if factor < 1)})
+
+    def bounds_axis(name: str, metrics: Sequence[Metric]) -> Axis:
+        choices = {factor: _scale_bounds(factor, metrics) for factor in factors}
+        return Axis(name, choices if metrics else {1.0: {}}, 1.0)
+
+    metrics = scenario.enabled_metrics()
+    # In a real cluster, the bound of a custom metric is in each machine's settings file.
+    adjustable = [each for each in metrics if is_detected(each) or not scenario.measured]
+    covered = {name.rpartition(": ")[0] for name in judged & true_errors}  # "" stands for all
+    if has_sample_error or "" in covered:
+        yield bounds_axis("bounds", metrics if has_sample_error else adjustable)
+    else:
+        yield from (bounds_axis(f"{m.name}_bound", [m]) for m in adjustable if m.name in covered)
+    if "" in covered:
+        yield _priorities_axis("priorities", metrics)
+    else:
+        yield from (
+            _priorities_axis(f"{m.name}_priority", [m]) for m in metrics if m.name in covered
+        )
+    if any(goal.measure.name.startswith("age ") for goal in goals):
         silences = {factor: _scale_silences(factor, scenario) for factor in FACTORS}
         yield Axis("silences", silences, 1.0)
 
@@ -168,6 +235,22 @@ def _gossip_axis(
 ) -> Axis:
     settings = {choice: {f"gossip.{name}": choice} for choice in choices}
     return Axis(name, settings, original, strategies)
+
+
+def _priorities_axis(name: str, metrics: Sequence[Metric]) -> Axis:
+    """Return an axis that shifts the priorities together, so that none overtakes another."""
+    choices = {}
+    for label, shift in PRIORITY_SHIFTS.items():
+        if any(Priority.CRITICAL <= metric.priority + shift <= Priority.LOW for metric in metrics):
+            choices[label] = {
+                f"metrics.{metric.name}.priority": _shift_priority(metric.priority, shift)
+                for metric in metrics
+            }
+    return Axis(name, choices, "same")
+
+
+def _shift_priority(priority: Priority, shift: int) -> str:
+    return Priority(min(max(priority + shift, Priority.CRITICAL), Priority.LOW)).name.lower()
 
 
 def _round_duration(nanoseconds: float) -> str:
@@ -190,10 +273,10 @@ def _bound_factors(goals: Sequence[Goal]) -> list[float]:
     return sorted({1.0, *(factor for factor in FACTORS if lowest <= factor <= highest)})
 
 
-def _scale_bounds(factor: float, scenario: Scenario) -> Values:
+def _scale_bounds(factor: float, metrics: Iterable[Metric]) -> Values:
     """Return settings that make each metric's error bound `factor` times as wide on its scale."""
     values = {}
-    for metric in scenario.enabled_metrics():
+    for metric in metrics:
         bound = metric.bound**factor if metric.scale == "log" else metric.bound * factor
         values[f"metrics.{metric.name}.bound"] = float(f"{bound:.6g}")
     return values

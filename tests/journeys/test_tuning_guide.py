@@ -45,7 +45,7 @@ def test_export_simulate_tune_and_apply(empty_folder):
         settings["metrics"]["memory"]["bound"] = 0.5
         scenario.write_text(yaml.safe_dump(settings), "utf-8")
         # A few seconds of probes on a busy machine can give any network, so the goal is easy.
-        tune = commands.take("tune").replace("2 s", "60 s")
+        tune = commands.take("tune").replace("3%", "100%")
         assert "mine-cluster.yaml" in run(f"{tune} --trials 2 --seeds 1..1 --jobs 1")
 
         assert "bound: 0.5" in first.run(commands.take("apply"))

@@ -15,6 +15,7 @@ from priomon_core.config import SECOND
 from priomon_monitor.recording import recorder, requests, round_trips, routes
 from priomon_node.network.tokens import Permission, derive_token, sign_ticket
 from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.experiment import save_inputs
 from priomon_sim.scenario.document import load
 from tests.monitor.recording.two_sites import TwoSites
 
@@ -165,6 +166,7 @@ def test_metric_that_a_rule_watches_is_not_delayed_in_the_model(cluster):
     export(cluster)
     exported = load(SCENARIO).metrics
     assert (exported["cpu"].filter, exported["network"].filter) == ("bounded", "weighted")
+    assert exported["memory"].filter == "bounded"  # in case its priority is lowered
 
 
 def test_ctrl_c_writes_what_has_been_recorded(cluster):
@@ -348,7 +350,8 @@ def test_export_states_its_exact_length_and_its_format(cluster):
 @pytest.mark.parametrize("folder", ["1e3", "09"])
 def test_folder_may_be_named_like_a_number(cluster, folder):
     cluster.start("a1")
-    assert load(Path(export(cluster, folder=folder)["scenario"])).name == folder
+    save_inputs(load(Path(export(cluster, folder=folder)["scenario"])), Path("results"))
+    assert load(Path("results/scenario.yaml")).name == folder
 
 
 def test_refusal_says_how_to_end_an_abandoned_recording(cluster):

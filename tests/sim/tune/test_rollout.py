@@ -5,15 +5,30 @@ import pytest
 from priomon_sim.tune.rollout import cluster_settings, find_machine_changes
 
 HEAT = ("metrics.heat={unit: degC, bound: 2}", "workload.heat={model: constant, value: 4}")
+EXPORTED = "measured=measured.json"
+LOW = "metrics.cpu.priority=low"
 
 
-def test_cluster_gets_defaults_too_but_no_metric_that_it_may_refuse(scenario):
-    changed = scenario(*HEAT, "metrics.cpu.bound=1", "metrics.network.scale=linear")
-    assert cluster_settings(changed)["metrics"] == {
-        "cpu": {"bound": 1, "priority": "high"},
-        "memory": {"bound": 2, "priority": "medium"},
-        "storage": {"bound": 1, "priority": "low"},
-    }
+@pytest.mark.parametrize(
+    ("before", "changes", "expected"),
+    [
+        ([], ["gossip.period=2 s"], {}),
+        ([], ["metrics.cpu.bound=1", "metrics.network.scale=linear"], {"cpu": {"bound": 1}}),
+        ([LOW], [], {"cpu": {"priority": "low"}}),
+        ([EXPORTED, LOW], [], {}),
+        ([EXPORTED, LOW], ["metrics.cpu.priority=high"], {"cpu": {"priority": "high"}}),
+        ([EXPORTED, LOW], ["metrics.cpu.bound=1"], {"cpu": {"bound": 1, "priority": "low"}}),
+        (
+            HEAT,
+            ["metrics.heat.bound=1", "metrics.heat.priority=low"],
+            {"heat": {"priority": "low"}},
+        ),
+    ],
+)
+def test_cluster_gets_the_metrics_that_change(scenario, tmp_path, before, changes, expected):
+    (tmp_path / "measured.json").touch()
+    before = [each.replace("measured.json", str(tmp_path / "measured.json")) for each in before]
+    assert cluster_settings(scenario(*before), scenario(*before, *changes))["metrics"] == expected
 
 
 @pytest.mark.parametrize(
