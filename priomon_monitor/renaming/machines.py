@@ -151,6 +151,9 @@ class Renamer:
         elif agent.registry.is_present(agent.registry.find_original(old)):
             # The announcement stays until the original has its name back. Until then, agents
             # before 0.7.0 take the name for removed, and would delete its configuration.
+            if host:  # without the address, only an admin can complete it
+                config = agent.node.stores.config
+                renames.begin_rename(config, pending._replace(host=""), agent.now_ns())
             self._end_hold(new)
         elif host == agent.identity.address.host and not self._has_other_owner(old):
             moved, warnings = self._rename_machine(old, new)

@@ -8,6 +8,7 @@ from math import inf
 import pytest
 
 from priomon_core.cluster import acceptances, renames
+from priomon_core.cluster.namesakes import CLAIM_SECONDS
 from priomon_core.shared.health import HealthItem, State
 from priomon_monitor.alerts.silences import active_silences, start_silence
 from priomon_monitor.checks.views import check_view
@@ -178,3 +179,18 @@ def test_oldest_renames_are_forgotten(cluster, monkeypatch):
     for at, name in enumerate("abc"):
         renames.record_rename(config, renames.Rename(name, "z", at), now)
     assert [each.old for each in renames.list_renames(config, now)] == ["b", "c"]
+
+
+@pytest.mark.verify
+def test_renamed_copy_takes_nothing_while_the_original_reboots(cluster):
+    cluster.apply({"required": {"n1": {"container": "web"}}})
+    cluster.start("n3")
+    for name in ("n1", "n2"):
+        cluster.start("n2", name=name)
+        cluster.wait(20)
+        cluster.stop("n2")
+    cluster.wait(CLAIM_SECONDS)
+    cluster.stop("n1")
+    cluster.start("n2")
+    cluster.wait(30)
+    assert list(cluster.export()["required"]) == ["n1"]
