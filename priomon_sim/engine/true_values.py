@@ -89,7 +89,7 @@ class TrueValues:
         """
         rows, phase = self.series[node], self.phases[node]
         first_change = start + self.step - (start + phase) % self.step
-        times = np.append(np.int64(start), np.arange(first_change, end, self.step, np.int64))
+        times = np.append(np.int64(start), np.arange(first_change, end, self.step, dtype=np.int64))
         spikes = list(self.spikes[node].between(start, end)) if node in self.spikes else []
         if edges := [at for spike in spikes for at in (spike.start, spike.end) if start < at < end]:
             times = np.union1d(times, edges)

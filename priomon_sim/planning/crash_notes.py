@@ -24,9 +24,9 @@ def note_forwarding_vertices(network: NetworkPlan, timeline: Timeline) -> Iterat
     if not network.is_underlay:
         return
     blocked: set[int] = set()
-    for _, action in timeline.actions:
-        if isinstance(action, DegradeLinks) and _drops_everything(action):
-            blocked |= action.nodes
+    for _, planned in timeline.actions:
+        if isinstance(planned, DegradeLinks) and _drops_everything(planned):
+            blocked |= planned.nodes
     # Churn without replicas is not among the actions, but the first node that it stops is known.
     for action in (*(action for _, action in timeline.actions), *timeline.first_actions.values()):
         match action:

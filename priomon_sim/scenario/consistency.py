@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from difflib import get_close_matches
 
 from priomon_core.errors import QueryError, SettingError
 from priomon_core.metrics import MAX_METRICS
@@ -328,6 +329,7 @@ def _check_plot_axes(scenario: Scenario) -> Iterator[Conflict]:
     for name, plot in scenario.plots.items():
         section, dot, _ = plot.x.partition(".")
         is_bad_path = dot and section.isidentifier() and section not in Scenario.model_fields
-        if is_bad_path or plot.x in short_names:
+        is_typo = plot.x not in VIEWS and get_close_matches(plot.x, VIEWS, cutoff=0.75)
+        if is_bad_path or is_typo or plot.x in short_names:
             expected = f"{', '.join(VIEWS)}, a measure, or a full path such as gossip.fanout"
             yield ("plots", name, "x"), f"found {plot.x!r}, expected {expected}"
