@@ -11,10 +11,10 @@ tolerance therefore applies to its distance from their range, and not from their
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass, replace
-from itertools import chain, combinations
+from itertools import combinations
 from pathlib import Path
 from typing import Any
 
@@ -30,11 +30,14 @@ from priomon_results.formatting import (
 from priomon_results.measure.catalog import (
     Measure,
     Summary,
+    measure_label,
     spreads_metrics,
     warmup_mismatch_warning,
 )
+from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.overload import overload_reason
 from priomon_results.plots.run import draw_comparison
+from priomon_results.run_settings import differing_paths, find_changes, flatten_settings
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import (
     Estimate,
@@ -49,7 +52,13 @@ from priomon_results.stats.significance import (
     welch_p_value,
 )
 from priomon_results.store import Store
-from priomon_results.tolerances import compared_measures, used_kernel_network, with_live_tolerance
+from priomon_results.tolerances import (
+    compared_measures,
+    processing_delay,
+    used_kernel_network,
+    with_live_tolerance,
+)
+from priomon_results.trade import Trade, weigh_change
 
 Group = list[Run]
 
@@ -67,7 +76,14 @@ _COMPARABLE_HINT = "only runs with the same size and duration can be compared"
 
 
 class CompareError(PriomonError):
-    """The runs do not form two groups that can be compared."""
+    """The runs do not form two groups that can be compared.
+
+    If the groups only differ too much for a verdict, `trade` still has the effect of their settings.
+    """
+
+    def __init__(self, message: str, trade: Trade | None = None) -> None:
+        super().__init__(message)
+        self.trade = trade
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,15 +174,19 @@ def compare_summaries(a: Sequence[Summary], b: Sequence[Summary]) -> list[Compar
     return [_compare_measure(measure, a, b) for measure in compared_measures([*a, *b])]
 
 
-def compare_groups(a: Group, b: Group) -> list[ComparisonRow]:
-    """Compare the medians of two groups, or a single live run with the range of its simulations."""
+def compare_groups(a: Group, b: Group, strict: bool = False) -> list[ComparisonRow]:
+    """Compare the medians of two groups, or a single live run with the range of its simulations.
+
+    With `strict`, reaction time, accuracy and detection time have tolerances too.
+    """
     first, second = ([run.summary for run in group] for group in (a, b))
-    if _uses_range(a, b):
-        return [_judge_by_range(row, first) for row in compare_summaries(first, second)]
-    if a[0].mode == b[0].mode == "sim":
-        return compare_summaries(first, second)
-    measures = map(with_live_tolerance, compared_measures([*first, *second]))
-    return [_compare_measure(measure, first, second) for measure in measures]
+    measures = compared_measures([*first, *second], strict)
+    uses_range = _uses_range(a, b)
+    if "live" in (a[0].mode, b[0].mode):
+        delay = processing_delay([*first, *second]) if strict else None
+        measures = [with_live_tolerance(measure, uses_range, delay) for measure in measures]
+    rows = [_compare_measure(measure, first, second) for measure in measures]
+    return [_judge_by_range(row, first) for row in rows] if uses_range else rows
 
 
 def select_groups(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
@@ -227,7 +247,8 @@ def check_comparable(a: Group, b: Group) -> None:
     if len(nodes_a | nodes_b) > 1:
         raise CompareError(
             f"the groups differ in their number of nodes: {_format_values(nodes_a)} and "
-            f"{_format_values(nodes_b)}; {_COMPARABLE_HINT}"
+            f"{_format_values(nodes_b)}; {_COMPARABLE_HINT}",
+            _find_trade(a, b),
         )
     if _are_twins(a, b) and not spreads_metrics(a[0].summary):
         return  # a user's protocol may stop each run at another time
@@ -236,7 +257,8 @@ def check_comparable(a: Group, b: Group) -> None:
     if min(seconds_a | seconds_b) < (1 - DURATION_TOLERANCE) * max(seconds_a | seconds_b):
         raise CompareError(
             f"the groups differ in their duration: {_format_values(seconds_a)} s and "
-            f"{_format_values(seconds_b)} s; {_COMPARABLE_HINT}"
+            f"{_format_values(seconds_b)} s; {_COMPARABLE_HINT}",
+            _find_trade(a, b),
         )
 
 
@@ -267,6 +289,7 @@ class Comparison:
     groups: tuple[Group, Group]
     rows: Sequence[ComparisonRow]
     pictures: Sequence[Path]
+    strict: bool = False
 
     @property
     def uses_range(self) -> bool:
@@ -296,7 +319,7 @@ class Comparison:
     @property
     def inconclusive(self) -> str | None:
         """A message if the host was overloaded during a live run, and otherwise None."""
-        return overload_reason(run.summary for group in self.groups for run in group)
+        return overload_reason(self._summaries())
 
     @property
     def verdict(self) -> str:
@@ -308,9 +331,9 @@ class Comparison:
     def _measured_verdict(self) -> str:
         parts = []
         if self.outside:
-            parts.append(f"outside the tolerance: {', '.join(self.outside)}")
+            parts.append(f"outside the tolerance: {', '.join(map(measure_label, self.outside))}")
         if self.unsure:
-            names = ", ".join(row.measure.name for row in self.unsure)
+            names = ", ".join(row.measure.label for row in self.unsure)
             seeds = _format_seeds(max(row.seeds_needed or 0 for row in self.unsure))
             parts.append(
                 f"over the tolerance, but not statistically significant: {names}; "
@@ -318,32 +341,46 @@ class Comparison:
             )
         scope = " of the simulated range" if self.uses_range else ""
         count = len(self.judged)
-        return "; ".join(parts) or f"{count} of {count} measures are within their tolerance{scope}"
+        parts = parts or [f"{count} of {count} measures are within their tolerance{scope}"]
+        if others := [row.measure.label for row in self._advisory_rows() if row.inside is False]:
+            parts.append(f"outside, but counted only with --strict: {', '.join(others)}")
+        return "; ".join(parts)
+
+    def _advisory_rows(self) -> list[ComparisonRow]:
+        """Return the rows that `strict` would add to the verdict on live runs."""
+        if self.strict or not _are_twins(*self.groups):
+            return []
+        judged = {row.measure.name for row in self.judged}
+        rows = compare_groups(*self.groups, strict=True)
+        return [row for row in rows if row.measure.tolerance and row.measure.name not in judged]
 
     def findings(self, details: bool = False) -> Findings:
-        """Return the comparison as sentences, a table and a JSON document.
+        """Return the comparison as sentences, tables and a JSON document.
 
-        The table has the measures with a tolerance, or all of them with `details`.
+        Groups with different settings are shown as a trade. `details` adds all other measures.
         """
-        sentences = [self.verdict]
+        section = self.section(details)
+        sections, sentences = [section], [*filter(None, [self.verdict, section.note])]
+        document = self._document() | {"trade": None}
+        if trade := _find_trade(*self.groups):
+            found = trade.findings()
+            sections = [*found.sections, *(sections if details else ())]
+            sentences = [*found.sentences, f"For the exit code, {self.verdict}."]
+            document["trade"] = found.document
         warning = warmup_mismatch_warning(
             *([run.summary for run in group] for group in self.groups)
         )
         if warning:
             sentences.insert(0, warning)
-        if self.uses_range:
-            sentences.append(RANGE_NOTE)
         if not details:
-            sentences.append(
-                f"--details shows {len(self.rows) - len(self.judged)} without a tolerance"
-            )
+            sentences.append("Add --details for all measures.")
         if self.pictures:
             sentences.append(f"plots: {self.pictures[0].parent}")
-        return Findings(sentences, [self.section(details)], self._document())
+        return Findings(sentences, sections, document)
 
     def section(self, details: bool = False) -> Section:
-        """Return the table of the measures that have a tolerance, or of all with `details`."""
-        headings = ["measure"]
+        """Return the table of the headlines and the judged measures, or of all with `details`."""
+        headings = ["measure", "priority"]
         for name, group in zip(self.names, self.groups, strict=True):
             if len(group) > 1:
                 interval = "range" if self.uses_range else interval_name(len(group))
@@ -352,10 +389,31 @@ class Comparison:
         headings += ["difference", "accepted", ""]
         run = self.groups[0][0]
         title = f"{run.nodes:,} nodes, {run.virtual_seconds:g} s"
-        rows = self.rows if details else self.judged
-        return Section(
-            title, headings, [row.cells() for row in rows], RANGE_NOTE if self.uses_range else ""
-        )
+        return Section(title, headings, self._table_rows(details), self._explain_table(), 2)
+
+    def _table_rows(self, details: bool) -> list[list[str]]:
+        cells = {row.measure.name: row.cells() for row in self.rows}
+        for row in self._advisory_rows():
+            cells[row.measure.name] = [*row.cells()[:-1], f"({row.verdict})"]
+        figures = read_figures(self._summaries())
+        priorities = {headline.name: figure.priority for headline, figure in figures.items()}
+        others = [row.measure.name for row in (self.rows if details else self.judged)]
+        return [
+            [cells[name][0], priorities.get(name, ""), *cells[name][1:]]
+            for name in dict.fromkeys([*priorities, *others])
+            if name in cells
+        ]
+
+    def _explain_table(self) -> str:
+        notes = [RANGE_NOTE] if self.uses_range else []
+        if self._advisory_rows():
+            notes.append("A verdict in brackets counts only with --strict.")
+        if self.strict and (delay := processing_delay(self._summaries())):
+            notes.append(f"The agents' own processing may add {delay * 1000:.0f} ms to an update.")
+        return " ".join(notes)
+
+    def _summaries(self) -> list[Summary]:
+        return [run.summary for group in self.groups for run in group]
 
     def _document(self) -> dict[str, Any]:
         return {
@@ -363,6 +421,7 @@ class Comparison:
             "b": self._group_document(1),
             "rows": [row.document() for row in self.rows],
             "inside": self.inside,
+            "strict": self.strict,
             "uses_range": self.uses_range,
             "pictures": [str(path) for path in self.pictures],
             "inconclusive": self.inconclusive,
@@ -379,7 +438,7 @@ class Comparison:
 
 
 def compare_stores(
-    first: Path, second: Path | None, numbers: Sequence[int], folder: Path
+    first: Path, second: Path | None, numbers: Sequence[int], folder: Path, strict: bool = False
 ) -> Comparison:
     """Compare two groups of stored runs, and write their plots to `folder`.
 
@@ -400,14 +459,21 @@ def compare_stores(
             a, b = select_groups(stores[0].runs(), str(first))
         check_comparable(a, b)
         names = label_groups(a, b, (str(first), str(second or first)))
-        rows = compare_groups(a, b)
+        rows = compare_groups(a, b, strict)
         groups = {
             name: [store.load(run.id) for run in group]
             for name, store, group in zip(names, (stores[0], stores[-1]), (a, b), strict=True)
         }
         return Comparison(
-            names, (first, second or first), (a, b), rows, draw_comparison(groups, folder)
+            names, (first, second or first), (a, b), rows, draw_comparison(groups, folder), strict
         )
+
+
+def _find_trade(a: Group, b: Group) -> Trade | None:
+    """Return the effect of the settings that differ between two groups, if there are any."""
+    if a[0].scenario_hash == b[0].scenario_hash or not find_changes(a[0], b[0]):
+        return None
+    return weigh_change(a, b)
 
 
 def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary]) -> ComparisonRow:
@@ -445,11 +511,10 @@ def _judge_by_range(row: ComparisonRow, simulated: Sequence[Summary]) -> Compari
     """Apply a row's tolerance to the nearest value in the range of the `simulated` runs."""
     values = [math.inf if value is None else value for value in map(row.measure.read, simulated)]
     low, high, live = min(values), max(values), row.b.median
-    measure = with_live_tolerance(row.measure, uses_range=True)
-    tolerance = measure.tolerance
+    tolerance = row.measure.tolerance
     inside = None if tolerance is None else tolerance.accepts(min(max(live, low), high), live)
     intervals = [(low, high), row.intervals[1]]
-    return replace(row, measure=measure, inside=inside, intervals=intervals, uses_range=True)
+    return replace(row, inside=inside, intervals=intervals, uses_range=True)
 
 
 def _estimate_document(estimate: Estimate, interval: tuple[float, float]) -> dict[str, Any]:
@@ -499,11 +564,11 @@ def _mode_label(run: Run) -> str:
 
 def _label_settings(a: Run, b: Run) -> tuple[str, str]:
     """Label two variants of a scenario by their differing settings, or by hash if many differ."""
-    settings_a = dict(_flatten(a.parameters))
-    settings_b = dict(_flatten(b.parameters))
+    settings_a = dict(flatten_settings(a.parameters))
+    settings_b = dict(flatten_settings(b.parameters))
     strategies_differ = a.strategy != b.strategy  # then the labels name the strategy already
     ignored = RUN_COLUMN_SETTINGS if strategies_differ else ("seed",)
-    paths = _differing_paths([settings_a, settings_b], ignored)
+    paths = differing_paths([settings_a, settings_b], ignored)
     if not paths and strategies_differ:
         return "", ""
     if not 1 <= len(paths) <= MAX_SETTINGS_IN_LABEL:
@@ -516,35 +581,15 @@ def differing_settings(runs: Sequence[Run]) -> list[str]:
 
     If many settings differ, the label is the scenario's hash. `RUN_COLUMN_SETTINGS` are omitted.
     """
-    all_settings = [dict(_flatten(run.parameters)) for run in runs]
-    paths = _differing_paths(all_settings, RUN_COLUMN_SETTINGS)
+    all_settings = [dict(flatten_settings(run.parameters)) for run in runs]
+    paths = differing_paths(all_settings, RUN_COLUMN_SETTINGS)
     if len(paths) > MAX_SETTINGS_IN_LABEL:
         return [run.scenario_hash[:6] for run in runs]
     return [_format_settings(settings, paths) for settings in all_settings]
 
 
-def _differing_paths(
-    all_settings: Sequence[Mapping[str, Any]], ignored: Sequence[str]
-) -> list[str]:
-    differing = []
-    for path in dict.fromkeys(chain(*all_settings)):
-        values = [settings.get(path) for settings in all_settings]
-        if path not in ignored and any(value != values[0] for value in values):
-            differing.append(path)
-    return differing
-
-
 def _format_settings(settings: Mapping[str, Any], paths: Sequence[str]) -> str:
     return ", ".join(f"{path}={settings.get(path)}" for path in paths)
-
-
-def _flatten(settings: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
-    """Yield the dotted path and the value of every setting."""
-    for key, value in settings.items():
-        if isinstance(value, Mapping):
-            yield from _flatten(value, f"{prefix}{key}.")
-        else:
-            yield prefix + key, value
 
 
 def _describe_group(group: Group) -> str:

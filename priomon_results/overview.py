@@ -1,21 +1,19 @@
-"""Builds the overview of a run: a few sentences and a table of about ten key measures.
+"""Describes a run in sentences: its conditions, its warnings, and the details behind them.
 
-The overview is shown in the terminal, the HTML report and notebooks. Runs stored by older releases
-lack some measures, whose rows are omitted.
+overview_tables.py has the figures. Runs stored by older releases lack some measures, whose
+sentences are omitted.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import Any
 
 from priomon_core.formatting import format_names
 from priomon_results.formatting import (
-    PLACEHOLDER,
     format_bit_rate,
     format_bytes,
     format_count,
-    format_factor,
     format_less_or_more,
     format_number,
     format_percent,
@@ -25,22 +23,17 @@ from priomon_results.formatting import (
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.catalog import (
     BYTES_KEY,
-    MESSAGES_KEY,
     Summary,
-    custom_entries,
     describe_warmup,
-    headline_parts,
     spreads_metrics,
 )
 from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import (
-    BASELINE_DESCRIPTION,
-    Saving,
     explain_missing_factors,
     find_saving,
     variants_of,
 )
-from priomon_results.priority_report import describe_sharing, format_latency, priority_rows
+from priomon_results.priority_report import describe_sharing, format_latency
 from priomon_results.schema import Run
 
 # Below this delivery rate, a saturated link is reported as too slow even for critical updates.
@@ -57,50 +50,34 @@ LOSS_CAUSES = {
 }
 
 
-class OverviewRow(NamedTuple):
-    """One row of the overview table: a measure's name, its value and an explanation."""
-
-    name: str
-    value: str
-    meaning: str
-
-
 def sentences(run: Run) -> list[str]:
-    """Return sentences that describe the conditions of a run and its main results."""
+    """Describe a whole run, for places that have no room for tables."""
+    return [*introduce(run), *_result_sentences(run), *list_warnings(run), *_count_sentences(run)]
+
+
+def introduce(run: Run) -> list[str]:
+    """Return the sentences above a run's headline measures."""
     result = [*compare_with_cluster(run.summary), _conditions_sentence(run)]
     if run.status != "complete":
         result.append(f"The run is {run.status}: the figures cover only the part that ran.")
+    return result
+
+
+def list_warnings(run: Run) -> list[str]:
+    """Return what went wrong in a run, and what limits the meaning of its headline measures."""
     summary = run.summary
     if not summary:
-        return result
-    if line := summary.get("narrowest_line"):
-        speed = format_bit_rate(line["bits_per_second"])
-        result.append(f"The narrowest line, {line['where']}, has {speed}.")
-    result += _loss_sentences(summary)
-    result += map(_churn_sentence, summary.get("churn") or ())
+        return []
     if not spreads_metrics(summary):
-        return result + _own_protocol_sentences(summary) + _overload_sentences(summary)
+        return _own_protocol_sentences(summary) + _overload_sentences(summary)
+    result = []
     if summary["convergence_seconds"] is None:
         result.append(
             "The cluster did not converge: at the end, "
             f"{format_percent(summary['coverage_final'])} of the node pairs knew each other."
         )
-    elif summary.get("start") != "known":
-        result.append(
-            "Every node knew every other node after "
-            f"{format_seconds(summary['convergence_seconds'])}."
-        )
-    delivery = summary.get("delivery")
-    if delivery and delivery["count"]:
-        result.append(
-            f"{format_percent(delivery['rate'])} of the updates arrived within "
-            f"{format_seconds(delivery['deadline'])}."
-        )
-    if summary[BYTES_KEY] is not None:
-        result.append(_traffic_sentence(run))
-    result += [f"{stop_sentence(stop)}." for stop in summary.get("stops", ())]
-    if detection := summary.get("detection"):
-        result.append(_false_deaths_sentence(detection))
+    if _has_false_deaths(summary):
+        result.append(_false_deaths_sentence(summary["detection"]))
     result += _bottleneck_sentences(summary)
     timers = summary.get("timers") or {}
     if skipped := timers.get("skipped_snapshots"):
@@ -112,6 +89,70 @@ def sentences(run: Run) -> list[str]:
     if examination := summary.get("examination"):
         result.append(f"Checkers: {examination['verdict']}.")
     return result
+
+
+def list_details(run: Run) -> list[str]:
+    """Return the counts and explanations that the short summary leaves out."""
+    notes = _count_sentences(run)
+    if spreads_metrics(run.summary):
+        notes.append(describe_sharing(run))
+    if saving := find_saving(run.strategy, variants_of(run)):
+        notes.append(f"The bandwidth saving is {saving.breakdown()}; {saving.basis()}.")
+        notes.append(saving.explain_increases())
+    if run.mode == "sim" or is_congested(run.summary):
+        notes.append(explain_missing_factors(run.strategy, variants_of(run)))
+    return [note for note in notes if note]
+
+
+def describe_scope(run: Run) -> list[str]:
+    """Say which time, nodes and alarms the headline measures leave out, if any."""
+    summary, truth = run.summary, run.summary.get("truth") or {}
+    result = [describe_warmup(summary)]
+    limits = []
+    if summary.get("within_bound") and truth.get("against") != "workload":
+        limits.append("against the samples")
+    if truth and truth["origins"] < run.nodes:
+        limits.append(f"on the values of {format_count(truth['origins'], 'node')}")
+    if limits:
+        result.append(f"Reaction time and accuracy are measured {', '.join(limits)}.")
+    if untracked := (truth.get("alarms") or {}).get("untracked"):
+        result.append(f"{format_count(untracked, 'alarm')} beyond the limit went unmeasured.")
+    return [sentence for sentence in result if sentence]
+
+
+def _result_sentences(run: Run) -> list[str]:
+    summary, result = run.summary, []
+    if summary and spreads_metrics(summary):
+        if summary["convergence_seconds"] is not None and summary.get("start") != "known":
+            seconds = format_seconds(summary["convergence_seconds"])
+            result.append(f"Every node knew every other node after {seconds}.")
+        delivery = summary.get("delivery")
+        if delivery and delivery["count"]:
+            result.append(
+                f"{format_percent(delivery['rate'])} of the updates arrived within "
+                f"{format_seconds(delivery['deadline'])}."
+            )
+    if summary.get(BYTES_KEY) is not None:
+        result.append(_traffic_sentence(run))
+    return result
+
+
+def _count_sentences(run: Run) -> list[str]:
+    summary, result = run.summary, []
+    if line := summary.get("narrowest_line"):
+        speed = format_bit_rate(line["bits_per_second"])
+        result.append(f"The narrowest line, {line['where']}, has {speed}.")
+    result += _loss_sentences(summary)
+    result += map(_churn_sentence, summary.get("churn") or ())
+    result += [f"{stop_sentence(stop)}." for stop in summary.get("stops", ())]
+    if summary.get("detection") and not _has_false_deaths(summary):
+        result.append("No running, reachable node was declared dead.")
+    return result
+
+
+def _has_false_deaths(summary: Summary) -> bool:
+    detection = summary.get("detection")
+    return bool(detection and any(detection["false_deaths"].values()))
 
 
 def compare_with_cluster(summary: Summary) -> list[str]:
@@ -147,37 +188,6 @@ def compare_with_cluster(summary: Summary) -> list[str]:
     return [*result, "The requests of checks, notifications and the web page are not counted."]
 
 
-def overview_rows(run: Run) -> list[OverviewRow]:
-    """Return the overview table's rows for a run, omitting measures that have no value."""
-    summary = run.summary
-    if not summary:
-        return []
-    if not spreads_metrics(summary):
-        return [*_traffic_rows(summary), *_message_rows(summary), *_custom_rows(summary)]
-    return [
-        *_speed_rows(summary),
-        *map(OverviewRow._make, priority_rows(run)),
-        *_traffic_rows(summary),
-        *_saving_rows(summary, find_saving(run.strategy, variants_of(run))),
-        *_accuracy_rows(summary),
-        *_failure_rows(summary),
-        *_optional_rows(summary),
-        *_custom_rows(summary),
-    ]
-
-
-def overview_footnotes(run: Run) -> list[str]:
-    """Return the overview table's footnotes, about the warm-up, priorities and the saving."""
-    notes = [describe_warmup(run.summary)]
-    if spreads_metrics(run.summary):
-        notes.append(describe_sharing(run))
-    if saving := find_saving(run.strategy, variants_of(run)):
-        notes.append(saving.explain_increases())
-    if run.mode == "sim" or is_congested(run.summary):
-        notes.append(explain_missing_factors(run.strategy, variants_of(run)))
-    return [note for note in notes if note]
-
-
 def _loss_sentences(summary: Summary) -> list[str]:
     lost = summary.get("lost") or {}
     causes = [f"{lost[key]:,} to {cause}" for key, cause in LOSS_CAUSES.items() if lost.get(key)]
@@ -200,8 +210,6 @@ def _overload_sentences(summary: Summary) -> list[str]:
 def _own_protocol_sentences(summary: Summary) -> list[str]:
     """Describe a run whose protocol spreads no metrics."""
     result = []
-    if summary[BYTES_KEY] is not None:
-        result.append(f"A node sent {format_bytes(summary[BYTES_KEY])}/s.")
     if step := summary.get("step_seconds"):
         result.append(f"Time advanced in steps of {step * 1000:g} ms; a message took at least one.")
     if summary["published"]:  # the nodes had replicas
@@ -210,27 +218,6 @@ def _own_protocol_sentences(summary: Summary) -> list[str]:
             "faster run."
         )
     return result
-
-
-def _message_rows(summary: Summary) -> list[OverviewRow]:
-    if not summary[MESSAGES_KEY]:
-        return []
-    meaning = f"datagrams that a node sends; {format_percent(summary['loss'])} were lost"
-    return [OverviewRow("Messages", f"{format_number(summary[MESSAGES_KEY])}/s", meaning)]
-
-
-def _custom_rows(summary: Summary) -> list[OverviewRow]:
-    rows = []
-    for entry in custom_entries([summary]):
-        details = summary["custom_measures"][entry.name]
-        if details["kind"] == "counter":
-            rows.append(OverviewRow(entry.name, entry.format(summary), "the total of the run"))
-        elif headline := headline_parts(details):
-            parts = [part for part in details if part in entry.parts]
-            texts = dict(zip(parts, entry.format_parts(summary), strict=True))
-            main = ", ".join(texts.pop(part) for part in headline)
-            rows.append(OverviewRow(entry.name, main, ", ".join(texts.values())))
-    return rows
 
 
 def _conditions_sentence(run: Run) -> str:
@@ -304,17 +291,20 @@ def _in_bits(rate: str) -> str:
 def _traffic_sentence(run: Run) -> str:
     summary = run.summary
     text = f"A node sent {format_bytes(summary[BYTES_KEY])}/s"
+    if not spreads_metrics(summary):
+        return f"{text}."
     if is_congested(summary):
         text += ", limited by the network"
     elif baseline := summary["saving_vs_baseline"]:
         text += f", {format_less_or_more(baseline['bytes_ratio'])} than in {baseline['scenario']}"
     elif saving := find_saving(run.strategy, variants_of(run)):
         text += f", {format_less_or_more(saving.total)} than the baseline ({saving.breakdown()})"
-    if accuracy := summary.get("within_bound"):
-        text += (
-            f", and {format_percent(accuracy['share'])} of the nodes' values were within "
-            "their error bound"
-        )
+    truth = summary.get("truth") or {}
+    accuracy = truth.get("accuracy", (summary.get("within_bound") or {}).get("share"))
+    if accuracy is not None:
+        text += f", and the accuracy was {format_percent(accuracy)}"
+        if truth.get("against") != "workload":
+            text += " against the samples"
     return f"{text}."
 
 
@@ -326,8 +316,6 @@ def stop_sentence(stop: Mapping[str, Any]) -> str:
 
 
 def _false_deaths_sentence(detection: Mapping[str, Any]) -> str:
-    if not any(detection["false_deaths"].values()):
-        return "No running, reachable node was declared dead."
     nodes = detection.get("accused", {}).get("death")  # older releases did not count the nodes
     if nodes == 1:
         return "1 running, reachable node was declared dead."
@@ -383,172 +371,3 @@ def _name_link(link: Mapping[str, Any]) -> str:
         return f"{link['direction']} of {link['node']}"
     where = link.get("line") or ""
     return f"line {where}" if where.startswith("from") else where.removeprefix("the ")
-
-
-def _speed_rows(summary: Summary) -> list[OverviewRow]:
-    result = []
-    if summary.get("start") != "known":
-        result.append(
-            OverviewRow(
-                "Convergence time",
-                format_seconds(summary["convergence_seconds"]),
-                "until every node knows every other node",
-            )
-        )
-    delivery = summary.get("delivery")
-    if delivery and delivery["count"]:
-        meaning = f"of the updates reach a node within {format_seconds(delivery['deadline'])}"
-        result.append(OverviewRow("Delivery rate", format_percent(delivery["rate"]), meaning))
-    lag = summary["lag_seconds"]
-    if lag["p99"] is not None:
-        meaning = (
-            "99% of the time, a node's view is at most this far behind; worst: "
-            f"{format_seconds(lag['max'])}"
-        )
-        result.append(OverviewRow("Lag", format_seconds(lag["p99"]), meaning))
-    return result
-
-
-def _traffic_rows(summary: Summary) -> list[OverviewRow]:
-    if summary[BYTES_KEY] is None:
-        return []
-    meaning = "bytes that a node sends, with headers"
-    if busiest := summary.get("busiest_node_bytes_per_second"):
-        meaning += f"; the busiest node: {format_bytes(busiest)}/s"
-    result = [OverviewRow("Traffic", f"{format_bytes(summary[BYTES_KEY])}/s", meaning)]
-    link = summary.get("bottleneck")
-    if link and (place := _name_link(link)):
-        meaning = f"of the time, the busiest link ({place}) is in use"
-        result.append(OverviewRow("Line utilization", format_percent(link["utilization"]), meaning))
-    return result
-
-
-def _saving_rows(summary: Summary, saving: Saving | None) -> list[OverviewRow]:
-    if is_congested(summary):
-        meaning = "a line was the bottleneck, so less traffic means late updates, not a saving"
-        return [OverviewRow("Bandwidth saving", PLACEHOLDER, meaning)]
-    result = []
-    if saving is not None:
-        result.append(
-            OverviewRow(
-                "Bandwidth saving",
-                format_factor(saving.total),
-                f"less traffic than the baseline, {BASELINE_DESCRIPTION}; {saving.basis()}",
-            )
-        )
-        published, filtered = (sum(summary[part].values()) for part in ("published", "filtered"))
-        skipped = (
-            f"the priority filter skips {format_percent(filtered / max(1, published + filtered))} "
-            "of the samples"
-        )
-        if saving.by_filter is None:
-            result.append(
-                OverviewRow(
-                    "  encoding",
-                    format_factor(saving.by_encoding),
-                    "compact binary messages instead of JSON",
-                )
-            )
-            result.append(
-                OverviewRow(
-                    "  protocol and filter",
-                    format_factor(saving.total / saving.by_encoding),
-                    f"only updates are sent; {skipped}",
-                )
-            )
-        else:
-            meaning = (
-                f"compact binary messages ({format_factor(saving.by_encoding)}), "
-                "and only updates are sent"
-            )
-            result.append(
-                OverviewRow(
-                    "  encoding and protocol",
-                    format_factor(saving.total / saving.by_filter),
-                    meaning,
-                )
-            )
-            result.append(OverviewRow("  filter", format_factor(saving.by_filter), skipped))
-    if baseline := summary["saving_vs_baseline"]:
-        meaning = (
-            f"less traffic than {baseline['scenario']}, whose lag is "
-            f"{format_seconds(baseline['lag_seconds']['p99'])}"
-        )
-        result.append(
-            OverviewRow(
-                f"Saving over {baseline['scenario']}",
-                format_factor(baseline["bytes_ratio"]),
-                meaning,
-            )
-        )
-    return result
-
-
-def _accuracy_rows(summary: Summary) -> list[OverviewRow]:
-    accuracy = summary.get("within_bound")
-    if not accuracy:
-        return []
-    meaning = "of the nodes' values are within their error bound"
-    worst = min(accuracy["by_metric"], key=accuracy["by_metric"].get)
-    if accuracy["by_metric"][worst] < accuracy["share"]:
-        meaning += f" ({worst}: {format_percent(accuracy['by_metric'][worst])})"
-    largest_settled = max(
-        errors["max"] or 0.0 for errors in summary["settled_error_in_bounds"].values()
-    )
-    if by_filter := accuracy.get("beyond_by_filter"):
-        share_of_rest = by_filter / (1 - accuracy["share"])
-        meaning += f"; the filter causes {format_percent(share_of_rest)} of the rest"
-    elif accuracy["share"] < 1 and largest_settled <= 1:
-        meaning += "; the rest are late because of latency, and not because of the filter"
-    return [OverviewRow("Accuracy", format_percent(accuracy["share"]), meaning)]
-
-
-def _failure_rows(summary: Summary) -> list[OverviewRow]:
-    detection = summary.get("detection")
-    if not detection:
-        return []
-    result = []
-    if detection["crashes"]:
-        meaning = "nodes stopped without notice"
-        median = (detection["seconds"]["t99"] or {}).get("p50")
-        if median is not None:
-            meaning += f"; 99% of the others knew after {format_seconds(median)} (median)"
-        if detection["unnoticed"]:
-            meaning += f"; {detection['unnoticed']:,} went unnoticed"
-        result.append(OverviewRow("Crashes", f"{detection['crashes']:,}", meaning))
-    if false_deaths := sum(detection["false_deaths"].values()):
-        meaning = (
-            f"times a running node was declared dead; {detection['false_deaths']['healthy']:,} "
-            "between healthy nodes"
-        )
-        result.append(OverviewRow("False deaths", f"{false_deaths:,}", meaning))
-    return result
-
-
-def _optional_rows(summary: Summary) -> list[OverviewRow]:
-    result = []
-    alarms = summary.get("alarm_seconds")
-    if alarms and alarms.get("in_time") is not None:
-        meaning = (
-            f"of {format_count(alarms['count'], 'alarm')} reach 99% of the nodes within "
-            f"{format_seconds(alarms['within'])}"
-        )
-        result.append(OverviewRow("Alarms in time", format_percent(alarms["in_time"]), meaning))
-    queries = summary.get("queries")
-    if queries and queries["count"]:
-        result.append(
-            OverviewRow(
-                "Query success",
-                format_percent(queries["success"]),
-                f"of {format_count(queries['count'], 'quorum read')} succeed in time",
-            )
-        )
-    if budget := summary.get("budget_used"):
-        result.append(
-            OverviewRow(
-                "Data budget used",
-                format_percent(budget["max"] / 100),
-                "by the node that spent the largest share of its budget",
-            )
-        )
-    return result

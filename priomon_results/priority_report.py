@@ -1,4 +1,4 @@
-"""Describes what each priority gets and costs, for the overview and the report."""
+"""Describes what each priority gets and costs, for the report and `--details`."""
 
 from __future__ import annotations
 
@@ -14,23 +14,20 @@ from priomon_results.formatting import (
 )
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.delivery import (
-    MIN_UPDATES_PER_PRIORITY,
-    comparable_priorities,
     reacting_priorities,
 )
 from priomon_results.schema import Run
 
-REACTION_MEANING = "median time from a value leaving its bound until another node knows"
 HEADINGS = (
     "Priority",
     "Metrics",
     "Samples sent",
     "Samples skipped",
-    "Reaction time",
+    "Reaction to a sample",
     "Latency",
 )
 TABLE_NOTE = (
-    "The reaction time starts when a value leaves its error bound or crosses its alarm threshold. "
+    "The reaction starts when a sample leaves its error bound or crosses its alarm threshold. "
     "The latency starts when an update is published, so it misses the time for which the filter "
     "held the change back, and it includes refreshes of unchanged values. Both end when another "
     "node has the update. Samples are counted on all nodes, and updates on the tracked ones."
@@ -42,22 +39,6 @@ def format_latency(latencies: Mapping[str, Any], name: str) -> str:
     if latencies[name] is None:
         return f"over {format_seconds(latencies['longest'])}"
     return format_seconds(latencies[name])
-
-
-def priority_rows(run: Run) -> list[tuple[str, str, str]]:
-    """Return the name, value and meaning of the overview's rows about priorities."""
-    if "priorities" not in run.summary:  # stored before 0.6.0
-        return [_latency_row(run, name) for name in comparable_priorities([run])]
-    rows = [("Reaction time", "", REACTION_MEANING)]
-    for name, results in run.summary["priorities"].items():
-        value, basis = "", format_count(results["updates"], "update")
-        if results["updates"] >= MIN_UPDATES_PER_PRIORITY:
-            value = format_latency(results["reaction_seconds"], "p50")
-            basis += f", p99: {format_latency(results['reaction_seconds'], 'p99')}"
-        else:
-            basis += ", too few to tell"
-        rows.append((f"  {name}", value, f"{basis}; {_describe_samples(results)}"))
-    return rows
 
 
 def describe_sharing(run: Run) -> str:
@@ -97,13 +78,6 @@ def priority_section(run: Run) -> Section:
     return Section("Priorities", HEADINGS, rows, TABLE_NOTE)
 
 
-def _describe_samples(results: Mapping[str, Any]) -> str:
-    if not results["metrics"]:
-        return "alarms, which are never skipped"
-    sent = format_count(results["sent"], "sample")
-    return f"{', '.join(results['metrics'])}: {sent} sent, {results['skipped']:,} skipped"
-
-
 def _format_times(times: Mapping[str, Any], updates: str) -> str:
     if not times["count"]:
         return PLACEHOLDER
@@ -114,12 +88,3 @@ def _estimate_updates(run: Run, latencies: Mapping[str, Any]) -> str:
     """Convert deliveries to updates, which is exact unless a node was down."""
     updates = format_count(round(latencies["count"] / max(run.nodes - 1, 1)), "update")
     return f"at least {updates}" if run.summary.get("faults") else updates
-
-
-def _latency_row(run: Run, name: str) -> tuple[str, str, str]:
-    latencies = run.summary["delivery"]["by_priority"][name]
-    meaning = (
-        f"median time for a {name}-priority update to reach a node; "
-        f"{_estimate_updates(run, latencies)}, p99: {format_latency(latencies, 'p99')}"
-    )
-    return f"Latency, {name}", format_latency(latencies, "p50"), meaning

@@ -24,9 +24,9 @@ from priomon_results.formatting import (
 )
 from priomon_results.measure.bottleneck import is_congested
 from priomon_results.measure.catalog import (
-    PRIORITIES,
     Measure,
     Summary,
+    common_entries,
     custom_entries,
     measure_label,
     measures_in,
@@ -35,9 +35,11 @@ from priomon_results.measure.catalog import (
     reported_entries,
     spreads_metrics,
 )
+from priomon_results.measure.headlines import read_figures
 from priomon_results.measure.saving import run_saving_findings, with_saving_runs
-from priomon_results.overview import overview_footnotes, overview_rows
+from priomon_results.overview import describe_scope, introduce, list_details, list_warnings
 from priomon_results.overview import sentences as sentences
+from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.plots.groups import describe_runs, metric_unit
 from priomon_results.plots.run import OVERLAY_PLOTS, PLOTS
 from priomon_results.priority_report import priority_section
@@ -47,15 +49,6 @@ from priomon_results.store import Store
 from priomon_results.templating import render_template
 
 MAIN_PLOTS = ("reaction", "convergence", "delivery", "saving")  # shown right below the summary
-MAIN_MEASURES = (
-    "convergence time",
-    "delivery rate",
-    "lag p99",
-    "bytes per node",
-    "within bound",
-    "alarms in time",
-    "99 % hold it dead",
-)
 MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
 
 
@@ -96,9 +89,12 @@ def write_report(
         "report.html",
         run=run,
         summary=run.summary,
-        sentences=sentences(run),
+        sentences=[*introduce(run), *list_warnings(run)],
         overview=overview_rows(run),
-        footnotes=overview_footnotes(run),
+        by_metric=metric_section(run),
+        errors=error_section(run),
+        footnotes=describe_scope(run),
+        details=list_details(run),
         comparison=comparison,
         priorities=priority_section(run) if spreads_metrics(run.summary) else None,
         seeds=seeds_section(summaries) if len(summaries) > 1 else None,
@@ -125,7 +121,7 @@ def seeds_section(
 ) -> Section:
     """Return a table of each measure's median and interval over runs with different seeds.
 
-    If there are few seeds, each gets a column. Without `details`, only the main measures are shown.
+    If there are few seeds, each gets a column. Without `details`, only the headlines are shown.
     """
     shown = summaries if len(summaries) <= MAX_SEED_COLUMNS else []
     rows = []
@@ -146,18 +142,12 @@ def seeds_section(
 
 
 def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]:
-    measures = measures_in(reported_entries(summaries))
-    for metric in metrics_of(summaries[0]):
+    known = {measure.name: measure for measure in measures_in(common_entries(summaries))}
+    measures = [known[headline.name] for headline in read_figures(summaries)]
+    others = measures_in(reported_entries(summaries) if details else custom_entries(summaries))
+    measures += [measure for measure in others if measure not in measures]
+    for metric in metrics_of(summaries[0]) if details else ():
         measures += metric_measures(metric)
-    if not details:
-        main = {*MAIN_MEASURES, *(f"{priority} reaction time p50" for priority in PRIORITIES)}
-        main |= {measure.name for measure in measures_in(custom_entries(summaries))}
-        measures = [
-            measure
-            for measure in measures
-            if measure.name in main
-            and any(measure.read(summary) is not None for summary in summaries)
-        ]
     if baseline := summaries[0]["saving_vs_baseline"]:
         measures.append(
             Measure(

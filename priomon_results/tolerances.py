@@ -18,11 +18,12 @@ from priomon_results.measure.catalog import (
     metrics_of,
 )
 from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
+from priomon_results.measure.headlines import ACCURACY, DETECTION, REACTION, read_figures
 
 PRIORITY_LATENCY = Tolerance(0.25, min_seconds=0.1)
 # A floor of 0.1 s would accept any latency on a fast network. For real agents, the floor covers
 # only the time that they need to process an update, which the simulator leaves out. With ten agents
-# on two cores, that is about 12 ms.
+# on two cores, that is about 12 ms. A strict comparison uses the measured time instead.
 LIVE_PRIORITY_LATENCY = Tolerance(0.25, late_seconds=0.015)
 # The range of many seeds already covers most of what differs by chance.
 PRIORITY_LATENCY_BEYOND_RANGE = replace(LIVE_PRIORITY_LATENCY, limit=0.15)
@@ -43,6 +44,12 @@ KERNEL_TOLERANCES = {
     "recovery": Tolerance(0.35, min_seconds=2),
     "false deaths, all healthy": Tolerance(0, "deaths"),
 }
+# A strict comparison also judges these kinds of headlines.
+STRICT_TOLERANCES = {
+    REACTION: Tolerance(0.25, late_seconds=LIVE_PRIORITY_LATENCY.late_seconds),
+    ACCURACY: Tolerance(5, "points"),
+    DETECTION: Tolerance(0.15),
+}
 
 
 def used_kernel_network(summary: Summary) -> bool:
@@ -50,7 +57,7 @@ def used_kernel_network(summary: Summary) -> bool:
     return summary.get("network") == "kernel"
 
 
-def compared_measures(summaries: Sequence[Summary]) -> list[Measure]:
+def compared_measures(summaries: Sequence[Summary], strict: bool = False) -> list[Measure]:
     """Return the measures that all of the runs have, each with its tolerance, if any."""
     measures = measures_in(common_entries(summaries))
     is_kernel = any(map(used_kernel_network, summaries))
@@ -68,14 +75,39 @@ def compared_measures(summaries: Sequence[Summary]) -> list[Measure]:
     for metric in metrics_of(summaries[0]):
         if all(metric in metrics_of(summary) for summary in summaries):
             measures += metric_measures(metric)
+    if strict:
+        tolerances |= _strict_tolerances(summaries)
     return [replace(each, tolerance=tolerances.get(each.name, each.tolerance)) for each in measures]
 
 
-def with_live_tolerance(measure: Measure, uses_range: bool = False) -> Measure:
-    """Return the measure with its tolerance for live runs, around a median or a range."""
-    if measure.tolerance != PRIORITY_LATENCY:
-        return measure
-    tolerance = PRIORITY_LATENCY_BEYOND_RANGE if uses_range else LIVE_PRIORITY_LATENCY
+def _strict_tolerances(summaries: Sequence[Summary]) -> dict[str, Tolerance]:
+    by_kind = dict(STRICT_TOLERANCES)
+    if any(summary.get("killed") for summary in summaries):
+        del by_kind[DETECTION]  # the simulator has no ICMP errors, which reveal a killed process
+    return {
+        headline.name: by_kind[headline.kind]
+        for headline, figure in read_figures(summaries).items()
+        if headline.kind in by_kind and not figure.is_scarce
+    }
+
+
+def processing_delay(summaries: Sequence[Summary]) -> float | None:
+    """Return the seconds that real agents added to an update, or None if no run measured that."""
+    return max(filter(None, (each.get("processing_seconds") for each in summaries)), default=None)
+
+
+def with_live_tolerance(
+    measure: Measure, uses_range: bool = False, delay: float | None = None
+) -> Measure:
+    """Return the measure with its tolerance for live runs, around a median or a range.
+
+    A measured `delay` replaces the fixed allowance for the agents' processing.
+    """
+    tolerance = measure.tolerance
+    if tolerance == PRIORITY_LATENCY:
+        tolerance = PRIORITY_LATENCY_BEYOND_RANGE if uses_range else LIVE_PRIORITY_LATENCY
+    if tolerance and tolerance.late_seconds and delay is not None:
+        tolerance = replace(tolerance, late_seconds=round(delay, 3))
     return replace(measure, tolerance=tolerance)
 
 

@@ -16,9 +16,9 @@ from priomon_results.store import Store
 from priomon_results.sweep.plots import plot_overview
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import (
-    MAIN_MEASURES,
     Sensitivity,
     SweepTable,
+    headline_measures,
     point_section,
     sensitivities,
 )
@@ -75,8 +75,8 @@ def write_sweep_report(
         ],
         sections=[
             *findings.sections,
-            _sensitivity_section(table, effects),
             point_section(table, MAX_TABLE_POINTS),
+            _sensitivity_section(table, effects),
             Section("Failures", ("point", "seed", "error"), failures),
         ],
         parameters=yaml.safe_dump(
@@ -98,12 +98,14 @@ def _summary_sentences(
     if failed:
         result.append(f"{format_count(failed, 'run')} failed; the reasons are below.")
     strongest = {effect.measure: effect for effect in reversed(effects)}  # first one wins
-    for measure in MAIN_MEASURES:
-        if measure in strongest and strongest[measure].share >= 0.5:
-            result.append(
-                f"{strongest[measure].share * 100:.0f}% of the variation of "
-                f"{measure_label(measure)} is due to {strongest[measure].path}."
-            )
+    for path in table.paths:
+        labels = [
+            measure_label(name)
+            for name in headline_measures(table)
+            if (effect := strongest.get(name)) and effect.path == path and effect.share >= 0.5
+        ]
+        if labels:
+            result.append(f"Most of the variation of {', '.join(labels)} is due to {path}.")
     return result
 
 

@@ -23,7 +23,8 @@ from priomon_results.formatting import (
     with_finished_runs,
 )
 from priomon_results.formatting import with_unit as with_unit
-from priomon_results.measure.catalog import CHURN_ENTRY, PRIORITIES, measure_label
+from priomon_results.measure.catalog import CHURN_ENTRY, measure_label
+from priomon_results.measure.headlines import select_headlines
 from priomon_results.stats.quantiles import (
     MIN_VALUES_FOR_INTERVAL,
     Estimate,
@@ -38,18 +39,7 @@ from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep,
 Value = float | str | bool
 Key = tuple[Value, ...]
 
-# The measures that are shown by default.
-MAIN_MEASURES = (
-    "bytes per node",
-    "lag p99",
-    "error p99",
-    "convergence",
-    "alarms in time",
-    "99 % hold it dead",
-    "saving",
-)
-PRIORITY_MEASURES = tuple(f"{priority} latency p50" for priority in PRIORITIES)
-REACTION_MEASURES = tuple(f"{priority} reaction time p50" for priority in PRIORITIES)
+MAX_MAIN_METRICS = 4  # the reaction time and accuracy of further metrics are not shown by default
 MAX_LEVELS = 8  # for sensitivities, a setting with more values is grouped into this many by rank
 
 
@@ -303,25 +293,41 @@ def format_setting(path: str, value: Value, unit: str = "") -> str:
     return f"{name} {format_level(value)} {unit}".rstrip()
 
 
-def main_measures(table: SweepTable) -> list[str]:
-    """Return the names of the default and custom measures whose values vary within a sweep.
+def headline_measures(table: SweepTable) -> list[str]:
+    """Return the names of a sweep's headline measures that have a value at any point.
 
-    The error is normally given in multiples of the error bound. That is meaningless if the sweep
-    varies a metric's bound, so the error of that metric in its own unit is used instead.
+    Accuracy refers to a metric's error bound. If the sweep varies that bound, the metric's error in
+    its own unit is shown instead.
     """
-    names = list(MAIN_MEASURES)
+    measured = {row.measure for row in table.rows if row.finished}
+    if "convergence time" in table.measures:
+        measured.add("convergence time")  # no value means never
+    names = [headline.name for headline in select_headlines(measured, _main_metrics(table))]
     for path in table.paths:
         if path.startswith("metrics.") and path.endswith(".bound"):
-            names[names.index("error p99")] = f"{path.split('.')[1]}: error p99"
-            break
-    if (
-        table.rows_of("critical latency p50")
-        or table.rows_of("line utilization")
-        or any(path.endswith(".priority") for path in table.paths)
-    ):
-        # Sweeps from before 0.6.0 have no reaction times.
-        names += [*filter(table.rows_of, REACTION_MEASURES)] or PRIORITY_MEASURES
-    return varying_measures(table, [*names, *table.custom])
+            metric = path.split(".")[1]
+            errors = {
+                f"{metric}: accuracy": f"{metric}: mean error",
+                "within bound": f"{metric}: error p99",  # in sweeps from before 0.7.0
+            }
+            names = [errors.get(name, name) for name in names]
+    return names
+
+
+def _main_metrics(table: SweepTable) -> list[str]:
+    """Return the metrics whose settings the sweep varies, followed by the first few others."""
+    varied = dict.fromkeys(
+        path.split(".")[1] for path in table.paths if path.startswith("metrics.")
+    )
+    measures = table.measures
+    metrics = varied | table.sweep.parameters.get("metrics", {})
+    enabled = [name for name in metrics if f"{name}: accuracy" in measures]
+    return enabled[: max(len(varied), MAX_MAIN_METRICS)]
+
+
+def main_measures(table: SweepTable) -> list[str]:
+    """Return the names of the headline and custom measures whose values vary within a sweep."""
+    return varying_measures(table, [*headline_measures(table), *table.custom])
 
 
 def varying_measures(table: SweepTable, names: Sequence[str]) -> list[str]:
@@ -348,7 +354,7 @@ def title_with_seeds(title: str, table: SweepTable) -> str:
 
 def point_section(table: SweepTable, limit: int | None = None) -> Section:
     """Return a table of the main measures at each point, with at most `limit` rows."""
-    measures = main_measures(table) or [name for name in MAIN_MEASURES if table.rows_of(name)]
+    measures = main_measures(table) or headline_measures(table)
     always = [CHURN_ENTRY.name, *table.custom] if table.rows_of(CHURN_ENTRY.name) else table.custom
     measures = [name for name in measures if name not in always] + [*always]
     points = table.points()

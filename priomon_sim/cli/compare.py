@@ -6,9 +6,10 @@ from pathlib import Path
 
 import click
 
-from priomon_sim.cli.options import JSON_OPTION
+from priomon_sim.cli.options import JSON_OPTION, STRICT_OPTION
 
 EXIT_DIFFERENT = 1
+EXIT_NOT_COMPARABLE = 2
 EXIT_INCONCLUSIVE = 3
 
 
@@ -28,7 +29,8 @@ EXIT_INCONCLUSIVE = 3
     type=click.Path(path_type=Path),
     help="Folder for the plots. [default: compare/ next to the first database]",
 )
-@click.option("--details", is_flag=True, help="Also print the measures that have no tolerance.")
+@click.option("--details", is_flag=True, help="Print all measures.")
+@STRICT_OPTION
 @JSON_OPTION
 @click.pass_context
 def compare(
@@ -39,10 +41,12 @@ def compare(
     output: Path | None,
     details: bool,
     as_json: bool,
+    strict: bool = False,
 ) -> None:
     """Compare two groups of runs, or two sweeps.
 
-    A group consists of all complete runs that differ only in their seed.
+    A group consists of all complete runs that differ only in their seed. If the groups have
+    different settings, the output names them, and says what got better and what got worse.
 
     With one database, live runs are compared with simulated runs of the same scenario, if it has
     both. Otherwise, the two latest scenarios or code versions are compared.
@@ -63,7 +67,7 @@ def compare(
         raise click.UsageError(
             f"{second}: both databases are the same file; give it once to compare the runs in it"
         )
-    from priomon_results.compare import compare_stores
+    from priomon_results.compare import CompareError, compare_stores
     from priomon_results.store import Store
     from priomon_results.sweep.compare import compare_sweeps, is_sweep_store
     from priomon_sim.cli.tables import print_findings
@@ -74,7 +78,15 @@ def compare(
                 sweeps = compare_sweeps(a, b)
                 print_findings(sweeps.findings(), as_json)
                 context.exit(EXIT_DIFFERENT if sweeps.significant else 0)
-    comparison = compare_stores(first, second, run_ids, output or first.parent / "compare")
+    folder = output or first.parent / "compare"
+    try:
+        comparison = compare_stores(first, second, run_ids, folder, strict)
+    except CompareError as error:
+        if error.trade is None or as_json:
+            raise
+        print_findings(error.trade.findings())
+        click.echo(f"no plots and no verdict on tolerances: {error}", err=True)
+        context.exit(EXIT_NOT_COMPARABLE)
     print_findings(comparison.findings(details), as_json)
     if comparison.outside:
         context.exit(EXIT_INCONCLUSIVE if comparison.inconclusive else EXIT_DIFFERENT)

@@ -49,6 +49,11 @@ JOBS_OPTION = click.option(
     type=click.IntRange(min=1),
     help="Number of worker processes on this machine. [default: one per core]",
 )
+STRICT_OPTION = click.option(
+    "--strict",
+    is_flag=True,
+    help="Also count reaction time, accuracy and detection time in the verdict.",
+)
 JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text.")
 OUTPUT_OPTION = click.option(
     "-o",

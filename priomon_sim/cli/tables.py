@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from textwrap import fill, wrap
+from textwrap import wrap
 from typing import Any
 
 import click
-from rich import box
 from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
@@ -23,38 +22,62 @@ from priomon_results.measure.catalog import (
     reported_entries,
 )
 from priomon_results.measure.saving import with_saving_runs
+from priomon_results.overview_tables import error_section, metric_section, overview_rows
 from priomon_results.schema import Run
 from priomon_results.store import Store
 
 DEFAULT_WIDTH = 120  # in characters, if the output is not a terminal
+SUMMARY_WIDTH = 80
+MAX_SUMMARY_METRICS = 5
 COLUMN_GAP = 3  # a border, and a space on either side
 
 
 def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
     """Print the short summary of the run that was stored last.
 
-    If there are several summaries, one per seed, also print the medians of the main measures.
+    If there are several summaries, one per seed, also print the medians of the headline measures.
     """
     from priomon_results.report import seeds_section
 
-    with Store(summaries[-1]["database"], readonly=True) as store:
-        run = with_saving_runs(store.run(), store)
-    console = _make_console()
-    for line in wrap(" ".join(overview.sentences(run)), console.width):
-        click.echo(line)
-    table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
-    table.add_column(escape(run.scenario), no_wrap=True)
-    table.add_column(f"seed {run.seed}", justify="right", style="bold", no_wrap=True)
-    table.add_column("meaning")
-    for row in overview.overview_rows(run):
-        table.add_row(*map(escape, row))
-    console.print(table)
+    run = _read_last_run(summaries)
+    _print_paragraph(overview.introduce(run))
+    click.echo()
+    _print_grid(overview_rows(run), numbers=[1])
+    metrics = metric_section(run, MAX_SUMMARY_METRICS)
+    if metrics.rows:
+        numbers = range(metrics.text_columns, len(metrics.headings))
+        _print_grid([metrics.headings, *metrics.rows], numbers)
+    _print_paragraph([metrics.note, *overview.describe_scope(run), "--details has all measures."])
     if len(summaries) > 1:
         print_section(seeds_section(summaries, "All seeds", details=False))
-    for note in overview.overview_footnotes(run):
-        click.echo(fill(note, console.width, break_on_hyphens=False))
-    click.echo("Add --details for all measures.")
+    _print_paragraph(overview.list_warnings(run))
     _print_notes(summaries)
+
+
+def _read_last_run(summaries: Sequence[dict[str, Any]]) -> Run:
+    with Store(summaries[-1]["database"], readonly=True) as store:
+        return with_saving_runs(store.run(), store)
+
+
+def _print_paragraph(sentences: Sequence[str]) -> None:
+    width = min(_make_console().width, SUMMARY_WIDTH)
+    text = " ".join(filter(None, sentences))
+    for line in wrap(text, width, break_on_hyphens=False, break_long_words=False):
+        click.echo(line)
+
+
+def _print_grid(rows: Sequence[Sequence[str]], numbers: Sequence[int]) -> None:
+    """Print a table without borders, in which the columns `numbers` stand out."""
+    table = Table.grid(padding=(0, 3))
+    for column in range(max(map(len, rows), default=0)):
+        if column in numbers:
+            table.add_column(justify="right", style="bold", overflow="fold")
+        else:
+            table.add_column(overflow="fold")
+    for row in rows:
+        table.add_row(*map(escape, row))
+    _make_console().print(table, width=SUMMARY_WIDTH)
+    click.echo()
 
 
 def print_details(summaries: Sequence[dict[str, Any]]) -> None:
@@ -71,7 +94,10 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
     if len(summaries) > 1:
         print_section(seeds_section(summaries, title))
     else:
-        print_section(_details_section(title, first))
+        run = _read_last_run(summaries)
+        for section in (metric_section(run), error_section(run), _details_section(title, first)):
+            print_section(section)
+        _print_paragraph([*overview.list_warnings(run), *overview.list_details(run)])
     warnings = [describe_warmup(summary) for summary in summaries if summary["settled"] is False]
     for warning in dict.fromkeys(warnings):
         click.echo(warning)
@@ -81,7 +107,7 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
 def _print_notes(summaries: Sequence[dict[str, Any]]) -> None:
     notes = [note for summary in summaries for note in summary["notes"]]
     for note in dict.fromkeys(notes):
-        click.echo(f"note: {note}")
+        _print_paragraph([f"note: {note}"])
 
 
 def _details_section(title: str, summary: dict[str, Any]) -> Section:

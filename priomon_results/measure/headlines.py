@@ -1,0 +1,164 @@
+"""Lists the headline measures, with which the summary, reports, comparisons and sweeps all lead.
+
+Each headline is a measure of the catalog. Results of earlier releases lack the reaction time and
+the accuracy against the workload, and show those against the samples instead. The SQL view
+`headlines` has the same list.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterable, Sequence
+from typing import Any, NamedTuple
+
+from priomon_results.formatting import (
+    format_bytes,
+    format_factor,
+    format_percent,
+    format_seconds,
+)
+from priomon_results.measure.catalog import (
+    COMPUTED_SAVING_ENTRY,
+    PRIORITIES,
+    Summary,
+    common_entries,
+    measure_label,
+    measures_in,
+    metrics_of,
+)
+from priomon_results.measure.delivery import MIN_UPDATES_PER_PRIORITY
+from priomon_results.stats.quantiles import median
+
+CONVERGENCE = "convergence time"
+DELIVERY = "delivery rate"
+REACTION = "reaction time"
+ACCURACY = "accuracy"
+TRAFFIC = "traffic"
+SAVING = "bandwidth saving"
+DETECTION = "detection time"
+HIGHER_IS_BETTER = (DELIVERY, ACCURACY, SAVING)
+
+
+class Headline(NamedTuple):
+    """A headline measure of a `kind` such as `REACTION`, and its `name` in the catalog.
+
+    It covers one `metric`, the alarms, or else the whole run.
+    """
+
+    kind: str
+    name: str
+    metric: str = ""
+    is_alarm: bool = False
+
+    @property
+    def label(self) -> str:
+        """The name that every view shows."""
+        return measure_label(self.name)
+
+    def format(self, value: float) -> str:
+        """Format a value of this measure with its unit."""
+        if self.kind in (DELIVERY, ACCURACY):
+            return format_percent(value / 100)
+        if self.kind == TRAFFIC:
+            return f"{format_bytes(value)}/s"
+        if self.kind == SAVING:
+            return format_factor(value)
+        return format_seconds(None if math.isinf(value) else value)
+
+
+class Figure(NamedTuple):
+    """The values of a headline in runs that differ only in their seed. Infinity means never.
+
+    `is_scarce` says that a value rests on too few changes or alarms to be compared.
+    """
+
+    headline: Headline
+    values: Sequence[float]
+    priority: str = ""
+    is_scarce: bool = False
+
+    @property
+    def label(self) -> str:
+        """The name of the measure, with the priority of its metric."""
+        return self.headline.label + (f" ({self.priority})" if self.priority else "")
+
+    @property
+    def median(self) -> float:
+        """The median of the runs."""
+        return median(self.values)
+
+    def __str__(self) -> str:
+        return self.headline.format(self.median)
+
+
+def select_headlines(names: Collection[str], metrics: Iterable[str]) -> list[Headline]:
+    """Return the headlines among the measures with these `names`, in the order of all views."""
+    by_metric = [
+        Headline(kind, f"{metric}: {name}", metric)
+        for metric in metrics
+        for kind, name in ((REACTION, "reaction time p50"), (ACCURACY, "accuracy"))
+    ]
+    if any(headline.name in names for headline in by_metric):
+        quality = [
+            *by_metric,
+            Headline(REACTION, "alarm reaction time p50", is_alarm=True),
+            Headline(ACCURACY, "alarm accuracy", is_alarm=True),
+        ]
+    else:
+        quality = [Headline(REACTION, f"{priority} reaction time p50") for priority in PRIORITIES]
+        quality.append(Headline(ACCURACY, "within bound"))
+    headlines = [
+        Headline(CONVERGENCE, "convergence time"),
+        Headline(DELIVERY, "delivery rate"),
+        *quality,
+        Headline(TRAFFIC, "bytes per node"),
+        # A sweep can have a baseline of its own.
+        Headline(SAVING, "saving" if "saving" in names else COMPUTED_SAVING_ENTRY.name),
+        Headline(DETECTION, "99 % hold it dead"),
+    ]
+    return [headline for headline in headlines if headline.name in names]
+
+
+def read_figures(summaries: Sequence[Summary]) -> dict[Headline, Figure]:
+    """Return the figure of each headline for which at least one run had something to measure."""
+    measures = {measure.name: measure for measure in measures_in(common_entries(summaries))}
+    figures = {}
+    for headline in select_headlines(measures, metrics_of(summaries[0])):
+        values = [
+            math.inf if value is None else value
+            for summary in summaries
+            if (value := measures[headline.name].read(summary)) is not None
+            or _was_awaited(headline, summary)
+        ]
+        if values:
+            priority = _results_of(headline, summaries[0]).get("priority", "")
+            is_scarce = any(_is_scarce(headline, summary) for summary in summaries)
+            figures[headline] = Figure(headline, values, priority, is_scarce)
+    return figures
+
+
+def _results_of(headline: Headline, summary: Summary) -> Any:
+    """Return the part of a summary about a headline's metric or about alarms, or else {}."""
+    if headline.is_alarm:
+        return summary["truth"]["alarms"]
+    return summary["truth"]["metrics"][headline.metric] if headline.metric else {}
+
+
+def _was_awaited(headline: Headline, summary: Summary) -> bool:
+    """Return whether a missing value means never, as opposed to nothing to measure."""
+    if headline.kind == DETECTION:
+        return bool(summary["detection"]["seconds"]["t99"])
+    if headline.kind == REACTION:
+        results = _results_of(headline, summary)
+        return not results or bool(results["reaction_seconds"]["count"])
+    return headline.kind == CONVERGENCE
+
+
+def _is_scarce(headline: Headline, summary: Summary) -> bool:
+    results = _results_of(headline, summary)
+    if not results or (headline.kind == ACCURACY and not headline.is_alarm):
+        return False
+    events = results["count" if headline.is_alarm else "changes"]
+    if headline.kind == REACTION:
+        events -= results["missed"]
+    return bool(events < MIN_UPDATES_PER_PRIORITY)

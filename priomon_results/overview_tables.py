@@ -1,0 +1,200 @@
+"""Builds the two tables of a run's summary: the headlines of the run, and those of each metric.
+
+The terminal, the report, notebooks and the live page all show them. They fit 80 columns.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from priomon_results.formatting import (
+    PLACEHOLDER,
+    Section,
+    format_count,
+    format_factor,
+    format_number,
+    format_percent,
+    format_seconds,
+)
+from priomon_results.measure.bottleneck import is_congested
+from priomon_results.measure.catalog import (
+    MESSAGES_KEY,
+    PRIORITIES,
+    Summary,
+    custom_entries,
+    headline_parts,
+    spreads_metrics,
+)
+from priomon_results.measure.headlines import (
+    ACCURACY,
+    CONVERGENCE,
+    DELIVERY,
+    DETECTION,
+    REACTION,
+    SAVING,
+    TRAFFIC,
+    read_figures,
+)
+from priomon_results.priority_report import format_latency
+from priomon_results.schema import Run
+
+CAUSES = ("sampling", "filter", "network")
+METRIC_HEADINGS = ("Metric", "Priority", "Reaction time", "Missed changes", "Accuracy")
+MEANINGS = {
+    CONVERGENCE: "until every node knows every other node",
+    REACTION: "from a sample until another node knows",
+    ACCURACY: "of the values are within their error bound",
+    TRAFFIC: "sent by each node, with headers",
+    SAVING: "less traffic than sending all state as JSON",
+}
+
+
+class OverviewRow(NamedTuple):
+    """One row of the overview table: a measure's name, its value and an explanation."""
+
+    name: str
+    value: str
+    meaning: str
+
+
+def overview_rows(run: Run) -> list[OverviewRow]:
+    """Return the headlines of the whole run, followed by the results that its scenario adds."""
+    summary = run.summary
+    if not summary:
+        return []
+    rows = [
+        OverviewRow(figure.label.capitalize(), str(figure), _explain(headline.kind, summary))
+        for headline, figure in read_figures([summary]).items()
+        if not headline.metric and not headline.is_alarm
+    ]
+    if not spreads_metrics(summary):
+        return [*rows, *_message_rows(summary), *_custom_rows(summary)]
+    return [*rows, *_baseline_rows(summary), *_optional_rows(summary), *_custom_rows(summary)]
+
+
+def metric_section(run: Run, limit: int | None = None) -> Section:
+    """Return the reaction time and the accuracy of alarms and of each metric.
+
+    With a `limit`, only that many metrics are shown: the most urgent, and the least accurate.
+    """
+    truth = run.summary.get("truth")
+    if not truth or truth["accuracy"] is None or not spreads_metrics(run.summary):
+        return Section("Metrics", METRIC_HEADINGS, [])
+    metrics = truth["metrics"]
+    urgent, *others = sorted(metrics, key=lambda name: PRIORITIES.index(metrics[name]["priority"]))
+    shown = [urgent, *sorted(others, key=lambda name: metrics[name]["accuracy"] or 0)][:limit]
+    rows = [
+        [name, each["priority"], *_format_results(each, each["changes"], each["accuracy"])]
+        for name, each in metrics.items()
+        if name in shown
+    ]
+    notes = [_describe_accuracy(truth)]
+    if (alarms := truth["alarms"]) and alarms["count"]:
+        cells = _format_results(alarms, alarms["count"], alarms["in_time"])
+        rows.append(["alarms", "critical", *cells])
+        notes.append(f"An alarm must arrive within {format_seconds(alarms['within'])}.")
+    if hidden := len(metrics) - len(shown):
+        notes.append(f"--details has {format_count(hidden, 'more metric')}.")
+    return Section("Metrics", METRIC_HEADINGS, rows, " ".join(notes), text_columns=2)
+
+
+def error_section(run: Run) -> Section:
+    """Return the error of each metric in its own unit, and the causes of its lost accuracy."""
+    truth = run.summary.get("truth") if spreads_metrics(run.summary) else None
+    rows = [
+        [
+            name,
+            each["unit"],
+            *(format_number(each["error"][key]) for key in ("mean", "rms", "p99")),
+            *(format_percent(each["beyond_bound"][cause]) for cause in CAUSES),
+        ]
+        for name, each in (truth["metrics"] if truth else {}).items()
+        if each["accuracy"] is not None
+    ]
+    headings = ["Metric", "Unit", "Mean", "RMS", "p99", *(f"Lost to\n{cause}" for cause in CAUSES)]
+    note = "The last three columns and the metric's accuracy add up to 100%."
+    return Section("Error, and lost accuracy by cause", headings, rows, note, text_columns=2)
+
+
+def _format_results(results: Summary, changes: int, accuracy: float | None) -> list[str]:
+    times = results["reaction_seconds"]
+    return [
+        format_latency(times, "p50") if times["count"] else PLACEHOLDER,
+        f"{results['missed']:,} of {changes:,}" if changes else "no change",
+        format_percent(accuracy),
+    ]
+
+
+def _describe_accuracy(truth: Summary) -> str:
+    text = f"Values are within their bound {format_percent(truth['accuracy'])} of the time"
+    lost = truth["beyond_bound"]
+    if total := sum(lost.values()):
+        sampling, by_filter, network = (f"{lost[cause] / total:.0%}" for cause in CAUSES)
+        text += f"; sampling causes {sampling} of the rest, the filter {by_filter}"
+        text += f" and the network {network}"
+    return f"{text}."
+
+
+def _explain(kind: str, summary: Summary) -> str:
+    if kind == DELIVERY:
+        deadline = format_seconds(summary["delivery"]["deadline"])
+        return f"of the updates reach a node within {deadline}"
+    if kind == DETECTION:
+        crashes, unnoticed = (summary["detection"][key] for key in ("crashes", "unnoticed"))
+        text = "until 99% of the nodes know of a crash"
+        return f"{text}; {unnoticed:,} of {crashes:,} went unnoticed" if unnoticed else text
+    if kind == TRAFFIC and is_congested(summary):
+        return "sent by each node; limited by the network"
+    return MEANINGS[kind]
+
+
+def _baseline_rows(summary: Summary) -> list[OverviewRow]:
+    baseline = summary["saving_vs_baseline"]
+    if not baseline or is_congested(summary):
+        return []
+    meaning = f"less traffic; its lag is {format_seconds(baseline['lag_seconds']['p99'])}"
+    name = f"Saving over {baseline['scenario']}"
+    return [OverviewRow(name, format_factor(baseline["bytes_ratio"]), meaning)]
+
+
+def _message_rows(summary: Summary) -> list[OverviewRow]:
+    if not summary[MESSAGES_KEY]:
+        return []
+    meaning = f"datagrams that a node sends; {format_percent(summary['loss'])} were lost"
+    return [OverviewRow("Messages", f"{format_number(summary[MESSAGES_KEY])}/s", meaning)]
+
+
+def _custom_rows(summary: Summary) -> list[OverviewRow]:
+    rows = []
+    for entry in custom_entries([summary]):
+        details = summary["custom_measures"][entry.name]
+        if details["kind"] == "counter":
+            rows.append(OverviewRow(entry.name, entry.format(summary), "the total of the run"))
+        elif headline := headline_parts(details):
+            parts = [part for part in details if part in entry.parts]
+            texts = dict(zip(parts, entry.format_parts(summary), strict=True))
+            main = ", ".join(texts.pop(part) for part in headline)
+            rows.append(OverviewRow(entry.name, main, ", ".join(texts.values())))
+    return rows
+
+
+def _optional_rows(summary: Summary) -> list[OverviewRow]:
+    result = []
+    queries = summary.get("queries")
+    if queries and queries["count"]:
+        result.append(
+            OverviewRow(
+                "Query success",
+                format_percent(queries["success"]),
+                f"of {format_count(queries['count'], 'quorum read')} succeed in time",
+            )
+        )
+    if budget := summary.get("budget_used"):
+        result.append(
+            OverviewRow(
+                "Data budget used",
+                format_percent(budget["max"] / 100),
+                "by the node that spent the largest share",
+            )
+        )
+    return result
